@@ -60,6 +60,14 @@ def warn(warning: Warning) -> None:
         warnings.warn_explicit(warning, type(warning), file, line, module)
 
 
+def warn_once(warning: Warning, *, stacklevel: int) -> None:
+    """Like `warnings.warn`, with its filters by module, unless the warnings are redirected."""
+    if (handler := _HANDLER.get()) is not None:
+        handler(warning)
+    else:
+        warnings.warn(warning, stacklevel=stacklevel + 1)
+
+
 @contextmanager
 def redirect_warnings(handler: WarningHandler) -> Iterator[None]:
     """Pass the warnings of this task to `handler`. Other tasks and threads are not affected."""

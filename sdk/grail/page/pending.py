@@ -16,6 +16,8 @@ from grail.web.site import section
 
 OUTPUT_ID = "pending-result"
 
+NO_KEY_NOTE = "If a program repeats the call after this, that is a second payment."
+
 
 def render_pending_section(session: Session) -> Html:
     """Render the pending calls of all wallets on this machine. Without any, nothing is visible."""
@@ -61,10 +63,11 @@ def _render_call(wallet: str, call: Pending, summaries: Mapping[str, str]) -> Ht
         )
 
     buttons = []
+    caveat = NO_KEY_NOTE if call.key is None else ""
     if call.state is CallState.PAID:
-        buttons.append(render_button("retry", "Get the receipt", "retry"))
+        buttons.append(render_button("retry", "Get the receipt", "retry", caveat))
     elif call.retry is not None:
-        note = "Finishes this call. It pays only once."
+        note = f"Finishes this call. {caveat or 'It pays only once.'}"
         buttons.append(render_button("retry", "Retry", "retry", note, call.retry))
     if call.cancel is not None:
         note = "Cancels this call, for a miners' fee."

@@ -27,6 +27,9 @@ month's call, and would pay nothing. Payments with a key (`once=`) have no such 
 RECOVERY = "recovery"
 """In receipts, the name of the transaction by which an owner takes back a deposit or an order."""
 
+PEG_IN = "peg-in"
+"""In receipts, the name of the transaction that turns a deposit into zkBTC."""
+
 CANCELLATION = "given up"
 """In receipts, the name of the transaction that cancels unfinished ones."""
 
@@ -115,8 +118,9 @@ def warn_of_interrupted_calls(
                 "the present call spends its coins, so it will not take place. Repeat the earlier "
                 "call if you want both"
             )
-        user_warnings.warn(
-            UserWarning(f"a call was cut short before: {summary}. {job.txid}: {outcome}")
+        user_warnings.warn_once(
+            UserWarning(f"a call was cut short before: {summary}. {job.txid}: {outcome}"),
+            stacklevel=2,
         )
 
 

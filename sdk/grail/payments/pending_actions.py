@@ -9,8 +9,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
+from grail.bitcoin.tx import Tx
 from grail.errors import CoinsTaken, GrailError, InvalidInput
 from grail.payments import ancestor_fees, coin_selection, recovery
+from grail.payments.flow import flow_of
+from grail.payments.hints import CANCELLATION
 from grail.payments.operation import CoinPolicy
 from grail.payments.pending_calls import (
     UNPAID_STATES,
@@ -18,12 +21,12 @@ from grail.payments.pending_calls import (
     PendingCall,
     find_affected_by_cancel,
     find_affected_by_retry,
+    is_dropped,
     list_pending_calls,
 )
 from grail.payments.receipt import Receipt
 from grail.payments.send import retry_while_coins_locked
 from grail.payments.session import Session
-from grail.payments.status import DROPPED
 from grail.types import Txid
 from grail.wallet.account import Account
 
@@ -51,7 +54,7 @@ async def retry_call(
         calls = list_pending_calls(session)
         call = _find_idle_call(calls, script, txid)
         if call is None:
-            tx = await session.known(_find_payment(session, txid))
+            tx = await _find_payment(session, script, txid)
             _, fee = await ancestor_fees.size_and_fees(session.ledger, [tx.txid])
             return Receipt("call", tx.txid, fee, tx.vsize, earlier=True)
         _require_accepted("retried", call, find_affected_by_retry(call, calls), affects)
@@ -75,7 +78,10 @@ async def cancel_call(
         calls = list_pending_calls(session)
         call = _find_idle_call(calls, script, txid)
         if call is None or call.state is CallState.PAID:
-            payment = _find_payment(session, txid if call is None else call.txid)
+            if call is None:
+                payment = (await _find_payment(session, script, txid)).txid
+            else:
+                payment = call.current.status.by or call.txid
             raise AlreadyPaid(
                 f"the call has already paid, in transaction {payment}",
                 hint="it cannot be cancelled any more. Nothing was sent now",
@@ -85,7 +91,10 @@ async def cancel_call(
         affected = find_affected_by_cancel(call, calls, script)
         targets = [call, *_require_accepted("cancelled", call, affected, affects)]
         others = [other for other in calls if other not in targets]
-        return await _double_spend(session, account, targets, others, fee_rate)
+        rate = max(session.fee_rate(fee_rate), _compute_replacement_rate(targets))
+        receipt = await _double_spend(session, account, targets, others, rate)
+        _keep_listed(session, targets)
+        return receipt
 
     return await retry_while_coins_locked(session, script, attempt_cancel)
 
@@ -102,12 +111,26 @@ async def dismiss_call(session: Session, script: bytes, txid: Txid) -> None:
         session.outbox.acknowledge(attempt.job.txid)
 
 
+def _compute_replacement_rate(targets: Sequence[PendingCall]) -> int:
+    """Return the sat/vB that outbid earlier cancellations. An equal one would be dropped again."""
+    jobs = [call.current.job for call in targets if call.current.job.what == CANCELLATION]
+    return max((job.fee // job.signed.vsize + 1 for job in jobs if job.signed), default=0)
+
+
+def _keep_listed(session: Session, calls: Sequence[PendingCall]) -> None:
+    """Make calls with a receipt pending again, so that the user sees how they end."""
+    for call in calls:
+        for job in (attempt.job for attempt in call.open_attempts):
+            if job.accounts and session.outbox.pending.get(job.txid) is None:
+                session.outbox.store(job)
+
+
 async def _double_spend(
     session: Session,
     account: Account,
     targets: Sequence[PendingCall],
     others: Sequence[PendingCall],
-    fee_rate: int | None,
+    fee_rate: int,
 ) -> Receipt:
     """Spend a coin of each attempt of `targets`, and no coin that `others` need."""
     script = account.script
@@ -133,15 +156,27 @@ def _find_idle_call(calls: Sequence[PendingCall], script: bytes, txid: Txid) -> 
     return None
 
 
-def _find_payment(session: Session, txid: Txid) -> Txid:
-    """Return the txid by which an unlisted call has paid. Raises `PendingChanged` without one."""
+async def _find_payment(session: Session, script: bytes, txid: Txid) -> Tx:
+    """Return the transaction by which a wallet's unlisted call paid. Raises `PendingChanged`."""
     try:
         status = session.last_fate(txid)
     except InvalidInput:
         status = None
-    if status is None or not status.sent or status.state == DROPPED:
-        raise PendingChanged(f"the wallet has no pending call {txid}", hint=RELOAD_HINT)
-    return status.by or txid
+    if status is not None and status.sent and not is_dropped(session, status):
+        tx = await session.known(status.by or txid)
+        if _is_own_transaction(session, script, tx):
+            return tx
+    raise PendingChanged(f"the wallet has no pending call {txid}", hint=RELOAD_HINT)
+
+
+def _is_own_transaction(session: Session, script: bytes, tx: Tx) -> bool:
+    """Judge by the coins, because the outbox forgets who made a final transaction."""
+    flow = flow_of(tx, session.ledger, session.labels)
+    if flow is None:
+        return False
+    # A peg-in, a recovery or a private call spends no wallet's coin, and belongs to its payee.
+    parts = [part for part in flow.spent if part.whose in flow.owners] or flow.made
+    return any(part.whose == session.labels.owners.get(script) for part in parts)
 
 
 def _require_accepted(

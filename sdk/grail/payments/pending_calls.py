@@ -13,7 +13,7 @@ from grail.payments.hints import CANCELLATION, RECOVERY
 from grail.payments.operation import get_idempotency_key
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
-from grail.payments.status import DROPPED, TxStatus
+from grail.payments.status import DROPPED, REPLACED, TxStatus
 from grail.types import OutPoint, Txid
 from grail.wallet.coins import Coin
 
@@ -25,6 +25,7 @@ class CallState(StrEnum):
     PAID = "paid"
     PENDING = "pending"
     DROPPED = "dropped"
+    CANCELLATION_DROPPED = "cancellation_dropped"
     CONFLICTED = "conflicted"
     CANCELLING = "cancelling"
     CANCELLED = "cancelled"
@@ -34,8 +35,14 @@ class CallState(StrEnum):
 UNPAID_STATES = (CallState.CANCELLED, CallState.FAILED)
 """A conflicting transaction is final, so the call can never pay."""
 
-OPEN_STATES = (CallState.RUNNING, CallState.PENDING, CallState.DROPPED, CallState.CONFLICTED)
-"""The call may still pay, and its owner has not cancelled it."""
+OPEN_STATES = (
+    CallState.RUNNING,
+    CallState.PENDING,
+    CallState.DROPPED,
+    CallState.CANCELLATION_DROPPED,
+    CallState.CONFLICTED,
+)
+"""The call may still pay, and the node has no cancellation of it."""
 
 
 @dataclass(frozen=True)
@@ -110,11 +117,21 @@ def list_pending_calls(session: Session) -> list[PendingCall]:
     jobs = dict(outbox.pending.jobs())
     for job in outbox.list_absent(session.ledger):
         status = session.last_fate(job.txid)
-        if status.state == DROPPED or (status.displaced and not status.dead):
+        if is_dropped(session, status) or (status.displaced and not status.dead):
             jobs.setdefault(job.txid, job)
     locked = outbox.locks.locked()
     attempts = [_inspect_attempt(session, jobs[txid], locked) for txid in sorted(jobs)]
     return _group_by_call(attempts)
+
+
+def is_dropped(session: Session, status: TxStatus) -> bool:
+    """Whether the node has neither a transaction, nor its replacement, nor a rival."""
+    return status.state == DROPPED or (status.state == REPLACED and not _has_rival(session, status))
+
+
+def _has_rival(session: Session, status: TxStatus) -> bool:
+    """Whether the node has `status.by`. The outbox also names transactions that it only resends."""
+    return status.by is not None and session.ledger.is_live(status.by)
 
 
 def _inspect_attempt(session: Session, job: Outgoing, locked: set[OutPoint]) -> CallAttempt:
@@ -127,11 +144,13 @@ def _inspect_attempt(session: Session, job: Outgoing, locked: set[OutPoint]) -> 
         is_cancelled = False  # as in a peg-in: no input is the user's, so anybody may have spent it
     if status.dead:
         state = CallState.CANCELLED if is_cancelled else CallState.FAILED
+    elif is_cancelled and status.displaced and not _has_rival(session, status):
+        state = CallState.CANCELLATION_DROPPED
     elif status.displaced:
         state = CallState.CANCELLING if is_cancelled else CallState.CONFLICTED
     elif not job.coins.isdisjoint(locked):
         state = CallState.RUNNING
-    elif status.state == DROPPED:
+    elif is_dropped(session, status):
         state = CallState.DROPPED if status.sent else CallState.PENDING
     else:
         state = CallState.PAID

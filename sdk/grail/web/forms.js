@@ -276,11 +276,22 @@ async function pendingNotices(wallet, attempt) {
   });
 }
 
+// A form without a preview pays at once, so it asks first if a pending call may be the same payment.
+// Returns whether it asked. A repeat cannot pay twice, nor can a call that spends a deposit.
+async function askAboutPending(form, fields, attempt, output) {
+  if (form.dataset.answer !== "receipt" || !fields.wallet || fields.deposit || attempt.wasSent) return false;
+  const notices = await pendingNotices(fields.wallet, attempt);
+  if (!notices.length) return false;
+  const confirm = element("button", { class: "main", "data-confirm": "", form: form.getAttribute("id") }, "Send anyway");
+  show(output, "offer", [headline("Nothing is sent yet."), ...notices, confirm]);
+  return true;
+}
+
 // Clears the error in the form that made a pending call. Once the call has paid, an equal one is a
 // second payment and needs a new key. A cancelled call keeps its key, because it may still pay.
 function closeAttempt(key, isPaid) {
+  for (const output of document.querySelectorAll("output:has([data-pending-notice])")) withdraw(output); // out of date
   for (const form of document.forms) {
-    if (form.querySelector("[data-pending-notice]")) withdraw(form); // its preview is out of date
     if (attempts.get(form)?.key !== key) continue;
     show(outputOf(form), "", []);
     if (!isPaid) continue;
@@ -320,6 +331,8 @@ async function submit(form, button) {
       else await look(form, fields, attempt, output);
       return;
     }
+    if (!button?.hasAttribute("data-confirm") && (await askAboutPending(form, fields, attempt, output))) return;
+    attempt.wasSent = true;
     sent = attempt;
     // Below a new pending call, the result of an earlier Retry would look like that call's.
     if (form.dataset.answer === "receipt") document.getElementById("pending-result")?.replaceChildren();
@@ -364,7 +377,7 @@ document.addEventListener("keydown", (event) => {
 function withdraw(inside) {
   for (const button of inside.querySelectorAll("[data-confirm]")) show(button.closest("output"), "", []);
 }
-document.addEventListener("input", (event) => event.target.form && withdraw(event.target.form));
+document.addEventListener("input", (event) => event.target.form && withdraw(outputOf(event.target.form) ?? event.target.form));
 
 // ---- optional groups, and lists with a row for each item
 

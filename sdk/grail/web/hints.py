@@ -12,7 +12,7 @@ _CANCEL = "Cancel under Pending calls (POST cancel)"
 _WEB_CONTROLS = {
     PENDING_HINT: (
         f"the call is pending, and may still pay. When enough operators can sign, use {_RETRY}: "
-        f"it pays only once. If you no longer want it, use {_CANCEL}"
+        f"it pays only once. If you no longer want it, use {_CANCEL}, where that is offered"
     ),
     "wallet.retry(), or `grail retry`": _RETRY,
     "wallet.give_up(), or `grail give-up`,": _CANCEL,

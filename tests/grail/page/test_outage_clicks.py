@@ -5,6 +5,7 @@ from page_world import Served
 from tabs import expect
 
 import grail
+from grail.errors import Unavailable
 
 pytestmark = pytest.mark.ext
 
@@ -95,3 +96,24 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     pending.get_by_role("button", name="Dismiss").click()
     expect(pending.locator("li")).to_have_count(0)
     assert served.units("alice", "TOK") == 7_000
+
+
+def test_a_form_without_a_preview_asks_before_a_second_payment(served, tab, monkeypatch):
+    publish = served.net.session.publish
+
+    async def lose_answer(tx):
+        await publish(tx)
+        raise Unavailable("the connection broke")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(served.net.session, "publish", lose_answer)
+        served.post("deposit", 503, "before a reload", wallet="alice", sats="100000")
+    tab.goto(served.url + "wallets/alice")
+    tab.locator("form#deposit [name=sats]").fill("100000")
+    tab.locator("form#deposit button").click()
+    result = tab.locator("#pegged")
+    expect(result).to_contain_text("100,000 sats")
+    assert len(served.get("wallets/alice")["deposits"]) == 1
+    result.get_by_role("button", name="Send anyway").click()
+    expect(result).to_contain_text("Done")
+    assert len(served.get("wallets/alice")["deposits"]) == 2

@@ -1,5 +1,6 @@
 """The API lists a wallet's pending calls, and retries or cancels only those that a request names."""
 
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
@@ -167,15 +168,21 @@ def test_cancelling_a_chain_of_dropped_payments_must_name_all_of_them(served):
         assert list_states(served) == {"parent": "cancelling", "child": "cancelling"}
 
 
-def test_a_call_that_paid_without_a_receipt_cannot_be_cancelled(served, monkeypatch):
+@contextmanager
+def lost_answer(served):
     publish = served.net.session.publish
 
     async def lose_answer(tx):
         await publish(tx)
         raise Unavailable("the connection broke")
 
-    with monkeypatch.context() as patch:
+    with pytest.MonkeyPatch.context() as patch:
         patch.setattr(served.net.session, "publish", lose_answer)
+        yield
+
+
+def test_a_call_that_paid_without_a_receipt_cannot_be_cancelled(served):
+    with lost_answer(served):
         swap(served, "first", 503)
     call = list_pending(served)["first"]
     assert (call["state"], call["cancel"]) == ("paid", None)
@@ -201,17 +208,108 @@ def test_only_its_own_wallet_finishes_a_call_from_python(served):
         served.post(button, 409, wallet="alice", txid=call["txid"])
     error = served.post("apps/FUND/preview/pledge", 400, wallet="bob", arguments={"amount": "700"})
     assert "POST retry" in error["hint"]
+    assert "second payment" in served.http.get(served.url).text
     press(served, "retry", call)
     assert fund.state.raised == 700
 
 
-def test_a_peg_in_can_be_retried_but_not_cancelled(served):
-    deposit = served.post("deposit", wallet="bob", sats="100000")
+def interrupt_peg_in(served):
+    deposit = served.post("deposit", wallet="bob", sats="100000")["txid"] + ":0"
     served.net.mine(6)
     with outage(served):
-        served.post("peg-in", 503, "peg", wallet="bob", deposit=f"{deposit['txid']}:0")
-    call = list_pending(served)["peg"]
+        served.post("peg-in", 503, "peg", wallet="bob", deposit=deposit)
+    return deposit, list_pending(served)["peg"]
+
+
+def test_a_peg_in_can_be_retried_but_not_cancelled(served):
+    _, call = interrupt_peg_in(served)
     assert call["cancel"] is None
     served.post("cancel", 409, wallet="bob", txid=call["txid"])
     receipt = press(served, "retry", call)
     assert served.units("bob", "zkBTC") == int(receipt["gets"]["zkBTC"])
+    served.net.mine(7)
+    assert press(served, "retry", call)["earlier"]
+
+
+def test_a_peg_in_with_a_new_key_continues_the_pending_one(served):
+    deposit, call = interrupt_peg_in(served)
+    receipt = served.post("peg-in", key="after a reload", wallet="bob", deposit=deposit)
+    assert (receipt["txid"], list_pending(served)) == (call["txid"], {})
+
+
+def test_an_outdated_peg_in_leads_to_the_recovery_of_its_deposit(served):
+    deposit, call = interrupt_peg_in(served)
+    served.net.mine_to(int(served.get("wallets/bob")["deposits"][0]["recoverable_at"]))
+    assert "POST recover" in press(served, "retry", call, 503)["hint"]
+    served.post("recover", wallet="bob", deposit=deposit)
+    for state in ("conflicted", "failed"):
+        call = list_pending(served)["peg"]
+        assert call["state"] == state
+        assert "deposit" in call["status"]
+        served.net.mine(6)
+
+
+def test_another_wallets_transaction_is_no_paid_call(served):
+    others = [
+        swap(served, "hers", wallet="alice"),
+        served.post("pay", wallet="alice", to="bob", amount="5000"),
+    ]
+    for other in others:
+        for button in ("retry", "cancel"):
+            error = served.post(button, 409, wallet="bob", txid=other["txid"])
+            assert error["error"] == "PendingChanged"
+
+
+@pytest.mark.parametrize("outcome", ["cancelled", "paid"])
+def test_a_dropped_payment_shows_how_its_cancellation_ended(served, outcome):
+    with Nodes(served.net.network) as nodes:
+        served.post("pay", key="rent", wallet="bob", to="alice", amount="5000")
+        nodes.lose(for_good=True)
+        press(served, "cancel", list_pending(served)["rent"])
+        served.net.mine()
+        if outcome == "paid":
+            nodes.reorganise(1)
+        served.net.mine(6)
+        assert list_states(served) == {"rent": outcome}
+
+
+def test_a_call_whose_cancellation_was_dropped_can_be_cancelled_again(served):
+    interrupt_swaps(served, "first")
+    with Nodes(served.net.network) as nodes:
+        for _ in range(2):
+            press(served, "cancel", list_pending(served)["first"])
+            nodes.lose(for_good=True)
+            assert list_states(served) == {"first": "cancellation_dropped"}
+        press(served, "cancel", list_pending(served)["first"])
+        served.net.mine(6)
+        assert list_states(served) == {"first": "cancelled"}
+        assert served.units("bob", "TOK") == 10_000
+
+
+@pytest.mark.parametrize("has_receipt", [False, True])
+def test_a_payment_whose_replacement_was_dropped_has_not_paid(served, has_receipt):
+    payment = {"key": "rent", "wallet": "bob", "to": "alice", "amount": "5000"}
+    with Nodes(served.net.network) as nodes:
+        with lost_answer(served):
+            served.post("pay", 503, **payment)
+        txid = list_pending(served)["rent"]["txid"]
+        if has_receipt:
+            served.post("pay", **payment)
+        served.net.wallet("bob").raise_fee(txid, 20, by="replacement")
+        nodes.lose(for_good=True)
+        assert list_states(served)["rent"] == "dropped"
+        served.post("retry", 409, wallet="bob", txid=txid)
+        press(served, "cancel", list_pending(served)["rent"])
+        served.net.mine(6)
+        assert set(list_states(served).values()) == {"cancelled"}
+
+
+@pytest.mark.parametrize(("action", "count"), [("default", 1), ("ignore", 0)])
+def test_the_warning_of_a_pending_call_follows_filters_for_the_sdk(served, action, count):
+    add_coins_for_a_second_swap(served)
+    interrupt_swaps(served, "first")
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.filterwarnings(action, module=r"grail\.payments")
+        for sats in (2_000, 3_000):
+            served.net.wallet("bob").pay(sats, "alice")
+    assert len(caught) == count

@@ -20,7 +20,7 @@ from grail.page.api.values import (
 )
 from grail.payments import pending_actions
 from grail.payments.flow import NOBODY, flow_of
-from grail.payments.hints import CANCELLATION
+from grail.payments.hints import CANCELLATION, PEG_IN
 from grail.payments.operation import get_idempotency_key
 from grail.payments.pending_calls import (
     CallState,
@@ -36,9 +36,13 @@ from grail.web.api import ApiCall
 
 STATUS_TEXTS = {
     CallState.RUNNING: "In progress.",
-    CallState.PAID: "Paid, although its caller got no receipt.",
+    CallState.PAID: "Paid, although it was interrupted or cancelled.",
     CallState.PENDING: "Interrupted, and may still pay.",
     CallState.DROPPED: "Dropped by the node, and may still pay: the wallet keeps sending it.",
+    CallState.CANCELLATION_DROPPED: (
+        "May still pay: the node dropped the transaction that cancels it. The wallet keeps sending "
+        "that one, or you can cancel again."
+    ),
     CallState.CONFLICTED: (
         "Lost to another transaction, but may still pay until that one is final ({depth}). "
         "If you still want it, cancel it or wait, and then send a new call."
@@ -51,12 +55,23 @@ STATUS_TEXTS = {
     CallState.FAILED: "Lost to another transaction. It has not paid, and never will.",
 }
 
+PEG_IN_STATUS_TEXTS = STATUS_TEXTS | dict.fromkeys(
+    (CallState.CONFLICTED, CallState.FAILED),
+    "Another transaction spent this deposit. Any peg-in of it pays its owner, so check the "
+    "wallet's balance before you deposit again.",
+)
+
 RETRY_LATER_HINT = (
     "the call may still pay. Look at its state under Pending calls; then retry it when enough "
     "operators can sign, or cancel it"
 )
 
 TOO_OLD_HINT = "this transaction is too old for a retry. Cancel it, and then send a new call"
+
+TOO_OLD_PEG_IN_HINT = (
+    "this transaction is too old for a retry. Use the deposit's Peg in (POST peg-in) again. If it "
+    "is too late for that, use Take back (POST recover) after the deposit's delay"
+)
 
 MAX_RECIPIENTS = 3
 """Number of a payment's recipients that its summary names."""
@@ -152,12 +167,13 @@ def to_api_pending(
 
     attempt = call.current
     depth = f"{attempt.status.rival_depth} of {attempt.status.needed} confirmations"
+    texts = PEG_IN_STATUS_TEXTS if attempt.job.what == PEG_IN else STATUS_TEXTS
     return Pending(
         txid=str(call.txid),
         summary=summarize_call(session, attempt.job),
         key=get_idempotency_key(attempt.job.intent),
         state=call.state,
-        status=STATUS_TEXTS[call.state].format(depth=depth),
+        status=texts[call.state].format(depth=depth),
         may_still_pay=call.may_still_pay,
         retry=to_remedy(find_affected_by_retry(call, calls)),
         cancel=to_remedy(find_affected_by_cancel(call, calls, script)),
@@ -188,7 +204,9 @@ async def retry(call: ApiCall, body: RetryRequest) -> Receipt:
     except (Refused, NodeError) as exc:
         # The SDK advises to repeat the original call, but the client may have lost its key.
         is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
-        exc.hint = TOO_OLD_HINT if is_outdated else RETRY_LATER_HINT
+        job = call.session.outbox.pending.get(txid)
+        too_old_hint = TOO_OLD_PEG_IN_HINT if job and job.what == PEG_IN else TOO_OLD_HINT
+        exc.hint = too_old_hint if is_outdated else RETRY_LATER_HINT
         raise
     return await to_api_receipt(wallet, receipt)
 

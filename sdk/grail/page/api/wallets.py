@@ -26,6 +26,8 @@ from grail.page.api.values import (
 )
 from grail.payments import receipt
 from grail.payments.ancestor_fees import size_and_fees
+from grail.payments.hints import PEG_IN
+from grail.payments.operation import get_idempotency_key
 from grail.wallet.payee import has_wallet, namesakes
 from grail.web.api import ApiCall, NotFound
 
@@ -210,10 +212,24 @@ async def peg_in(call: ApiCall, body: OfDeposit) -> Receipt:
     deposit_or_receipt = await _find_deposit_or_receipt(wallet, body.deposit, call.once)
     with collect_warnings() as warnings:
         if isinstance(deposit_or_receipt, PendingDeposit):
+            once = _choose_peg_in_key(wallet, deposit_or_receipt, call.once)
             deposit_or_receipt = await wallet.peg_in(
-                deposit_or_receipt, fee_rate=body.fee_rate, once=call.once
+                deposit_or_receipt, fee_rate=body.fee_rate, once=once
             )
     return await to_api_receipt(wallet, deposit_or_receipt, warnings)
+
+
+def _choose_peg_in_key(
+    wallet: AsyncWallet, deposit: PendingDeposit, once: str | None
+) -> str | None:
+    """Return the key of the deposit's pending peg-in if there is one, else `once`.
+
+    That call reserves the deposit and cannot be cancelled, so no call with another key can succeed.
+    """
+    for job in wallet.session.outbox.find_pending(wallet.script):
+        if job.what == PEG_IN and deposit.coin.outpoint in job.spends:
+            return get_idempotency_key(job.intent)
+    return once
 
 
 async def recover(call: ApiCall, body: OfDeposit) -> Receipt:
