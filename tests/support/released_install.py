@@ -4,13 +4,11 @@ A dependency that has been dropped since comes from the release's lock file.
 """
 
 import fcntl
-import io
 import os
 import shlex
 import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -29,8 +27,10 @@ CRATE = "sdk/native"
 def _unpack(commit: str, folder: Path, *files: str) -> None:
     packed = subprocess.run(["git", "archive", commit, *files], cwd=ROOT, stdout=-1, check=False)
     assert not packed.returncode, f"this clone lacks {commit}: run `git fetch --unshallow`"
-    with tarfile.open(fileobj=io.BytesIO(packed.stdout)) as archive:
-        archive.extractall(folder, filter="data")
+    folder.mkdir(parents=True, exist_ok=True)
+    # Debian 12 has Python 3.11.2, whose tarfile lacks extraction filters.
+    extract = ["tar", "x", "--no-same-owner", "--no-same-permissions"]
+    subprocess.run(extract, input=packed.stdout, cwd=folder, check=True)
 
 
 def install_dropped(folder: Path) -> Path:

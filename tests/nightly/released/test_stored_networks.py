@@ -3,7 +3,6 @@
 import os
 import subprocess
 import sys
-import tarfile
 import tempfile
 from pathlib import Path
 
@@ -35,8 +34,8 @@ def output(*command) -> str:
 
 
 def salvaged(release: str, state: Path) -> Devnet:
-    with tarfile.open(RECORDS / release / "network-stopped.tar.gz") as archive:
-        archive.extractall(state, filter="tar")
+    archive = RECORDS / release / "network-stopped.tar.gz"
+    subprocess.run(["tar", "xzf", archive, "--no-same-owner"], cwd=state, check=True)
     return Devnet.salvage("keep")
 
 
@@ -45,7 +44,9 @@ def verb(line: str, code: int = 0) -> None:
     assert done.returncode == code, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("release", ["e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde"])
+@pytest.mark.parametrize(
+    "release", ["e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde", "d5f78fd"]
+)
 def test_a_stopped_network_starts_signs_and_is_upgraded(release: str, tmp_path: Path) -> None:
     shown = output("sh", RECORDS / release / "open.sh", install(release, tmp_path))
     assert shown.endswith("released network: ok\n")
