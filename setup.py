@@ -1,12 +1,13 @@
 """Builds the Rust crate, and copies the notebooks into the package. See pyproject.toml."""
 
+import os
 import shutil
 from pathlib import Path
 from runpy import run_path
 
 from setuptools import setup
 from setuptools.command.build_py import build_py
-from setuptools_rust import RustExtension
+from setuptools_rust import RustExtension, build_rust
 
 
 class WithNotebooks(build_py):
@@ -21,6 +22,21 @@ class WithNotebooks(build_py):
             shutil.copyfile(path, to)
 
 
+class CachedRust(build_rust):
+    """Reuses the file `CRATE_LIBRARY`, which .ci/run names after the crate's source and tools."""
+
+    def build_extension(self, ext: RustExtension) -> tuple[list[tuple[str, str]], Path | None]:
+        """Build the library, unless the cache has it."""
+        cached = os.environ.get("CRATE_LIBRARY")
+        if not cached:
+            return super().build_extension(ext)
+        if not Path(cached).exists():
+            [(_, built)], _ = super().build_extension(ext)
+            partial = shutil.copy(built, f"{cached}.{os.getpid()}")
+            Path(partial).replace(cached)
+        return [(ext.name, cached)], None
+
+
 crate = RustExtension(
     "grail._native",
     "sdk/native/Cargo.toml",
@@ -28,4 +44,4 @@ crate = RustExtension(
     args=["--locked"],
     debug=False,
 )
-setup(rust_extensions=[crate], cmdclass={"build_py": WithNotebooks})
+setup(rust_extensions=[crate], cmdclass={"build_py": WithNotebooks, "build_rust": CachedRust})

@@ -52,6 +52,10 @@ ROOT = Path(__file__).resolve().parents[1]
 collect_ignore = ["released/records"]
 
 
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    pluginmanager.import_plugin("cpu_report")  # in `pytest_configure`, its option would be too late
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Say that the compiled crate is older than its source, before tests fail in odd ways."""
     # On Python 3.14 Hypothesis warns of its own generator, whose owner `gc.freeze` has hidden.

@@ -5,6 +5,7 @@ import pkgutil
 
 import first_drafts
 import pytest
+from rotation import rotate
 
 import grail
 
@@ -17,7 +18,7 @@ def simulated(name):
     return sim
 
 
-@pytest.mark.parametrize("name", SLOW_TO_COMPILE)
+@pytest.mark.parametrize("name", NAMES)
 def test_the_story_holds(name):
     simulated(name)  # the story has the assertions
 
@@ -25,8 +26,8 @@ def test_the_story_holds(name):
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=pytest.mark.nightly if name in SLOW_TO_COMPILE else ())
-        for name in NAMES
+        *rotate(name for name in NAMES if name not in SLOW_TO_COMPILE),
+        *(pytest.param(name, marks=pytest.mark.nightly) for name in SLOW_TO_COMPILE),
     ],
 )
 def test_the_story_holds_and_the_app_compiles(name):

@@ -8,6 +8,7 @@ from itertools import combinations, product
 import pytest
 from effects import EFFECTS
 from pairs import STATES, WAYS, Table, pairs, triples
+from rotation import rotate
 
 pytestmark = pytest.mark.devnet
 
@@ -18,7 +19,7 @@ def table():
         yield opened
 
 
-@pytest.mark.parametrize("effect", EFFECTS, ids=str)
+@pytest.mark.parametrize("effect", rotate(EFFECTS), ids=str)
 def test_each_cell_tells_the_truth_or_is_refused_before_it_pays(table, effect):
     assert "works" in table.check_all(effect, pairs(effect))
 

@@ -1,0 +1,75 @@
+"""A plugin that prints the CPU time of each test file, and compares the sum with `--cpu-budget`.
+
+A budget fails nothing, because machines differ. It makes the growth of a tier visible.
+A child process counts once it has been waited for, so a detached devnet does not count.
+"""
+
+import os
+from collections import Counter
+
+import pytest
+
+COLLECTION = "(imports and collection)"
+MIN_SECONDS = 2
+"""Cheaper files share one line."""
+
+
+def pytest_addoption(parser):
+    parser.addoption(
+        "--cpu-budget",
+        type=float,
+        metavar="MINUTES",
+        help="print the CPU time of each test file, and compare the sum with this budget",
+    )
+
+
+def pytest_configure(config):
+    if (minutes := config.getoption("cpu_budget")) is not None:
+        config.pluginmanager.register(CpuReport(minutes))
+
+
+def format_report(seconds_by_file, budget_minutes):
+    rows = [row for row in seconds_by_file.most_common() if row[1] >= MIN_SECONDS]
+    if cheap := [seconds for seconds in seconds_by_file.values() if seconds < MIN_SECONDS]:
+        rows.append((f"({len(cheap)} cheaper files)", sum(cheap)))
+    minutes = seconds_by_file.total() / 60
+    verdict = "OVER" if minutes > budget_minutes else "within"
+    return [
+        *(f"{seconds:7.1f} s  {file}" for file, seconds in rows),
+        f"CPU time: {minutes:.1f} minutes, {verdict} the budget of {budget_minutes:g}",
+    ]
+
+
+class CpuReport:
+    """Measures in the process that runs a test. The test's report carries the result to xdist."""
+
+    def __init__(self, budget_minutes):
+        self.budget_minutes = budget_minutes
+        self.seconds_by_file = Counter()
+        self.unreported = {}
+        self.last_reading = 0.0
+
+    def charge(self, file):
+        times = os.times()
+        reading = times.user + times.system + times.children_user + times.children_system
+        self.unreported[file] = reading - self.last_reading
+        self.last_reading = reading
+
+    def pytest_collection_finish(self):
+        self.charge(COLLECTION)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(self, item, call):
+        report = yield
+        if call.when == "teardown":
+            self.charge(item.nodeid.partition("::")[0])
+            report.cpu_seconds = self.unreported
+            self.unreported = {}
+        return report
+
+    def pytest_runtest_logreport(self, report):
+        self.seconds_by_file.update(getattr(report, "cpu_seconds", {}))
+
+    def pytest_terminal_summary(self, terminalreporter):
+        for line in format_report(self.seconds_by_file, self.budget_minutes):
+            terminalreporter.write_line(line)

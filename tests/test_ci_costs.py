@@ -1,0 +1,102 @@
+"""CI reports its CPU time, and leaves out only the work that it may."""
+
+import os
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+import pytest
+from cpu_report import format_report
+from rotation import rotate
+
+ROOT = Path(__file__).resolve().parents[1]
+
+
+def write_script(path, body):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{body}\n")
+    path.chmod(0o700)
+
+
+@pytest.fixture
+def run_ci(tmp_path):
+    """Run the real `.ci/run` and Makefile with fake tools, which log the crate's builds and tests."""
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    shutil.copy(ROOT / "Makefile", tmp_path)
+    fakes = ".venv/bin/python .venv/bin/ruff .venv/bin/mypy .tools/bin/uv bin/rustc bin/cc bin/c++"
+    sources = "sdk/native/src/lib.rs sdk/native/Cargo.lock uv.lock setup.py tests/test_other.py"
+    for name in f"{fakes} {sources}".split():
+        write_script(tmp_path / name, "")
+    write_script(tmp_path / "bin/cargo", '[ "$1" != test ] || { echo test >>log; [ -z "$FAIL" ]; }')
+    write_script(
+        tmp_path / ".ci/setup",
+        '[ -z "$CRATE_LIBRARY" ] || [ -e "$CRATE_LIBRARY" ] || echo build | tee "$CRATE_LIBRARY" >>log',
+    )
+    subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
+
+    def run_ci(**variables):
+        env = {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}", "HOME": str(tmp_path)} | variables
+        (tmp_path / "log").write_text("")
+        result = subprocess.run([tmp_path / ".ci/run"], env=env, check=False)
+        assert bool(result.returncode) == ("FAIL" in variables)
+        return (tmp_path / "log").read_text().split()
+
+    return run_ci
+
+
+def test_an_unchanged_crate_is_tested_until_it_passes(run_ci, tmp_path):
+    assert run_ci(FAIL="1") == ["build", "test"]
+    assert run_ci() == ["test"]
+    write_script(tmp_path / "tests/test_other.py", "echo changed")
+    assert run_ci() == []
+    assert run_ci(RUSTFLAGS="-Copt-level=1") == ["build", "test"]
+
+
+@pytest.mark.parametrize(
+    "file",
+    [
+        "sdk/native/src/lib.rs",
+        "sdk/native/src/new.rs",
+        "sdk/native/Cargo.lock",
+        "uv.lock",
+        "setup.py",
+        "bin/rustc",
+        "bin/c++",
+    ],
+)
+def test_a_changed_crate_lock_file_or_toolchain_builds_and_tests_again(run_ci, tmp_path, file):
+    run_ci()
+    write_script(tmp_path / file, "echo changed")
+    assert run_ci() == ["build", "test"]
+
+
+def test_each_rotating_case_is_in_one_third(monkeypatch):
+    def list_cases_in_ci(setting):
+        monkeypatch.setenv("ROTATION", setting)
+        return "".join(next(iter(case.values)) for case in rotate("abcdefg") if not case.marks)
+
+    thirds = [list_cases_in_ci(part) for part in "012"]
+    assert thirds == ["adg", "be", "cf"]
+    assert list_cases_in_ci("all") == "abcdefg"
+    with pytest.raises(pytest.UsageError):
+        list_cases_in_ci("3")
+
+
+def test_the_cpu_report_sorts_files_and_sums_the_cheap_ones():
+    *rows, total = format_report(Counter(a=1, b=28, c=90, d=1), budget_minutes=3)
+    assert [float(row.split()[0]) for row in rows] == [90, 28, 2]
+    assert "2.0 minutes, within" in total
+
+
+def test_an_exceeded_budget_is_printed_and_fails_nothing(tmp_path):
+    (tmp_path / "test_costly.py").write_text(
+        "import os\ndef test_child(): os.times = lambda: os.times_result((0, 0, 600, 0, 0))\n"
+    )
+    env = os.environ | {"PYTHONPATH": str(ROOT / "tests/support")}
+    env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+    command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "-pcpu_report", "--cpu-budget=9"]
+    output = subprocess.check_output(command, cwd=tmp_path, env=env, text=True)
+    assert " s  test_costly.py\n" in output
+    assert "10.0 minutes, OVER" in output
