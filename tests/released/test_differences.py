@@ -13,6 +13,10 @@ import released_inputs
 from compat import SUBJECTS
 from compat.differences import between, changed
 from compat.facts import facts_of
+from compat.fixed_keys import fixed_keys
+
+import grail
+from grail.contract.key_cache import Cache
 
 Name = type("Name", (str,), {"__module__": "grail.names"})
 
@@ -73,6 +77,16 @@ def test_a_reason_covers_exactly_its_differences(fees, passes, tmp_path, monkeyp
     monkeypatch.setattr(released_inputs, "cached", lambda version, *_: answers[version])
     options = Namespace(seed="0", new="today")
     assert released_inputs.check("verbs", [{}] * 3, "old", options) == passes
+
+
+def test_two_runs_build_the_same_transactions(tmp_path):
+    def transfer_token():
+        with fixed_keys(Cache(tmp_path)), grail.local(1, 1, proofs=False, automine=True) as net:
+            alice = net.wallet("alice")
+            receipt = alice.transfer(alice.issue(100, "A").token, 5, net.wallet("bob"))
+            return net.zkbtc, receipt.txid
+
+    assert transfer_token() == transfer_token()
 
 
 def test_each_reason_names_a_subject_and_a_compared_release():

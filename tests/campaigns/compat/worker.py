@@ -10,6 +10,9 @@ from functools import partial
 from random import Random
 
 from compat.facts import attempt
+from compat.fixed_keys import fixed_keys
+from grail.contract.key_cache import Cache
+from grail.storage.private_files import cache_root
 
 
 def answer(subject, case):
@@ -30,5 +33,6 @@ if __name__ == "__main__":
         lines = module.inputs(Random(sys.argv[2]))
     else:
         lines = (answer(module, json.loads(line)) for line in sys.stdin.readlines())
-    for line in lines:
-        print(json.dumps(line), flush=True)
+    with fixed_keys(Cache(cache_root() / "released/answers")):
+        for line in lines:
+            print(json.dumps(line), flush=True)
