@@ -28,7 +28,7 @@ from public_tests import Reader, definitions
 
 ROOT = Path(__file__).resolve().parents[2]
 
-RELEASES = ("43f0cde", "82f2060", "7af970e")
+RELEASES = ("d5f78fd", "43f0cde", "82f2060")
 """The newest first. A test that several have unchanged runs only with the first."""
 
 PACKAGES = ("sdk", "enclave", "devnet")

@@ -7,10 +7,12 @@ import inspect
 import json
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
 
 import pytest
 from released_pickles import RECORDS, apps_of
+from released_tests import RELEASES, read_offered
 
 import grail
 from grail.apps.batch.rules import Exchange
@@ -67,13 +69,25 @@ USERS = ("grail.apps.", "grail.bitcoin.", "grail.contract.", "grail.exchange.", 
 """No name of these packages may be removed."""
 
 
-@pytest.mark.parametrize("release", ["e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde"])
+@pytest.mark.parametrize(
+    "release", ["e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde", "d5f78fd"]
+)
 def test_the_surface_of_a_release(release: str) -> None:
     command = [sys.executable, "-B", "surface.py", "check", f"../{release}/surface.json"]
     done = subprocess.run(
         command, cwd=RECORDS / "e46c316", capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_last_record_has_the_names_of_the_reference_and_the_manual() -> None:
+    """A recorder that looks for pages in the wrong folder finds no names, and raises no error."""
+    last, previous = (
+        Counter(each["offered"] for each in read_offered(release).values())
+        for release in RELEASES[:2]
+    )
+    for source in ("exported", "imported", "reference"):
+        assert last[source] > 0.9 * previous[source], source
 
 
 def test_the_same_class_has_the_same_id() -> None:

@@ -20,6 +20,7 @@ CORRECTED: dict[str, set[str]] = {
     "7af970e": set(),
     "82f2060": set(),
     "43f0cde": set(),
+    "d5f78fd": set(),
 }
 """The classes whose rules a fix has corrected since that release, as `file:Class`."""
 
@@ -50,9 +51,9 @@ def run():
     [
         *(
             pytest.param(each, marks=nightly)
-            for each in ("0729742", "e46c316", "cb63ad4", "7af970e", "82f2060")
+            for each in ("0729742", "e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde")
         ),
-        "43f0cde",
+        "d5f78fd",
     ],
 )
 def test_the_program_of_a_release_runs(run, release: str) -> None:
@@ -61,7 +62,7 @@ def test_the_program_of_a_release_runs(run, release: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "release", [pytest.param("cb63ad4", marks=nightly), "7af970e", "82f2060", "43f0cde"]
+    "release", [pytest.param("cb63ad4", marks=nightly), "7af970e", "82f2060", "43f0cde", "d5f78fd"]
 )
 def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
     done = run(release, "ids.py", "check", ".")
@@ -70,7 +71,7 @@ def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
     assert other == CORRECTED[release]
 
 
-@pytest.mark.parametrize("release", ["7af970e", "82f2060", "43f0cde"])
+@pytest.mark.parametrize("release", ["7af970e", "82f2060", "43f0cde", "d5f78fd"])
 def test_the_pickled_simulation_of_a_release_goes_on(run, release: str) -> None:
     done = run(release, "pickled.py", "check")
     assert done.stdout.endswith("released simulation: ok\n"), done.stdout + done.stderr

@@ -35,6 +35,7 @@ CELLS = {
     "7af970e": ["7af970e/apps.py", "43f0cde/constants.py"],
     "82f2060": ["82f2060/apps.py"],
     "43f0cde": ["43f0cde/apps.py"],
+    "d5f78fd": ["d5f78fd/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -107,6 +108,8 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         shelf = deploy(apps.Shelf)
         rate = shelf.state.terms[1].rate
         yield alice.use(shelf.put(terms, apps.Option.INSURED)).returned, rate + 5
+    if apps := cells.get("d5f78fd/apps.py"):
+        yield alice.use(deploy(apps.Desk).trade(apps.Offer(apps.Side.SELL, 81))).returned, 9
 
 
 def _read_fields(app: type) -> None:

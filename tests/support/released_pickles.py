@@ -307,6 +307,30 @@ def check_classes() -> Iterator[tuple[str, object]]:
         yield "replay", sim.replay(net)
 
 
+def use_cheats_and_invariants() -> Iterator[tuple[str, object]]:
+    apps = apps_of("d5f78fd")
+    sim = grail.simulate(invariants=True)
+    alice = sim.wallet("alice")
+    capped = alice.deploy(apps.Capped(asset=alice.issue(1, "USD").token))
+    sim.mint("USD", 999, alice)
+    sim.set(capped, cap=500)
+    yield "state after set", capped.state
+    try:
+        alice.use(capped.deposit(501))
+    except grail.InvariantBroken as error:
+        yield "broken invariant", error
+    permits = alice.deploy(apps.Permits(signer=alice.public_key(apps.Permits)))
+    permit = alice.sign(permits, apps.Permit(apps.Offer(apps.Side.SELL, 7), 0))
+    yield "signed record", permit
+    yield "receipt with a signed record", alice.use(permits.submit(permit))
+
+
+def inspect_operators() -> Iterator[tuple[str, object]]:
+    with grail.local(1, 1, proofs=False, attested=True) as net:
+        yield "operators", net.operators()
+        yield "attestation", net.attestation("operator-01")
+
+
 def only_on_a_chain(net) -> Iterator[tuple[str, object]]:
     alice = net.wallet("alice")
     yield "deposit", (deposit := alice.deposit(1_000_000))
@@ -366,6 +390,9 @@ def record() -> dict[str, tuple[bytes, object]]:
         keep("simulation", only_in_a_simulation(sim))
     if hasattr(grail, "verify"):
         keep("checks", check_classes())
+    if hasattr(grail, "InvariantBroken"):
+        keep("simulation", use_cheats_and_invariants())
+        keep("chain", inspect_operators())
     return kept
 
 

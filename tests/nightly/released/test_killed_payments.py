@@ -1,4 +1,4 @@
-"""A wallet and a keeper of 0.7.0 are killed during a payment, and today's version retries it."""
+"""A wallet and a keeper of a release are killed during a payment, and today's version retries it."""
 
 import signal
 import subprocess
@@ -29,8 +29,9 @@ def net(monkeypatch):
             yield connection
 
 
-def test_each_payment_is_made_once_although_names_have_changed(net, tmp_path):
-    python = install("43f0cde6", tmp_path) / "python"
+@pytest.mark.parametrize("release", ["43f0cde", "d5f78fd"])
+def test_each_payment_is_made_once_although_names_have_changed(net, tmp_path, release):
+    python = install(release, tmp_path) / "python"
 
     def run_release(*arguments):
         return subprocess.run([python, killed_payer.__file__, *arguments], check=False).returncode

@@ -1,0 +1,56 @@
+"""Records the names, subcommands, routes and fixtures that a release offers.
+
+    python released_surface.py CLONE tests/released/records/COMMIT/surface.json
+
+Run it once, with the Python of that release. It uses records/e46c316/surface.py, which never
+changes, and so looks for pages where 0.3.0 had them.
+"""
+
+import importlib.util
+import sys
+import warnings
+from pathlib import Path
+from types import SimpleNamespace
+
+SURFACE = Path(__file__).resolve().parents[1] / "released/records/e46c316/surface.py"
+MANUAL = ("tutorials", "how-to", "reference", "explanation")
+
+
+def list_reference_names(clone):
+    """Return the names of the API reference as `module:name`, and their modules."""
+    lines = (clone / "docs/reference/names.txt").read_text(encoding="utf-8").splitlines()
+    pairs = [line.rsplit(".", 1) for line in lines if not line.startswith(" ")]
+    assert pairs, "docs/reference/names.txt has no names"
+    return {module for module, _ in pairs} | {f"{module}:{name}" for module, name in pairs}
+
+
+def list_pages(clone):
+    pages = list(clone.glob("docs/*.md"))
+    for folder in MANUAL:
+        in_folder = list(clone.glob(f"docs/{folder}/*.md"))
+        assert in_folder, f"docs/{folder} has no pages"
+        pages += in_folder
+    return pages
+
+
+def record(clone):
+    spec = importlib.util.spec_from_file_location("surface", SURFACE)
+    surface = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(surface)
+
+    def glob(pattern):
+        return list_pages(clone) if pattern == "docs/*.md" else clone.glob(pattern)
+
+    offered = dict.fromkeys(list_reference_names(clone), "reference")
+    offered |= dict.fromkeys(surface.imported(SimpleNamespace(glob=glob)), "imported")
+    offered |= {f"grail:{name}": "exported" for name in surface.find("grail:__all__")}
+    surface.python = lambda _: {
+        name: {"offered": source, **surface.described(surface.find(name))}
+        for name, source in sorted(offered.items())
+    }
+    return surface.write(clone)
+
+
+if __name__ == "__main__":
+    warnings.simplefilter("ignore")
+    Path(sys.argv[2]).write_text(record(Path(sys.argv[1])) + "\n", encoding="utf-8")
