@@ -236,7 +236,13 @@ def test_a_verb_that_is_stopped_says_so_once(monkeypatch, capsys) -> None:
     assert (caught.value.code, capsys.readouterr().err.count("stopped")) == (130, 1)
 
 
-STARTING = {"grail devnet up", "grail devnet salvage", "grail init", "grail notebooks"}
+STARTING = {
+    "grail devnet list",
+    "grail devnet up",
+    "grail devnet salvage",
+    "grail init",
+    "grail notebooks",
+}
 """Verbs that need nothing to succeed: tests of their own run them."""
 
 
