@@ -389,7 +389,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
     def serve_requests(self) -> None:
         """Perform the actions that other processes have requested. The manager calls this."""
         handlers = {
-            "restart": lambda name: self.restart(str(name)),
+            # The requester waits until operators can sign, so that other requests need not.
+            "restart": lambda name: self._start_dead_processes(str(name)),
             "join": lambda count: self._add_operators(int(count), lambda _: None),
             "retire": lambda names: self.retire(*map(str, names)),
         }

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from grail.display import notebook
 from grail.errors import InvalidInput
 from grail_devnet.network import clusters, partitions
 from grail_devnet.network.equivocator import Equivocated, equivocate
 from grail_devnet.network.handle import DevnetHandle
 from grail_devnet.network.impostor import attempt
 from grail_devnet.network.impostor_link import CHANGED, TurnedAway
+from grail_devnet.network.readiness import READY_SECONDS, wait_for_signers
 from grail_devnet.network.restart import restart
 
 
@@ -38,12 +40,26 @@ class FaultControls(DevnetHandle):
         self.kill(zone)
 
     def restart(self, name: str) -> None:
-        """Start a killed operator, zone or Bitcoin node again, and wait until it answers.
+        """Start a killed operator, zone or Bitcoin node again, and wait until operators can sign.
+
+        If no quorum is possible yet, as after a full outage, this waits only until the restarted
+        processes answer. If an operator still cannot sign after a minute, a note names it.
 
         The name `nsm` restarts the security modules. An operator has the same key as before, and
         the node has its old chain. Transactions in the node's mempool are lost. Raises
         `InvalidInput` if everything with this name runs already.
         """
+        self._start_dead_processes(name)
+        lagging = self._portal.call(
+            wait_for_signers, self.file, self.backend, self.node.inner, self.configuration
+        )
+        if lagging:
+            notebook.note(
+                f"{name} runs, but {', '.join(lagging)} cannot sign after {READY_SECONDS:.0f} s. "
+                f"Look for the cause: grail devnet logs {lagging[0]} --name {self.file.name}"
+            )
+
+    def _start_dead_processes(self, name: str) -> None:
         if self._is_manager:
             self._portal.call(restart, self.backend, self.file, self._resolve_node_names(name))
         else:

@@ -24,3 +24,15 @@ def partition_operators(file: NetworkFile, groups: Iterable[Iterable[str]]) -> N
         blocked_urls = sorted(url for name, url in urls.items() if name not in group)
         for name in group:
             write_private(StateFolder(file.folder).cut(name), json.dumps(blocked_urls).encode())
+
+
+def list_groups(file: NetworkFile) -> list[frozenset[str]]:
+    """Return the names of the operators in each group. Without a partition, there is one group."""
+    groups = set()
+    for operator in file.operators:
+        try:
+            blocked_urls = json.loads(StateFolder(file.folder).cut(operator.name).read_bytes())
+        except FileNotFoundError:
+            continue  # no partition, or the operator joined later and belongs to every group
+        groups.add(frozenset(peer.name for peer in file.operators if peer.url not in blocked_urls))
+    return [*groups] or [frozenset(operator.name for operator in file.operators)]
