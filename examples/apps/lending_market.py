@@ -297,7 +297,8 @@ class Market(grail.PooledApp):
     def owners_keep_their_coins(self, step: Step) -> bool:
         """Only the owner takes from a covered account; others liquidate only an unhealthy one."""
         if step.action == "withdraw_without_debt":
-            return step.sender == step.args.account.owner and sum(step.args.account.borrowed) == 0
+            account = step.args.account
+            return bool(step.sender == account.owner and sum(account.borrowed) == 0)
         if step.action not in {"withdraw", "borrow", "liquidate"}:
             return True
         args, was = step.args, step.args.account
