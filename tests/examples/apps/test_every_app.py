@@ -20,7 +20,8 @@ def test_the_audit_is_clean(name):
     unnoticed = [finding.rule.text for finding in audit.unnoticed]
     expected = "", (), NO_PROMISE_NEEDS.get(name, [])
     assert (audit.broken, audit.unused, unnoticed) == expected, str(audit)
-    assert not audit.losses, str(audit)
+    # The gallery's README describes the rounding loss of the stable swap.
+    assert bool(audit.losses) == (name == "stable_swap"), str(audit)
 
 
 @pytest.mark.nightly
