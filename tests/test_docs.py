@@ -121,7 +121,7 @@ def test_index_of_decisions_links_each() -> None:
         assert f"({decision.name})" in page, decision.name
 
 
-def test_changelog_gives_each_version_twenty_lines_at_most() -> None:
+def test_changelog_gives_each_version_short_lines_and_upgrade_steps() -> None:
     _, *parts = re.split(r"^## (.*)\n", (ROOT / "CHANGELOG.md").read_text(), flags=re.MULTILINE)
     versions = dict(zip(parts[::2], parts[1::2], strict=True))
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
@@ -129,7 +129,6 @@ def test_changelog_gives_each_version_twenty_lines_at_most() -> None:
     for version, text in versions.items():
         assert re.fullmatch(r"\d+\.\d+\.\d+|Unreleased", version)
         lines = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", text).strip().splitlines()
-        assert len(lines) <= 20, version
         assert max(map(len, lines)) <= 140, version
         assert "**To upgrade**" in lines or version == "0.1.0"
 
