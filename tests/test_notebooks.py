@@ -189,6 +189,25 @@ def test_the_four_parts(shown: Callable[[str], Run]) -> None:
     assert "image/png" in run.outputs
 
 
+@pytest.mark.nightly
+def test_each_cell_of_the_four_parts_runs_twice_and_leaves_no_devnet(tmp_path: Path) -> None:
+    import nbformat
+    from nbclient import NotebookClient
+
+    book = nbformat.read(FOLDER / "05_the_four_parts.ipynb", as_version=4)
+    sources = [cell.source for cell in book.cells if cell.cell_type == "code"]
+    # An edited cell without an id counts as a new one, so the SDK does not close its networks.
+    sources = [f"{source}\n# run {run}" for source in sources for run in (1, 2)]
+    sources.append(
+        "import os\n"
+        "from grail_devnet.network.listing import list_devnets\n"
+        "assert os.getpid() not in [entry.pid for entry in list_devnets()]"
+    )
+    book.cells = [nbformat.v4.new_code_cell(source) for source in sources]
+    resources = {"metadata": {"path": str(tmp_path)}}
+    NotebookClient(book, timeout=300, kernel_name="python3", resources=resources).execute()
+
+
 def amm_with(trades: int, folder: Path) -> Run:
     """Run the AMM's notebook, and check what it shows with any number of trades."""
     path = folder / AMM.name
