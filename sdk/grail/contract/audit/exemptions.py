@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from grail.contract.audit.boundaries import find_rejection
-from grail.contract.audit.invariant import Step, has_worth_method, shares_keep_their_worth
+from grail.contract.audit.invariant import has_worth_method
 from grail.contract.audit.leaves import NUMBER_TYPES
 from grail.contract.audit.named_values import ZOE
 from grail.contract.audit.simulation import AuditChain
@@ -28,8 +28,6 @@ from grail.contract.audit.steps import (
 )
 from grail.contract.held import actions_of
 from grail.contract.values import Owner
-
-LARGE_MINT = 10**6
 
 
 @dataclass(frozen=True)
@@ -163,19 +161,6 @@ def _has_no_shareholder(flagged: FlaggedStep) -> bool:
     return not _count_shares(flagged.chain, flagged.node.state) and flagged.is_entitled()
 
 
-def _is_rounding_of_large_mint(flagged: FlaggedStep) -> bool:
-    """An iterative formula may be off by a share. Rounding the wrong way shows in small mints."""
-    chain = flagged.chain
-    before, after = map(chain.get_visible_state, (flagged.node.state, flagged.result.state))
-    if _count_shares(chain, after) - _count_shares(chain, before) < LARGE_MINT:
-        return False
-    fields = list(after.pool.fields)
-    fields[chain.names[0].index("shares")] -= 1
-    rounded = replace(after, pool=after.pool._replace(fields=tuple(fields)))
-    step = Step(chain, flagged.step, before, rounded, flagged.result)
-    return shares_keep_their_worth(chain.app, step)
-
-
 def _is_reward_token(flagged: FlaggedStep) -> bool:
     chain = flagged.chain
     is_share = chain.layout.code.uses("burn", "burn_share", "mint_share", "buy_shares")
@@ -263,11 +248,6 @@ EXEMPTIONS = (
     Exemption("owners_keep_the_pool", "rewards that the owners have funded", _is_funded_reward),
     Exemption("owners_keep_their_role", "when a bidder's role expires", _is_end_of_bought_role),
     Exemption("shares_keep_their_worth", "changes while nobody holds a share", _has_no_shareholder),
-    Exemption(
-        "shares_keep_their_worth",
-        f"rounding by one share in a mint of {LARGE_MINT:,} or more",
-        _is_rounding_of_large_mint,
-    ),
     Exemption(
         "shares_keep_their_worth", "the value of a token that is never redeemed", _is_reward_token
     ),
