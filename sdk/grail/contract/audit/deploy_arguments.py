@@ -14,7 +14,7 @@ from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput, Value
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import ListType
-from grail.contract.held import FIELD_CLASSES, Pooled, fields_of, maps_of, several_of
+from grail.contract.held import FIELD_CLASSES, defaults_of, maps_of, several_of
 from grail.contract.signed.keys import PublicKey
 from grail.contract.values import NOBODY, OracleKey, Token
 from grail.errors import InvalidInput
@@ -54,24 +54,29 @@ class DeployArguments:
 
 def _convert_argument(chain: AuditChain, name: str, value: object) -> dict[str, Value]:
     types: dict[str, Any] = {**chain.types[0], **chain.types_of(DEPLOY)}
-    lists = several_of(chain.app)
+    lists = {n: field for n, field in several_of(chain.app).items() if ... in field.start}
     maps = maps_of(chain.app)
+    defaults = defaults_of(chain.app)
     hidden = {
-        *fields_of(Pooled),
+        *defaults,
         *(item for list_field in lists.values() for item in list_field.names),
         *(field for app_map in maps.values() for field in app_map.fields),
     }.difference(chain.types_of(DEPLOY))
     names = [*(each for each in types if each not in hidden), *lists, *maps]
     if name not in names:
         raise InvalidInput(
-            f"{chain.app.__name__} has no such field, and start has no such parameter",
-            hint=f"it has: {', '.join(names) or 'none'}",
+            f"{chain.app.__name__} takes no such argument at its deployment",
+            hint=f"it takes: {', '.join(names) or 'none'}",
         )
     if name not in lists:
         return {name: _convert_value(chain, types.get(name), value)}
     fields = lists[name].names
     items = zip(fields, _read_items(value, [len(fields)]), strict=True)
-    return {field: _convert_value(chain, types[field], item) for field, item in items}
+    return {
+        field: _convert_value(chain, types[field], item)
+        for field, item in items
+        if field not in defaults
+    }
 
 
 def _convert_value(chain: AuditChain, type_: Any, value: object) -> Any:

@@ -7,7 +7,7 @@ exception is an unpaid trade, which contradicts the class's own `Trades`.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from itertools import cycle, islice, pairwise
 from random import Random
@@ -76,7 +76,7 @@ class LossFinder:
 
     def confirm_loss(self, name: str, steps: Sequence[StepInput]) -> Loss | None:
         """Return the simplified loss, if these steps fail the check `name`."""
-        measures = {
+        measures: dict[str, Callable[[Moves], int]] = {
             PROFIT: self._measure_profit,
             REPEAT: self._measure_repeat,
             UNPAID: lambda moves: _measure_gain(moves[-1].gets),

@@ -11,7 +11,8 @@ from textwrap import fill, indent
 from typing import Any
 
 from grail.contract.audit.rules import Rule
-from grail.display import Cell, Html, Renderable, escaped, html_table, tag, text_table
+from grail.display import Cell, Html, Renderable, html_table, tag, text_table
+from grail.errors import escaped
 
 NOTHING = "no promise breaks: the rule is not needed, or an invariant is missing"
 """The status in `Finding.without` of a rule that no check covers. Pickles and JSON have it."""

@@ -248,7 +248,7 @@ def test_deploy_arguments_let_the_search_reach_that_rule():
 
 
 def test_a_loss_keeps_the_given_deploy_arguments():
-    body = TAP + "rates: list[U64] = [...] * 2\nboss: Owner | None\ntilt: I64 = 0\non: bool\n"
+    body = TAP + "rates: list[U64] = [...] * 2\nboss: Owner | None\ntilt: I64\non: bool\n"
     deploy = {"stock": 12_345, "rates": [71, 83], "boss": "carol", "tilt": -17, "on": True}
     loss = run_audit(body, deploy=deploy).losses[0]
     for value in ("stock=12,345", "71", "83", "boss=carol", "tilt=-17"):
