@@ -9,6 +9,10 @@ from grail import SATS, U64, Map, Owner, Set, action, invariant
 from grail.simulation.invariants.overlays import add_layer
 
 
+def read_credit(credit, who):
+    return credit[who][1]
+
+
 class Club(grail.PooledApp):
     credit: Map[Owner, Map[U64, U64]] = Map()
     members: Set[Owner] = Set()
@@ -31,6 +35,8 @@ class Club(grail.PooledApp):
     def the_sender_is_served(self, step):
         who = step.sender
         assert self.credit[who][1] == -step.has_got(who)[-1] >= step.before.credit[who].get(1, 0)
+        credit = self.credit
+        assert read_credit(credit, who=who) == credit[who][1]
         assert (who in self.members) == bool(step.action)
         for card in step.opened(self.Card):
             assert step.allows(who, "leave", card=card)

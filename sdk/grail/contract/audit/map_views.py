@@ -7,6 +7,7 @@ from collections.abc import Set as AbstractSet
 from functools import cached_property
 from typing import Any, Self
 
+from grail.contract.audit.view_values import is_optional_type
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
 from grail.contract.plain.maps import Content
@@ -133,6 +134,7 @@ class LazyEntries:
     """A proxy of a `PlainMap` or a `PlainSet`, which is built when more than a lookup needs it.
 
     A lazy subclass of `dict` would be wrong: Python's C code reads a dict's storage directly.
+    Such code rejects a proxy, so the evaluator gives it the result of `unwrap_map`.
     """
 
     def __init__(self, decoder: MapDecoder, encode: Encode, level: int, prefix: Numbers) -> None:
@@ -142,6 +144,12 @@ class LazyEntries:
         self._prefix = prefix
         self._is_nested = decoder.has_inner_maps(level)
         self.key_types = decoder.get_key_types(level)
+
+    @property
+    def may_hold_none(self) -> bool:
+        """Whether a value of this map may be None."""
+        declared = self._decoder.declared
+        return not self._is_nested and any(map(is_optional_type, declared.values))
 
     @cached_property
     def _entries(self) -> Any:
@@ -250,3 +258,10 @@ class LazyMap(LazyEntries):
 
 # Its mixin methods would be wrong here, since they expect a `KeyError` for a missing key.
 MutableMapping.register(LazyMap)
+
+LAZY_TYPES = frozenset({LazyMap, LazySet})
+
+
+def unwrap_map(value: Any) -> Any:
+    """Return the real dict or set of a proxy, and any other value as it is."""
+    return value._entries if type(value) in LAZY_TYPES else value  # noqa: SLF001 -- this module's class

@@ -13,9 +13,14 @@ from grail.contract.values import Id, Number, Text, text_number
 
 
 class TextValue(str):
-    """A string of the app. It also equals its stored number, which released versions gave."""
+    """A string of the app. It also compares as its stored number, which released versions gave."""
 
     __slots__ = ()
+
+    @property
+    def text(self) -> str:
+        """The plain string."""
+        return str(self)
 
     def __int__(self) -> int:
         return text_number(str(self), MAX_LONG_TEXT)
@@ -25,6 +30,18 @@ class TextValue(str):
 
     def __ne__(self, other: object) -> bool:
         return not self == other
+
+    def __lt__(self, other: str | int) -> bool:
+        return int(self) < other if isinstance(other, int) else super().__lt__(other)
+
+    def __le__(self, other: str | int) -> bool:
+        return int(self) <= other if isinstance(other, int) else super().__le__(other)
+
+    def __gt__(self, other: str | int) -> bool:
+        return int(self) > other if isinstance(other, int) else super().__gt__(other)
+
+    def __ge__(self, other: str | int) -> bool:
+        return int(self) >= other if isinstance(other, int) else super().__ge__(other)
 
     __hash__ = str.__hash__
 
@@ -55,6 +72,11 @@ def decode_view_value(chain: AuditChain, type_: Any, number: int) -> Any:
     if issubclass(type_, Text):
         return TextValue(get_scalar(type_.__name__).to_python(number))
     return chain.decode_value(type_, number)
+
+
+def is_optional_type(type_: Any) -> bool:
+    """Return whether a stored type is an `X | None`."""
+    return issubclass(type_, Packed) and not type_.RECORD
 
 
 def _mark_present(type_: type, value: object) -> object:

@@ -13,12 +13,12 @@ from functools import cached_property, partial
 from types import FunctionType, MethodType
 from typing import Any, Self, cast
 
-from grail.contract.audit.map_views import LazyEntries, MapDecoder, build_lazy_view
+from grail.contract.audit.map_views import LazyEntries, MapDecoder, build_lazy_view, unwrap_map
 from grail.contract.audit.map_views import build_map_view as build_map_view  # noqa: PLC0414 -- exports it
 from grail.contract.audit.named_values import NamedBytes, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, CoinRef, EscrowArgument
-from grail.contract.audit.view_values import TextValue, decode_view_value
+from grail.contract.audit.view_values import TextValue, decode_view_value, is_optional_type
 from grail.contract.bytes32.long_texts import choose_text_class
 from grail.contract.declarations.app_values import AppId
 from grail.contract.forms.enums import Choice
@@ -169,10 +169,39 @@ def find_descriptor(view: View, name: str) -> object:
     return descriptor
 
 
-def read_map(app_map: Declared, index: int, view: View) -> LazyEntries:
-    """Return the map that has this index among an app's maps."""
-    decoder = MapDecoder(app_map, view._maps[index], partial(decode_view_value, view._chain))
-    return build_lazy_view(decoder, partial(_encode_key, view._chain))
+def is_required_field(view: View, name: str) -> bool:
+    """Return whether an attribute is a field whose type excludes None."""
+    types = view._chain.types[view._coin.kind]
+    return name in types and not is_optional_type(types[name])
+
+
+class MapAttribute(property):
+    """Reads a map as a real dict or set. Only code with the evaluator's hooks gets a proxy."""
+
+    def __init__(self, app_map: Declared, index: int, *, cache_as: str = "") -> None:
+        """`index` is the position among the app's maps. A view keeps the map under `cache_as`."""
+        super().__init__(lambda view: unwrap_map(self.read_lazily(view)))
+        self._map = app_map
+        self._index = index
+        self._cache_as = cache_as
+
+    def read_lazily(self, view: View) -> LazyEntries:
+        """Return the map's proxy."""
+        proxy: LazyEntries | None = vars(view).get(self._cache_as)
+        if proxy is None:
+            decode = partial(decode_view_value, view._chain)
+            decoder = MapDecoder(self._map, view._maps[self._index], decode)
+            proxy = build_lazy_view(decoder, partial(_encode_key, view._chain))
+            if self._cache_as:
+                vars(view)[self._cache_as] = proxy
+        return proxy
+
+
+def encode_view_argument(view: View, hint: object) -> CoinRef | int:
+    """Return a view as an action's argument: a coin's reference, or an app's address or id."""
+    if view._coin.kind:
+        return view.ref
+    return view._chain.owner if hint in (Owner, Owner | None) else view._chain.token
 
 
 def _encode_key(chain: AuditChain, type_: Any, key: Any) -> int | None:
@@ -253,7 +282,7 @@ def _make_descriptor(chain: AuditChain, kind: int, name: str) -> Any:
         return property(lambda view: decode(type_, view._coin.fields[index]))
     if app_map := maps_of(coin_class).get(name):
         index = list(maps_of(coin_class)).index(name)
-        return property(partial(read_map, app_map, index))
+        return MapAttribute(app_map, index)
     member = inspect.getattr_static(coin_class, name, None)
     if isinstance(member, FunctionType | staticmethod):
         return _wrap_method(chain, kind, name, member)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from functools import cached_property, partial
+from functools import cached_property
 from itertools import islice
 from types import FunctionType
 from typing import Any
@@ -22,7 +22,7 @@ from grail.contract.audit.steps import (
     iter_coin_refs,
 )
 from grail.contract.audit.vacuity.monitor import InvariantMonitor
-from grail.contract.audit.views import View, read_map
+from grail.contract.audit.views import MapAttribute, View
 from grail.contract.call import STATE
 from grail.contract.held import SATS, FieldClass, actions_of
 from grail.contract.plain.around import CallContext
@@ -77,7 +77,7 @@ class SimulatedChain(AuditChain):
         self.owner = AppOwner(deployed.owner, deployed.outline.name)
         # A test's maps are far larger than an audit's, so a view decodes each of them only once.
         map_properties = {
-            map_type.name: cached_property(partial(read_map, map_type.of, index))
+            map_type.name: MapAttribute(map_type.of, index, cache_as=map_type.name)
             for index, map_type in enumerate(self.plain.maps)
         }
         self.views[0] = type("View", (View,), map_properties)

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cached_property, lru_cache, partial
-from operator import attrgetter
+from inspect import CO_VARARGS, CO_VARKEYWORDS
+from operator import attrgetter, inv, invert
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
 from typing import Any
 
 from grail.contract import source
 from grail.contract.audit.evaluation.hooks import HookSite, Operation, insert_hooks
-from grail.contract.audit.evaluation.operands import LOOKUP_METHODS, OperandChecker
+from grail.contract.audit.evaluation.operands import LOOKUP_METHODS, CheckedMethod, OperandChecker
+from grail.contract.audit.map_views import LAZY_TYPES, unwrap_map
 from grail.contract.audit.views import (
     ClassAttribute,
+    MapAttribute,
     View,
     ViewMethod,
     find_descriptor,
@@ -26,7 +29,14 @@ MAX_CLASSES = 16
 _CACHED_FUNCTION = type(lru_cache(int))
 _CIRCUIT_TYPES = frozenset({Number, Wide, Signed, Condition})
 _ADAPTED_TYPES = _CIRCUIT_TYPES | {FunctionType, MethodType, ViewMethod}
-_ORDINARY_CALLEES = frozenset({BuiltinFunctionType, MethodType, type})
+_ADAPTED_ARGUMENTS = LAZY_TYPES | {
+    FunctionType,
+    MethodType,
+    BuiltinFunctionType,
+    partial,
+    _CACHED_FUNCTION,
+}
+_ORDINARY_CALLEES = frozenset({BuiltinFunctionType, CheckedMethod, type})
 
 
 class InvariantEvaluator:
@@ -39,6 +49,7 @@ class InvariantEvaluator:
         self._checker = checker
         # Hashing code is slow, so the key is its `id`, which the value keeps in use.
         self._codes: dict[int, tuple[CodeType, CodeType]] = {}
+        self._hooked: set[int] = set()
         self._copies: dict[object, Any] = {}
 
     def adapt(self, value: Any) -> Any:
@@ -78,6 +89,7 @@ class InvariantEvaluator:
             code = insert_hooks(original, self._make_hook, observes=self._checker is not None)
             for inner in source.iter_code_objects(code):
                 self._codes[id(inner)] = inner, inner
+                self._hooked.add(id(inner))
         self._codes[id(original)] = original, code
         return original, code
 
@@ -91,11 +103,15 @@ class InvariantEvaluator:
     def _make_hook(self, site: HookSite) -> Callable[[Any], Any]:
         match site.operation:
             case Operation.VALUE:
-                return self.adapt
+                return _adapt_value
             case Operation.CALLEE if self._checker:
                 return partial(self._checker.watch_quantifier, site, self._adapt_callee)
             case Operation.CALLEE:
                 return self._adapt_callee
+            case Operation.ARGUMENTS:
+                return self._adapt_arguments
+            case Operation.ESCAPE:
+                return _unwrap_operands
             case Operation.INVERT:
                 return _invert
             case Operation.ATTRIBUTE:
@@ -106,13 +122,39 @@ class InvariantEvaluator:
         assert self._checker is not None
         return self._checker.make_hook(site)
 
+    def _adapt_arguments(self, operands: tuple[Any, ...]) -> Sequence[Any]:
+        """Give a callee without hooks real maps, and the copies of the functions that it calls."""
+        callee = operands[-1]
+        arguments = operands[-2::-1]
+        if _ADAPTED_ARGUMENTS.isdisjoint(map(type, arguments)) or self._accepts_proxies(callee):
+            return arguments
+        if callee is map or callee is filter:
+            arguments = (*arguments[:-1], self._adapt_callee(arguments[-1]))
+        elif not _is_container_method(callee) and not isinstance(callee, CheckedMethod):
+            arguments = tuple(map(self.adapt, arguments))
+        return [unwrap_map(argument) for argument in arguments]
+
+    def _accepts_proxies(self, callee: Any) -> bool:
+        if type(callee) is MethodType:
+            callee = callee.__func__
+        if type(callee) is ViewMethod:
+            callee = callee.function
+        if type(callee) is not FunctionType:
+            return callee is len or callee is bool or callee is isinstance
+        code = callee.__code__
+        return id(code) in self._hooked and not code.co_flags & (CO_VARARGS | CO_VARKEYWORDS)
+
     def _adapt_callee(self, callee: Any) -> Any:
         """Also look into objects that wrap a function. Only a call may lose their attributes."""
         kind = type(callee)
         if kind in _ORDINARY_CALLEES:
+            if callee is invert or callee is inv:
+                return _invert
             return self._get_attribute if callee is getattr else callee
         if kind is FunctionType:
             return self._adapt_function(callee)
+        if kind is MethodType:  # a view's method is adapted when it is read
+            return callee if type(callee.__func__) is ViewMethod else self.adapt(callee)
         if kind is partial:
             function = self._adapt_callee(self.adapt(callee.func))
             return partial(function, *callee.args, **callee.keywords)
@@ -159,6 +201,8 @@ class InvariantEvaluator:
         member: Any = find_descriptor(owner, name) if isinstance(owner, View) else None
         member = member or source.get_static_attribute(type(owner), name)
         read: Any = attrgetter(name)
+        if type(member) is MapAttribute:
+            return member.read_lazily
         if type(member) is ViewMethod:
             return self.adapt(member).__get__
         if type(member) is FunctionType and not self._is_by_author(member):
@@ -170,13 +214,41 @@ class InvariantEvaluator:
         elif type(member) in (property, ClassAttribute):
             read = self.adapt(member.fget)
             if read is member.fget and type(member) is property:  # a field, or a part of `step`
-                return read
+                return read if isinstance(owner, View) else attrgetter(name)
+            if not isinstance(owner, View) and hasattr(type(owner), "__getattr__"):
+                read = partial(_read_with_fallback, read, name)
 
         def read_adapted(instance: object) -> Any:
             value = read(instance)
-            return self.adapt(value) if type(value) in _ADAPTED_TYPES else value
+            return to_builtin_value(value) if type(value) in _CIRCUIT_TYPES else value
 
         return read_adapted
+
+
+def _adapt_value(value: Any) -> Any:
+    """A function keeps its identity until it is called, since it may be a key of a table."""
+    return to_builtin_value(value) if type(value) in _CIRCUIT_TYPES else value
+
+
+def _is_container_method(callee: Any) -> bool:
+    """Return whether a callee only stores or searches for its arguments."""
+    if type(callee) is not BuiltinFunctionType or callee.__name__ == "sort":
+        return False
+    return isinstance(callee.__self__, list | tuple | dict | set | frozenset)
+
+
+def _read_with_fallback(read: Callable[[Any], Any], name: str, owner: Any) -> Any:
+    try:
+        return read(owner)
+    except AttributeError:
+        return owner.__getattr__(name)
+
+
+def _unwrap_operands(operands: tuple[Any, ...]) -> Sequence[Any]:
+    for operand in operands:
+        if type(operand) in LAZY_TYPES:
+            return [unwrap_map(each) for each in reversed(operands)]
+    return operands[::-1]
 
 
 def _invert(value: Any) -> Any:

@@ -22,6 +22,9 @@ class Operation(Enum):
     CALLEE = auto()
     ATTRIBUTE = auto()
     INVERT = auto()
+    # The hook gets a tuple of operands, and returns their replacements in reverse order.
+    ESCAPE = auto()
+    ARGUMENTS = auto()  # the callee is the last item, and has no replacement
     # The hook only observes a tuple of operands.
     EQUALITY = auto()
     ORDER = auto()
@@ -30,6 +33,7 @@ class Operation(Enum):
     SUBSCRIPT = auto()
     ARITHMETIC = auto()
     TRUTH = auto()
+    NONE_TEST = auto()
     UNUSED_COMPARISON = auto()
 
 
@@ -57,6 +61,8 @@ class _OperatorHook:
 _ATTRIBUTE_LOADS = frozenset({"LOAD_ATTR", "LOAD_METHOD"})
 _COMPARISONS = frozenset({"COMPARE_OP", "IS_OP", "CONTAINS_OP"})
 _CALLS = frozenset({"CALL", "CALL_KW", "CALL_FUNCTION_EX"})
+_CALL_PREFIXES = frozenset({"KW_NAMES", "PRECALL"})
+_SET_OPERATORS = frozenset({"AND", "OR", "XOR", "SUBTRACT"})
 _IS_NULL_BELOW_CALLEE = sys.version_info < (3, 13)
 _TRUTH_TEST = re.compile(
     "UNARY_NOT|.*JUMP.*_IF_(TRUE|FALSE).*" if sys.version_info < (3, 13) else "TO_BOOL"
@@ -83,17 +89,18 @@ def _build_template(code: CodeType, file: str, observes: bool) -> CodeType:
     bytecode = Bytecode.from_code(code)
     items: list[Any] = list(bytecode)
     rewritten = []
-    previous = padding = Instr("NOP")
-    for item, following in zip(items, [*items[1:], padding], strict=True):
+    previous = Instr("NOP")
+    for index, item in enumerate(items):
         if not isinstance(item, Instr):  # a label, or the bounds of a `try`
             rewritten.append(item)
             continue
         if isinstance(item.arg, CodeType):
             item.arg = _build_template(item.arg, file, observes)
         line = file, item.lineno if isinstance(item.lineno, int) else code.co_firstlineno
-        rewriter = _InstructionRewriter(item, previous, getattr(following, "name", ""), line)
+        rewriter = _InstructionRewriter(item, previous, items[index + 1 : index + 3], line)
         if observes:
             rewritten += rewriter.emit_observers()
+        rewritten += rewriter.emit_operand_hook()
         rewritten += rewriter.emit_replacement()
         if item.name != "COPY":  # `a and b` tests a copy of `a`
             previous = item
@@ -110,8 +117,13 @@ def _get_loaded_name(instruction: Instr) -> str:
 class _InstructionRewriter:
     instruction: Instr
     previous: Instr
-    next_name: str
+    following: list[Any]
     line: tuple[str, int]
+
+    @property
+    def next_name(self) -> str:
+        """The name of the next instruction. It is empty before a label."""
+        return getattr(self.following[0], "name", "") if self.following else ""
 
     def emit_observers(self) -> Iterator[Instr]:
         """Yield the instructions that show the operands to a hook, and leave the stack as it is."""
@@ -124,6 +136,76 @@ class _InstructionRewriter:
             is_attribute = self.previous.name in _ATTRIBUTE_LOADS
             attribute = _get_loaded_name(self.previous) if is_attribute else ""
             yield from self._emit_observer(Operation.TRUTH, 1, attribute)
+        if name in _ATTRIBUTE_LOADS and self._is_compared_with_none():
+            attribute = _get_loaded_name(self.instruction)
+            yield from self._emit_observer(Operation.NONE_TEST, 1, attribute)
+        elif operation is Operation.SUBSCRIPT and self._is_compared_with_none():
+            yield from self._emit_observer(Operation.NONE_TEST, 2)
+
+    def _is_compared_with_none(self) -> bool:
+        if self.next_name == "LOAD_CONST" and self.following[0].arg is None:
+            return getattr(self.following[1], "name", "") in {"IS_OP", "COMPARE_OP"}
+        return self.next_name.endswith("_NONE")
+
+    def emit_operand_hook(self) -> Iterator[Instr]:
+        """Yield the hook for operands that may reach code without hooks."""
+        count = self._count_arguments()
+        if count is not None:
+            yield from self._emit_call_hooks(count)
+        elif count := self._count_escaping_operands():
+            yield self._build("BUILD_TUPLE", count)
+            yield from self._emit_hook(Operation.ESCAPE)
+            yield self._build("UNPACK_SEQUENCE", count)
+
+    def _emit_call_hooks(self, count: int) -> Iterator[Instr]:
+        callee_depth = count + (1 if _IS_NULL_BELOW_CALLEE else 2)
+        if callee_depth == 1:
+            yield from self._emit_hook(Operation.CALLEE)
+            return
+        yield self._build("COPY", callee_depth)
+        yield from self._emit_hook(Operation.CALLEE)
+        yield self._build("SWAP", callee_depth + 1)
+        yield self._build("POP_TOP")
+        if count and self.instruction.name != "CALL_FUNCTION_EX":
+            yield self._build("COPY", callee_depth)
+            yield self._build("BUILD_TUPLE", count + 1)
+            yield from self._emit_hook(Operation.ARGUMENTS)
+            yield self._build("UNPACK_SEQUENCE", count)
+
+    def _count_arguments(self) -> int | None:
+        """Return the number of stack items for arguments, if a call begins here."""
+        if self.previous.name in _CALL_PREFIXES:  # nothing may run between these and their call
+            return None
+        call: Any = self.following[0] if self.instruction.name == "KW_NAMES" else self.instruction
+        match call.name:
+            case "PRECALL" | "CALL":
+                return int(call.arg)
+            case "CALL_KW":  # the keywords' names are on the stack too
+                return int(call.arg) + 1
+            case "CALL_FUNCTION_EX":  # since Python 3.14, it always has an item for keywords
+                return 1 + (call.arg & 1) if sys.version_info < (3, 14) else 2
+        return None
+
+    def _count_escaping_operands(self) -> int:
+        argument = cast(int, self.instruction.arg)
+        match self.instruction.name:
+            case "BUILD_LIST" | "BUILD_TUPLE" | "BUILD_SET":
+                return argument
+            case "BUILD_MAP":
+                return 2 * argument
+            case "BUILD_CONST_KEY_MAP":
+                return argument + 1
+            case "LIST_APPEND" | "SET_ADD" | "STORE_GLOBAL":
+                return 1
+            case "YIELD_VALUE" if self.previous.name != "SEND":  # `yield from` needs them adjacent
+                return 1
+            case "MAP_ADD" | "STORE_ATTR":
+                return 2
+            case "BINARY_OP" if BinaryOp(argument).name.removeprefix("INPLACE_") in _SET_OPERATORS:
+                return 2
+            case "STORE_SUBSCR":
+                return 3
+        return 0
 
     def emit_replacement(self) -> Iterator[Instr]:
         """Yield the instruction, or its replacement, and the hook for its result."""
@@ -132,14 +214,15 @@ class _InstructionRewriter:
             yield from self._emit_hook(Operation.INVERT)
         elif name == "LOAD_GLOBAL" or name in _ATTRIBUTE_LOADS:
             yield from self._emit_named_load()
+        elif name == "LOAD_SUPER_ATTR":  # binds the method, so that `self` is not taken for it
+            prepares_call, *rest = cast(Any, self.instruction.arg)
+            yield self._build(name, (False, *rest))
+            if prepares_call:
+                yield from self._emit_null()
         else:
             yield self.instruction
             is_subscript = self._find_binary_operation() is Operation.SUBSCRIPT
-            is_variable = name == "LOAD_DEREF" or "LOAD_FAST" in name
-            neighbor = self.previous.name if _IS_NULL_BELOW_CALLEE else self.next_name
-            if is_variable and neighbor == "PUSH_NULL":
-                yield from self._emit_callee_hook()
-            elif is_subscript or name in _CALLS or name == "LOAD_DEREF":
+            if is_subscript or name in _CALLS or name == "LOAD_DEREF":
                 yield from self._emit_hook(Operation.VALUE)
 
     def _emit_named_load(self) -> Iterator[Instr]:
@@ -150,20 +233,17 @@ class _InstructionRewriter:
         prepares_call = has_null_flag or instruction.name == "LOAD_METHOD"
         if instruction.name == "LOAD_GLOBAL":
             yield self._build("LOAD_GLOBAL", (False, name))
-            if not prepares_call:
+            if not prepares_call and name != "NotImplemented":  # no operator can return that
                 yield from self._emit_hook(Operation.VALUE)
         else:
             yield from self._emit_hook(Operation.ATTRIBUTE, name)
         if prepares_call:
-            yield from self._emit_callee_hook()
-            yield self._build("PUSH_NULL")
-            if _IS_NULL_BELOW_CALLEE:
-                yield self._build("SWAP", 2)
+            yield from self._emit_null()
 
-    def _emit_callee_hook(self) -> Iterator[Instr]:
-        # In `curve.price(*args)`, Python 3.11 prepares the call when it loads `curve`.
-        if self.next_name not in _ATTRIBUTE_LOADS:
-            yield from self._emit_hook(Operation.CALLEE)
+    def _emit_null(self) -> Iterator[Instr]:
+        yield self._build("PUSH_NULL")
+        if _IS_NULL_BELOW_CALLEE:
+            yield self._build("SWAP", 2)
 
     def _find_binary_operation(self) -> Operation | None:
         argument = cast(Any, self.instruction.arg)

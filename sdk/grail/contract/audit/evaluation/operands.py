@@ -6,6 +6,7 @@ import linecache
 import re
 from collections.abc import Callable, Collection, KeysView, Mapping, ValuesView
 from collections.abc import Set as AbstractSet
+from functools import partial
 from itertools import islice
 from types import GeneratorType, MethodType
 from typing import Any
@@ -17,7 +18,7 @@ from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity import results
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.view_values import decode_view_value
-from grail.contract.audit.views import View, is_changed_coin
+from grail.contract.audit.views import View, is_changed_coin, is_required_field
 from grail.contract.language.doubts import Doubt
 from grail.contract.values import NOBODY, Owner, Token
 
@@ -31,6 +32,10 @@ MAX_ITEMS = 8
 """Maximum number of a collection's items whose types are checked, so that a lookup stays cheap."""
 
 _COLLECTIONS = (list, tuple, set, frozenset, dict, KeysView, ValuesView)
+
+
+class CheckedMethod(partial[Any]):
+    """One of `LOOKUP_METHODS` with its check. It never calls its arguments."""
 
 
 class OperandChecker:
@@ -51,6 +56,7 @@ class OperandChecker:
             Operation.MEMBERSHIP: self._check_membership,
             Operation.SUBSCRIPT: self._check_subscript,
             Operation.TRUTH: self._check_truth,
+            Operation.NONE_TEST: self._check_none_test,
             Operation.UNUSED_COMPARISON: self._report_unused,
         }
         check = checks[site.operation]
@@ -71,12 +77,31 @@ class OperandChecker:
                 self._check_common_items(site, owner, argument)
             else:
                 self._check_membership(site, argument, owner)
+            if site.attribute == "allows":
+                self._check_action_arguments(site, *args, **kwargs)
             return method(*args, **kwargs)
 
-        return call_checked
+        return CheckedMethod(call_checked)
+
+    def _check_action_arguments(self, site: HookSite, /, *args: Any, **given: Any) -> None:
+        given.pop("who", None)
+        action = str(args[1] if len(args) > 1 else given.pop("action", ""))
+        method = self._chain.plain.methods.get(action)
+        if method is None:
+            return
+        examples: dict[object, int] = {Owner: self._chain.owner, Token: self._chain.token}
+        for name, value in given.items():
+            # A loop over several actions may give each of them the arguments of all.
+            if not any(name in each.types for each in self._chain.plain.methods.values()):
+                hint = f"the parameters of {action} are: {', '.join(method.types) or 'none'}"
+                self._report(site, f"step.allows ignores the argument {name!r}", hint)
+            elif isinstance(value, str) and method.types.get(name) in (Owner, Token):
+                self._check_kinds(site, value, examples[method.types[name]])
 
     def watch_quantifier(self, site: HookSite, adapt: Callable[[Any], Any], callee: Any) -> Any:
-        """Return `adapt(callee)`; or an `all` or `any` that checks that it gets conditions."""
+        """Return `adapt(callee)`; or an `all`, `any` or `sum` that checks its items."""
+        if callee is sum:
+            return partial(self._sum_checked, site)
         if callee is not all and callee is not any:
             return adapt(callee)
 
@@ -86,6 +111,23 @@ class OperandChecker:
             return item
 
         return lambda items: callee(map(check_item, items))
+
+    def _sum_checked(self, site: HookSite, items: Any, /, start: Any = 0) -> Any:
+        if isinstance(items, dict):
+            kind = kinds.classify_value(self._chain, next(filter(None, items), None))
+            if kind in (kinds.OWNER, kinds.TOKEN):
+                self._report(site, "this adds the keys of a map", "add its .values()")
+        return sum(items, start)
+
+    def _check_none_test(self, site: HookSite, owner: object, _key: object = None) -> None:
+        name = site.attribute
+        if isinstance(owner, self._step_class) and name == "action":
+            self._report(site, "step.action is never None", "write `not step.action`")
+        elif isinstance(owner, View) and is_required_field(owner, name):
+            hint = "compare it with its empty value, such as NOBODY or 0"
+            self._report(site, f"the field {name} is never None", hint)
+        elif isinstance(owner, LazyEntries) and not name and not owner.may_hold_none:
+            self._report(site, "a value of this map is never None", "test the key with `in`")
 
     def _report(self, site: HookSite, problem: str, hint: str) -> None:
         self.doubts.add(Doubt(site.line, problem, hint))
@@ -116,6 +158,8 @@ class OperandChecker:
         elif isinstance(left, list | tuple) and isinstance(right, list | tuple):
             for item, other in zip(left, right, strict=False):
                 self._check_changed_coin(site, item, [other])
+        elif isinstance(left, ValuesView) and isinstance(right, ValuesView):
+            self._report(site, "the values() of two maps are never equal", "compare the maps")
         elif isinstance(left, AbstractSet | dict):
             self._check_common_items(site, left, right)
 
@@ -174,6 +218,7 @@ class OperandChecker:
             for other, mismatch in zip(others, mismatches, strict=True):
                 # A record has items of several types, of which one may match.
                 is_name = mismatch == (kinds.OWNER, "a string") and type(other) is str
+                is_name = is_name and not isinstance(collection, dict)  # such as a key "total"
                 if mismatch and (all(mismatches) or is_name or kinds.EXTERNAL in mismatch):
                     self._check_kinds(site, item, other)
 

@@ -204,3 +204,52 @@ def test_numbers_strings_and_maps_are_ordinary_python():
     for condition in conditions:
         function = module_of(f"from grail import *\ndef check(self, tx): return {condition}").check
         assert evaluate_invariant(chain, function, step) is True, condition
+
+
+HELPERS = """    @action
+    def give(self, tx, to: Owner):
+        tx.require(to == self, "not the app")
+import json, operator
+RULES = {negate: negate_partial}
+def dump_all(*maps):
+    return json.dumps(maps)
+def collect(members):
+    found = alias = set()
+    found |= members
+    return alias
+class Config(Negation):
+    def __call__(self, condition):
+        return super().__call__(condition)
+    @property
+    def fee(self):
+        raise AttributeError
+    def __getattr__(self, name):
+        return 4
+"""
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "json.dumps(self.credit) == json.dumps(obj=self.credit) == json.dumps(dict(self.credit))",
+        "json.dumps([self.credit, {'a': self.credit, 'b': 1}, {self.name: self.credit}])",
+        "json.dumps([app.credit for app in [self]]) == dump_all(self.credit)",
+        "json.dumps(list(app.credit for app in [self])) == dump_all(*[self.credit], **{})",
+        "json.dumps(operator.attrgetter('credit')(self))",
+        "dict.get(self.nested['gold'], Phase.OPEN) == 2 and issubclass(type(self.credit), dict)",
+        "type(set() | self.members) is set and collect(self.members) == {NOBODY}",
+        "negate in RULES and RULES[negate] is RULES.get(negate) is negate_partial",
+        "not RULES[negate](self.yes) and not RULES[negate](*[self.yes])",
+        "not any(any(map(rule, [self.yes])) for rule in [*RULES, negate_partial, operator.inv])",
+        "not functools.partial(negate)(self.yes) and not next(filter(negate, [self.yes]), 0)",
+        "not operator.invert(self.yes) and not Config()(self.yes)",
+        "Config().fee == 4 and self.n is not NotImplemented",
+        "self.name.text == 'gold' and self.name > 0",
+        "self.seller is None and self.buyer is not None",
+        "tx.allows(tx.sender, 'give', to=self) and not tx.allows(tx.sender, 'give', to=NOBODY)",
+    ],
+)
+def test_a_correct_condition_holds_without_a_warning(condition):
+    module = module_of(f"{APP}{HELPERS}def check(self, tx): return bool({condition})")
+    chain, step = fill_app(module.App)
+    assert evaluate_invariant(chain, module.check, step) is True

@@ -43,8 +43,16 @@ MISTAKES = [
     "step.action in ('og')",
     "{step.action} & {'og'}",
     "step.events('Snet')",
+    "step.action == None",
+    "1 if self.owner is None else 2",
+    "self.credit[step.sender] is not None",
+    "step.allows(step.sender, 'go', n=1, height=5)",
+    "sum(self.credit)",
+    "self.credit.values() != step.before.credit.values()",
 ]
 CORRECT = [
+    "self.credit.get(step.sender) is None",
+    "{self.owner: 1, 'total': 1}[self.owner]",
     "self.owner != NOBODY and self.owner != 0 and step.sender is not None",
     "self.stage is Stage.OPEN and self.is_empty() is True",
     "[a is not b for coins in [step.coins(self.Ticket)] for a in coins for b in coins]",
