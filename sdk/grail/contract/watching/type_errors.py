@@ -60,7 +60,7 @@ def _list_named_placeholders(error: TypeError) -> list[type]:
     ]
 
 
-def _iter_subclasses(base: type) -> Iterator[type]:
+def _iter_subclasses(base: type[object]) -> Iterator[type]:
     yield base
     for subclass in base.__subclasses__():
         yield from _iter_subclasses(subclass)
