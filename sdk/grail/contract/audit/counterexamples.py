@@ -72,7 +72,7 @@ def format_loss(chain: AuditChain, loss: losses.Loss) -> tuple[str, ...]:
 def format_step(chain: AuditChain, step: StepInput, result: StepResult) -> str:
     """Describe a call and its payments, or the blocks that pass."""
     if not step.action:
-        special = {0: "at deployment", 1: "1 block passes"}
+        special = {0: "before anybody uses it", 1: "1 block passes"}
         summary = special.get(step.blocks, f"{step.blocks:,} blocks pass")
         incoming = (
             _format_amount(n, unit)

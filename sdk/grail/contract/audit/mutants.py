@@ -37,7 +37,7 @@ calls, the search tries `VARIATIONS` variations of the call sequences in which i
 RARE_STATES = 0.1
 """A field is seldom set if it differs from 0 in less than this fraction of all states."""
 
-WORKS, IDLE, REFUSES = "works", "does nothing", "rejects valid calls"
+WORKS, IDLE, REFUSES = "works", "does nothing", "refuses what it should allow"
 """How an action behaves after a rule is removed, if the action breaks no invariant."""
 
 

@@ -141,8 +141,8 @@ def test_the_rules_of_start_are_judged() -> None:
     audit = Joint.audit(progress=False)
     assert audit.passed, audit
     twice, stock, *_ = audit.findings
-    assert (twice.without, twice.breaks) == ("at deployment", "It belongs to two")
-    assert stock.without == "take rejects valid calls"
+    assert (twice.without, twice.breaks) == ("before anybody uses it", "It belongs to two")
+    assert stock.without == "take refuses what it should allow"
 
 
 def test_a_start_that_breaks_a_promise_is_found_at_once() -> None:
@@ -155,7 +155,7 @@ def test_a_start_that_breaks_a_promise_is_found_at_once() -> None:
     assert "@invariant" not in str(audit)
     assert [line.partition("(")[0] for line in audit.story] == [
         "alice calls deploy",
-        "at deployment",
+        "before anybody uses it",
     ]
 
 
