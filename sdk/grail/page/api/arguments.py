@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 
-from grail.client.apps.record_defaults import load_record_defaults
+from grail.client.apps.record_defaults import RecordDefaults, load_record_defaults
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.wallet import AsyncWallet
 from grail.contract.abi.composites import CoinReferenceType, ListOf, SignedMessageType
@@ -96,7 +96,9 @@ def parse_json_arguments(
     Unknown names are kept, so that the app's own check reports them with the missing ones.
     """
     arguments = dict[str, object](raw_arguments)
-    record_defaults = load_record_defaults(app.session.store, app.description)
+    record_defaults: RecordDefaults = {}
+    if any(isinstance(type_, Defined | ListOf) for type_ in method.types.values()):
+        record_defaults = load_record_defaults(app.session.store, app.description)
     for name, type_ in method.types.items():
         if name not in raw_arguments:
             continue
