@@ -28,6 +28,7 @@ from grail.contract.escrow import escrows_of
 from grail.contract.maps.hashes import Note
 from grail.contract.secret import Secret
 from grail.contract.signed.parameter import MessageType
+from grail.contract.values import Owner
 
 UNPAID = "trades_are_paid_for"
 PROFIT = "strangers_gain_nothing"
@@ -41,6 +42,9 @@ DESCRIPTIONS = {
 
 CALLS_PER_WALK = 2
 """zoe takes one walk for this many steps of the search, so her work follows the audit's effort."""
+
+WALKS_PER_TARGET = 4
+"""If an action takes an owner, she adds one walk against a single victim for this many others."""
 
 SAMPLES = 100
 """Number of each action's calls that are run again."""
@@ -122,8 +126,12 @@ class LossFinder:
 
     def _find_profit(self) -> Loss | None:
         zoe = NewUser(self._chain, self._generator, self._actions)
-        for node in self._sample_nodes():
-            walk = zoe.try_walk(node.state)
+        nodes = self._sample_nodes()
+        attempts = [(zoe.try_walk, node) for node in nodes]
+        if any(Owner in types.values() for types in self._generator.actions.values()):
+            attempts += [(zoe.try_targeted_walk, node) for node in nodes[::WALKS_PER_TARGET]]
+        for try_walk, node in attempts:
+            walk = try_walk(node.state)
             if walk and (loss := self.confirm_loss(PROFIT, [*node.list_steps(), *walk])):
                 return loss
         return None

@@ -100,3 +100,41 @@ class NewUser:
             if self._random.random() < OWN_VALUE_RATE:
                 step = replace_argument(self._chain, step, name, self._random.choice(amounts))
         return step
+
+    def try_targeted_walk(self, state: AuditState) -> list[StepInput]:
+        """As `try_walk`, but all calls share one victim and one amount, and no action repeats.
+
+        Independent random arguments rarely line up for `approve`, `transfer_from` and `withdraw`.
+        """
+        deposits = [(who, -n) for who in OWNERS for n in state.net_flows.get(who, ()) if n < 0]
+        if not deposits:
+            return []
+        victim, deposit = self._random.choice(deposits)
+        names = [n for n in self._generator.list_possible_actions(state) if n in self._actions]
+        steps: list[StepInput] = []
+        for name in self._random.sample(names, len(names)):
+            step = self._choose_targeted_call(name, state, victim, deposit // 2 + 1)
+            move = try_step(self._chain, step, state)
+            if move is None or min(move.gets) < 0:
+                continue
+            steps.append(move.step)
+            state = move.result.state
+            if is_gain(state.net_flows[ZOE]):
+                return steps
+            if len(steps) == CALLS:
+                break
+        return []
+
+    def _choose_targeted_call(
+        self, action: str, state: AuditState, victim: Value, amount: int
+    ) -> StepInput:
+        chain = self._chain
+        step = replace(self._generator.choose_call(action, state), sender=ZOE)
+        arguments = dict(flatten_arguments(chain, self._use_own_values(step, state, [])))
+        for name, value in arguments.items():
+            if any(value is owner for owner in (*OWNERS, ZOE)):
+                arguments[name] = self._random.choice((victim, victim, ZOE))
+        step = replace_arguments(chain, step, arguments)
+        for name in get_amounts(chain, step):
+            step = replace_argument(chain, step, name, amount)
+        return step

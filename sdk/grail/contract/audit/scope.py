@@ -32,6 +32,7 @@ def describe_gaps(search: Search, *, has_tested_rules: bool) -> Iterator[str]:
     reason = "beyond what your invariants say" if own else "since the class has no invariants"
     yield f"prices, fees, permissions and whether users can get their money back, {reason}"
     yield f"gains that need several users, more than {CALLS} calls, or a deposit for several blocks"
+    yield "losses from which no new user gains, such as locked funds or a refund to the wrong user"
     if skipped := losses.list_skipped_actions(search.generator):
         yield f"gains from actions that take secrets, messages or orders: {', '.join(skipped)}"
     if overridden := [name for name in _list_applicable_checks(search.chain) if name in own]:

@@ -118,6 +118,28 @@ def bid(self, tx):
     self.until = tx.height + 10
 """
 
+ALLOWANCES = """
+asset: Token
+balances: Map[Owner, U64] = Map()
+allowed: Map[tuple[Owner, Owner], U64] = Map()
+@action
+def deposit(self, tx, amount: U64):
+    tx.pay_in(self.asset, amount)
+    self.balances[tx.sender] += amount
+@action
+def approve(self, tx, spender: Owner, amount: U64):
+    self.allowed[tx.sender, spender] = amount
+@action
+def pull(self, tx, source: Owner, amount: U64):
+    self.allowed[source, tx.sender] -= amount
+    self.balances[source] -= amount
+    self.balances[tx.sender] += amount
+@action
+def withdraw(self, tx, amount: U64):
+    self.balances[tx.sender] -= amount
+    tx.pay_out(self.asset, amount)
+"""
+
 SALE = """
 fee: U64
 weights: tuple[U64, U64]
@@ -190,6 +212,12 @@ def test_the_printed_declarations_end_the_alarms(body):
     assert declarations
     audit = run_audit("\n".join((body, *declarations)), strict=True)
     assert audit.passed, audit
+
+
+def test_a_theft_whose_calls_must_name_one_victim_is_found():
+    assert not run_audit(ALLOWANCES).losses
+    swapped = ALLOWANCES.replace("tx.sender, spender", "spender, tx.sender")
+    assert [loss.name for loss in run_audit(swapped).losses] == [PROFIT]
 
 
 def test_a_small_gain_is_enlarged():
