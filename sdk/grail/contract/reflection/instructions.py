@@ -172,3 +172,23 @@ def _iter_imports(instructions: Sequence[dis.Instruction]) -> Iterator[Import]:
             yield Import(
                 dots + instruction.argval, names.argval if type(names.argval) is tuple else ()
             )
+
+
+def has_assert(code: CodeType) -> bool:
+    """Return whether a function's own code has an `assert` that can fail."""
+    return any(
+        step.opname == "LOAD_ASSERTION_ERROR"
+        or (step.opname, step.argrepr) == ("LOAD_COMMON_CONSTANT", "AssertionError")
+        for step in dis.get_instructions(code)
+    )
+
+
+def can_return_value(code: CodeType) -> bool:
+    """Return whether a function's own code returns anything but the constant None."""
+    for previous, step in pairwise(dis.get_instructions(code)):
+        if step.opname == "RETURN_CONST" and step.argval is not None:
+            return True
+        follows_none = previous.opname == "LOAD_CONST" and previous.argval is None
+        if step.opname == "RETURN_VALUE" and (step.is_jump_target or not follows_none):
+            return True
+    return False

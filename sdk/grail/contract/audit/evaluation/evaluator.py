@@ -10,7 +10,6 @@ from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
 from typing import Any
 
 from grail.contract import source
-from grail.contract.audit.evaluation.hooks import HookSite, Operation, insert_hooks
 from grail.contract.audit.evaluation.operands import LOOKUP_METHODS, CheckedMethod, OperandChecker
 from grail.contract.audit.map_views import LAZY_TYPES, unwrap_map
 from grail.contract.audit.views import (
@@ -21,6 +20,7 @@ from grail.contract.audit.views import (
     find_descriptor,
     to_builtin_value,
 )
+from grail.contract.reflection.bytecode_hooks import HookSite, Operation, insert_hooks
 from grail.contract.values import Condition, Number, Signed, Wide, as_condition, where
 
 MAX_CLASSES = 16

@@ -12,7 +12,6 @@ from types import GeneratorType, MethodType
 from typing import Any
 
 from grail.contract.audit.evaluation import kinds
-from grail.contract.audit.evaluation.hooks import HookSite, Operation
 from grail.contract.audit.map_views import LazyEntries
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity import results
@@ -20,6 +19,7 @@ from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.view_values import decode_view_value
 from grail.contract.audit.views import View, is_changed_coin, is_required_field
 from grail.contract.language.doubts import Doubt
+from grail.contract.reflection.bytecode_hooks import HookSite, Operation
 from grail.contract.values import NOBODY, Owner, Token
 
 _KEY_METHODS = frozenset({"get", "has", "count", "index"})
