@@ -31,12 +31,12 @@ from grail.errors import InvalidInput
 SOURCE = """
 import copy
 from dataclasses import dataclass, field, replace
-from enum import Enum, Flag, IntEnum
+from enum import STRICT, Enum, Flag, IntEnum
 from grail import Map, PooledApp, action
 
 Tone = Enum("Tone", "RED GREEN BLUE")
 Size = IntEnum("Size", dict(S=1, M=2, L=5))
-Role = Flag("Role", dict(A=1, B=2, C=8))
+Role = Flag("Role", dict(A=1, B=2, C=8), boundary=STRICT)  # not the default in Python 3.11.2
 
 @dataclass(frozen=True, order=True)
 class Bid:

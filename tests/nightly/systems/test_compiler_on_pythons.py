@@ -23,7 +23,7 @@ pytestmark = [
     ),
 ]
 
-TESTS = "tests/grail/contract --ignore=tests/grail/contract/audit"
+TESTS = "tests/grail/contract --ignore-glob=*/contract/audit/test_*"
 PACKAGES = ("sdk", "enclave", "devnet")
 
 
