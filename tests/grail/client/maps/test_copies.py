@@ -101,3 +101,9 @@ def test_a_copy_is_still_plain_data(stage):
         assert dump(state.balances) == dump(dict(state.balances))
     for dump in (yaml.safe_dump, msgspec.json.encode):
         assert dump(state.listed) == dump({"GOLD"})
+
+
+def test_as_dict_of_a_copy_has_builtin_types(stage):
+    app, *_ = stage
+    values = unpickle(app.state).as_dict()
+    assert (type(values["balances"]), type(values["listed"])) == (dict, set)
