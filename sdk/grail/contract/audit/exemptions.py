@@ -185,12 +185,24 @@ def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
     supplies = [_count_shares(chain, state) for state in states]
     for call in _generate_redemptions(chain):
         before, after = (_redeem_shares(chain, state, call, min(supplies)) for state in states)
-        if before and after and _redeem_shares(chain, states[1], call, supplies[1]):
-            return all(map(int.__le__, before, after))
+        if before and after and (total := _redeem_shares(chain, states[1], call, supplies[1])):
+            keeps_value = all(map(int.__le__, before, after))
+            return keeps_value and _spares_locked_shares(chain, states[1], total)
     # A payout of 0 fails a redemption, so a fee from a nearly empty reserve cannot be measured.
     all_shares = max(supplies) + getattr(chain.app, "locked_shares", 0)
     is_dust = any(0 < held * min(supplies) < 2 * all_shares for held in states[0].pool.holds)
     return is_dust and _may_mint_to_owner(flagged)
+
+
+def _spares_locked_shares(chain: AuditChain, state: AuditState, payout: Sequence[int]) -> bool:
+    """Return whether the payout for all users' shares leaves the part of `locked_shares`."""
+    locked = getattr(chain.app, "locked_shares", 0)
+    supply = _count_shares(chain, state)
+    # ERC-4626 adds one virtual unit to the assets.
+    return not locked or all(
+        paid * (supply + locked) <= (held + 1) * supply
+        for paid, held in zip(payout, state.pool.holds[1:], strict=True)
+    )
 
 
 def _may_mint_to_owner(flagged: FlaggedStep) -> bool:
