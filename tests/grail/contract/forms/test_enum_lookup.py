@@ -1,7 +1,7 @@
 """`Stage(n)` in an app that neither stores nor takes the enum."""
 
 # ruff: noqa: ARG002 -- every action takes `tx`
-from enum import Enum, Flag, IntEnum
+from enum import STRICT, Enum, Flag, IntEnum
 
 import pytest
 
@@ -12,7 +12,7 @@ from grail.errors import Unsatisfied
 
 @pytest.mark.parametrize("base", [Enum, IntEnum, Flag])
 def test_the_circuit_accepts_the_values_of_members_and_no_others(base):
-    class Stage(base):
+    class Stage(base, boundary=STRICT):  # not the default of a Flag in Python 3.11.2
         NEW = 1
         OPEN = 2
 
