@@ -64,7 +64,7 @@ def test_a_possible_loss_fails_only_with_strict(here, monkeypatch, options, exit
 
 
 def test_a_file_with_two_apps_needs_a_class(here) -> None:
-    (here / "two.py").write_text(HEAD + SAFE + "class Other(Safe): pass\n")
-    done = shell.grail("app", "audit", "two.py")
+    (here / "two_apps.py").write_text(HEAD + SAFE + "class Other(Safe): pass\n")
+    done = shell.grail("app", "audit", "two_apps.py")
     assert done.returncode
     assert "two.py:Other" in done.stderr
