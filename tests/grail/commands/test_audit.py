@@ -67,4 +67,4 @@ def test_a_file_with_two_apps_needs_a_class(here) -> None:
     (here / "two_apps.py").write_text(HEAD + SAFE + "class Other(Safe): pass\n")
     done = shell.grail("app", "audit", "two_apps.py")
     assert done.returncode
-    assert "two.py:Other" in done.stderr
+    assert "two_apps.py:Other" in done.stderr
