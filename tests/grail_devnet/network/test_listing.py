@@ -1,6 +1,7 @@
 """`grail devnet list` shows each devnet, whatever its state is."""
 
 import os
+import tempfile
 
 import pytest
 import shell
@@ -11,8 +12,10 @@ from grail_devnet.network.state import Claim, StateFolder
 
 
 @pytest.fixture(autouse=True)
-def _empty_state_folder(monkeypatch, tmp_path):
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+def _empty_state_folder(monkeypatch):
+    with tempfile.TemporaryDirectory() as folder:  # a socket's path must be short
+        monkeypatch.setenv("XDG_STATE_HOME", folder)
+        yield
 
 
 def write_devnet(name, manager=ENDED):
