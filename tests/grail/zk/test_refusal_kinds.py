@@ -146,6 +146,8 @@ ALLOWED = {
     "calls/open_payments.py": "does not add a sentence to a hint twice",
     "web/api.py": "does not add a sentence to a hint twice",
     "simulation/compiling.py": "does not add a hint to a warning twice",
+    "contract/watching/duck_typing.py": "Python's own TypeError has only a text",
+    "contract/watching/type_errors.py": "Python's own TypeError has only a text",
 }
 
 
