@@ -115,7 +115,9 @@ def test_a_class_shows_its_fields_and_the_parameters_of_start():
             pass
 
     parameters = inspect.signature(Child).parameters
-    assert list(parameters) == ["goal", "tips", "recent", "totals", "donors", "broken", "deposit"]
+    fields = ["goal", "tips", "recent", "totals", "donors", "broken"]
+    assert list(parameters) == [*fields, "deposit", "values"]
+    assert not inspect.signature(Child).bind().arguments  # a deploy may give all of them
     assert parameters["recent"].default == [0, 0]
 
 

@@ -29,8 +29,7 @@ class FieldSignature:
             parameters = [*self._iter_fields(app), *_iter_start_parameters(app)]
         except (ValueError, NameError):  # a keyword as a name, or a lazy annotation of `start`
             return None
-        unique_parameters = {parameter.name: parameter for parameter in parameters}
-        return Signature(list(unique_parameters.values())) if parameters else None
+        return _build_signature(parameters) if parameters else None
 
     def _iter_fields(self, app: type) -> Iterator[Parameter]:
         for base in reversed(app.__mro__):
@@ -41,6 +40,23 @@ class FieldSignature:
                 if isinstance(default, Several):
                     default = list(default.start)
                 yield Parameter(name, Parameter.KEYWORD_ONLY, default=default, annotation=hint)
+
+
+class _GivenLater:
+    def __repr__(self) -> str:
+        return "<here or at deploy>"
+
+
+def _build_signature(parameters: Collection[Parameter]) -> Signature:
+    """Return a signature that binds all that the constructor takes: only a deploy checks values."""
+    by_name = {}
+    for parameter in parameters:
+        default = _GivenLater() if parameter.default is Parameter.empty else parameter.default
+        by_name[parameter.name] = parameter.replace(default=default)
+    rest = "values"
+    while rest in by_name:
+        rest += "_"
+    return Signature([*by_name.values(), Parameter(rest, Parameter.VAR_KEYWORD)])
 
 
 def _iter_start_parameters(app: type) -> Iterator[Parameter]:
