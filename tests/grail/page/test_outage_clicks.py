@@ -82,6 +82,7 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     served.post("zones/zone-a/start")
     pending.get_by_role("button", name="Retry: alice's").click()
     expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
+    expect(pending.locator("li")).to_have_count(0)  # or Cancel below could hit this call's row
     send_swap(tab, "Done: alice paid 1,000 TOK")
     assert served.units("alice", "TOK") == 7_000
 
