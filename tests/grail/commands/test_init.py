@@ -127,10 +127,10 @@ def test_a_failing_test_with_a_cheat_fails_its_ci(project: Path) -> None:
 
 
 def test_a_rise_of_constraints_fails_its_ci(project: Path) -> None:
-    plant(project, "self.given += sats", "self.given += sats * 3 // 3")
+    plant(project, "self.raised += sats", "self.raised += sats * 3 // 3")
     done = run_step(project, ci_steps(project, "test")["costs"])
     assert done.returncode == 1
-    assert re.findall(r"(\w+): (\w+) were", done.stdout) == [("give", "constraints")]
+    assert re.findall(r"(\w+): (\w+) were", done.stdout) == [("contribute", "constraints")]
 
 
 def test_the_page_about_tests_shows_its_ci_steps_and_its_costs(here: Path) -> None:
