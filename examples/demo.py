@@ -4,7 +4,7 @@
     python examples/demo.py           on a Bitcoin node and real processes: `make demo-devnet`
     python examples/demo.py 16 12     with 16 operators, 12 of whom must sign, in place of 4 and 3
 
-Plays one story with two attempts to steal, and shows who has what at the end. The exit code is 0
+Runs one scenario with two attempted thefts, and shows the final balances. The exit code is 0
 only when every operator refused both attempts and the books add up to the sat.
 """
 
@@ -54,10 +54,10 @@ def step(text: str) -> Iterator[list[Receipt]]:
 def refused(net: Connection, operators: Transport, count: int, attack: Attack) -> bool:
     """Send an attack to each operator's enclave. Returns whether all refuse it by its rule."""
     verdict = net.portal.call(attacks.ask, net.session, attack, operators, count)
-    said = len(verdict.refusals)
+    refusals = len(verdict.refusals)
     mark = "[green]refused[/]" if verdict.refused else "[red]NOT REFUSED[/]"
-    console.print(f"{mark}  {attack.title}: {attack.rule}, say {said} of {count} operators")
-    return verdict.refused and said == count
+    console.print(f"{mark}  {attack.title}: {attack.rule} ({refusals} of {count} operators)")
+    return verdict.refused and refusals == count
 
 
 def balance_sheet(
@@ -73,44 +73,46 @@ def balance_sheet(
         ]
     lines["the pool"] = [pool.port.coin.sats, *(pool.reserves[token] for token in tokens)]
     lines["the operators' vault"] = [vault, *(0 for _ in tokens)]
-    lines["miners, for fees"] = [fees, *(0 for _ in tokens)]
+    lines["miners (fees)"] = [fees, *(0 for _ in tokens)]
     sums = [sum(column) for column in zip(*lines.values(), strict=True)]
     due = [GIVEN, vault, ISSUED]  # what Alice began with; a sat in the vault for each zkBTC
     rows: list[list[Cell]] = [[who, *(has or None for has in line)] for who, line in lines.items()]
-    rows += [["together", *sums], ["must be", *due]]
+    rows += [["total", *sums], ["expected", *due]]
     difference = sum(abs(has - must) for has, must in zip(sums, due, strict=True))
     return text_table(["", "sats", "sats of zkBTC", "TOK"], rows), difference
 
 
 def story(net: Connection, operators: Transport, count: int) -> bool:
-    """Play the story. Returns whether the operators refused both thefts, and the books add up."""
+    """Run the scenario. Returns whether the operators refused both thefts, and the books add up."""
     call, session = net.portal.call, net.session
     alice, bob = net.wallet("alice"), net.wallet("bob")
     net.faucet(alice, GIVEN)
     before = len(net.receipts)
 
-    with step("Alice pays 1,000,000 sats to an address that the operators guard"):
+    with step("Alice deposits 1,000,000 sats at an address that the operators control"):
         deposit = alice.deposit(1_000_000)
-        net.mine(6)  # they count it six blocks deep
+        net.mine(6)  # a peg-in needs six confirmations
     held = refused(net, operators, count, call(attacks.inflated_mint, session, deposit))
-    with step("peg in: the vault takes them, and Alice gets as much zkBTC, less the fee") as made:
+    with step(
+        "peg in: the deposit moves to the vault, and Alice gets zkBTC 1:1, less the fee"
+    ) as made:
         made.append(alice.peg_in(deposit))
         net.mine()
-    with step("Alice gives Bob 200,000 sats of zkBTC, and 20,000 for fees") as made:
+    with step("Alice sends Bob 200,000 sats of zkBTC, and 20,000 sats for fees") as made:
         made.append(alice.transfer(net.zkbtc, 200_000, bob))
         made.append(alice.pay(20_000, bob))
         net.mine()
-    with step("Alice makes a token, TOK, and a pool that trades it for zkBTC") as made:
+    with step("Alice issues a token, TOK, and creates a TOK/zkBTC pool") as made:
         token = alice.issue(ISSUED, "TOK")
         opened = alice.create_pool(net.zkbtc, 500_000, token.token, 500_000, name="POOL")
         made += [token, opened]
         net.mine()
-    with step("swap: Bob gives the pool 100,000 sats of zkBTC for TOK") as made:
+    with step("swap: Bob sells 100,000 sats of zkBTC for TOK") as made:
         made.append(bob.swap(opened.pool, net.zkbtc, 100_000, min_out=80_000))
         net.mine()
     theft = call(attacks.greedy_swap, session, bob.inner.account, opened.pool, net.zkbtc, 10_000)
     held = refused(net, operators, count, theft) and held
-    with step("peg out: Bob turns his other 100,000 sats of zkBTC into bitcoin") as made:
+    with step("peg out: Bob redeems his other 100,000 sats of zkBTC for bitcoin") as made:
         made.append(bob.peg_out(100_000))
         net.mine()
 
@@ -153,7 +155,7 @@ def main(operators: int = 4, quorum: int = 3, *, local: bool = False) -> int:
             f"{quorum} of whom must sign"
         )
         held = story(net, enclaves, operators)
-    console.print(f"{time.monotonic() - begun:.1f} s in all")
+    console.print(f"{time.monotonic() - begun:.1f} s total")
     return 0 if held else 1
 
 

@@ -64,7 +64,7 @@ def found_out(net: Connection) -> bool:
 def show(net: Connection) -> None:
     """Who the operators are, and what the others say of each."""
     rows = [(m.name, ago(m.alive), said_of(m)) for m in net.roster.members]
-    console.print(f"\n{text_table(['operator', 'last heard of', 'state'], rows)}\n", markup=False)
+    console.print(f"\n{text_table(['operator', 'last seen', 'state'], rows)}\n", markup=False)
 
 
 def story(devnet: Devnet, net: Connection) -> bool:
@@ -91,7 +91,7 @@ def story(devnet: Devnet, net: Connection) -> bool:
         turned = devnet.impostor()
     console.print(f"[green]refused[/]  {turned.message}: {turned.rule}, says {turned.operator}")
 
-    with step(f"{LIAR} tells half of the others of another roster than the rest"):
+    with step(f"{LIAR} sends conflicting rosters to two halves of the network"):
         devnet.equivocate(LIAR)
         until(lambda: found_out(net), "all others know of both stories")
     show(net)

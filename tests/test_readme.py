@@ -35,7 +35,7 @@ def test_python_of_the_readme_runs(capsys: pytest.CaptureFixture[str]) -> None:
     names = readme_picture.run()
     with names["net"]:
         drawn = readme_picture.description(names["receipt"])
-    assert "signed by    alice and 12 of 16 operators" in capsys.readouterr().out
+    assert "signed by     alice and 12 of 16 operators" in capsys.readouterr().out
     assert drawn in readme_picture.PICTURE.read_bytes(), "run tests/support/readme_picture.py"
 
 
@@ -51,7 +51,7 @@ def test_python_of_the_quickstart_runs(capsys: pytest.CaptureFixture[str]) -> No
 def test_python_of_the_page_about_lost_wallets_runs(capsys: pytest.CaptureFixture[str]) -> None:
     run("docs/how-to/passkey-recovery.md")["net"].close()
     shown = capsys.readouterr().out
-    assert "wallet alice: kept by 4 operators" in shown
+    assert "wallet alice: stored by 4 operators" in shown
     assert "b'secret'" in shown
 
 

@@ -121,7 +121,7 @@ class DevnetConnection(Connection):
         if not isinstance(to, DevnetSnapshot | str):
             raise InvalidInput(
                 f"got {type(to).__name__}, expected a snapshot of this devnet, or a state's name",
-                hint="take one first: before = net.snapshot()",
+                hint="take a snapshot first: before = net.snapshot()",
             )
         settle_ended_calls()
         with hold_state_lock(self._folder):

@@ -59,8 +59,11 @@ def test_demo(tmp_path: Path, size: tuple[str, ...]) -> None:
 def test_operators(tmp_path: Path) -> None:
     done = run("operators.py", tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "expelled: signed two rosters" in done.stdout
-    assert "operator-08 joined, operator-06 left; the key and all addresses stay" in done.stdout
+    assert "expelled: signed two conflicting rosters" in done.stdout
+    assert (
+        "operator-08 joined, operator-06 left; the group key and all addresses are unchanged"
+        in done.stdout
+    )
     assert "difference 0 sat" in done.stdout
 
 

@@ -144,7 +144,7 @@ def test_help_ends_with_an_example_that_is_taken(name: str) -> None:
     assert verb.epilog.startswith(f"Example: {name}")
     example, between, codes = verb.epilog.split("\n")
     assert between == ""
-    assert codes.startswith("Exit code: 0 done, 1 failed, 2 wrong input")
+    assert codes.startswith("Exit code: 0 success, 1 failed, 2 invalid input")
     assert max(len(example), len(codes)) <= 76  # help wraps what is longer than a line of 80
     words = shlex.split(example.removeprefix(f"Example: {name}"))
     verb.make_context(name, words)  # raises for what does not parse; runs nothing
@@ -401,7 +401,7 @@ def test_output_that_cannot_be_written_is_one_line() -> None:
         assert done.returncode == 4
         assert done.stderr.splitlines() == [
             "grail: the output cannot be written: No space left on device",
-            "  hint: make room on the disk, or write it elsewhere",
+            "  hint: free some disk space, or write it elsewhere",
         ]
 
 

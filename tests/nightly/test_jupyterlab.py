@@ -60,7 +60,7 @@ def test_pictures_are_right_in_each_theme_and_width(lab, new_tab):
     expect(tab.locator(".grail td", has_text="$5 to $9")).to_have_count(1)
     swap = tab.locator(".grail", has_text="swap:")
     expect(swap.locator(".flow")).to_be_hidden()
-    swap.get_by_text("all coins").click()
+    swap.get_by_text("and outputs").click()
     for dark, width in product((False, True), (1280, 400)):
         lab.theme(tab, dark=dark)
         tab.set_viewport_size({"width": width, "height": 800})

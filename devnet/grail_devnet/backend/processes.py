@@ -517,7 +517,7 @@ class ProcessBackend:
         matches = [p for p in self.processes() if name in (p.name, p.node)]
         if not matches:
             nodes = ", ".join(dict.fromkeys(p.node for p in self.processes()))
-            error = InvalidInput(f"no node is called {name[:60]!r}", hint=f"there are: {nodes}")
+            error = InvalidInput(f"no node is called {name[:60]!r}", hint=f"available: {nodes}")
             error.missing_operator = name
             raise error
         return matches

@@ -16,7 +16,7 @@ from grail_devnet.cli.lifecycle import commands as lifecycle
 from grail_devnet.cli.roster import commands as roster
 
 HELP_SECTIONS = {
-    "Start and end": "up list status stop start down",
+    "Start and stop": "up list status stop start down",
     "Use": "faucet mine page share logs",
     "Save and move": "save load upgrade salvage export",
     "Inject failures": "kill kill-zone restart pause resume cut partition heal",

@@ -70,7 +70,7 @@ def cut(node: NodeArgument, *, name: NameOption = None, as_json: Json = False) -
     """Disconnect an operator from the network, while its enclave keeps running."""
     with attach_devnet(name) as devnet:
         devnet.cut(node)
-    emit({"cut": node}, as_json=as_json, text=f"cut {node}")
+    emit({"cut": node}, as_json=as_json, text=f"disconnected {node}")
 
 
 @commands.command(epilog=format_epilog("devnet partition operator-01,operator-02", READ_EXITS))

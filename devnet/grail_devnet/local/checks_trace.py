@@ -51,7 +51,7 @@ class RequestTrace(Trace):
         return f"checks of {self.txid}, in ms: {outcome}"
 
     def _head(self) -> Sequence[str]:
-        return ("refuses as", *dict.fromkeys(step.operator for step in self.steps))
+        return ("error on failure", *dict.fromkeys(step.operator for step in self.steps))
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         cells = {(step.check, step.operator): step for step in self.steps}
@@ -118,7 +118,7 @@ class Traces:
         if txid is None or not (steps or calls):
             raise InvalidInput(
                 "no operator here checked this transaction",
-                hint=f"trace one of the last {KEPT} requests; plain payments ask no operator",
+                hint=f"trace one of the last {KEPT} requests; plain payments need no operator",
             )
         return RequestTrace(txid, steps, calls=calls)
 

@@ -88,8 +88,8 @@ class Equivocated:
     def __str__(self) -> str:
         first, second = (state.hex()[:24] for state in self.states)
         return (
-            f"{self.operator} signed two rosters of epoch {self.number}\n"
-            f"  {first}... for one half of the others, {second}... for the other half"
+            f"{self.operator} signed two conflicting rosters of epoch {self.number}\n  "
+            f"{first}... for one half of the others, {second}... for the other half"
         )
 
 

@@ -35,7 +35,7 @@ class FaultControls(DevnetHandle):
         zones = clusters.zones_in(self.file.operators)
         if zone not in zones:
             raise InvalidInput(
-                f"no operator is in {zone[:60]!r}", hint=f"there are: {', '.join(zones)}"
+                f"no operator is in {zone[:60]!r}", hint=f"available: {', '.join(zones)}"
             )
         self.kill(zone)
 

@@ -41,8 +41,8 @@ class TurnedAway:
 
     def __str__(self) -> str:
         return (
-            f"turned away by {self.operator}: {self.rule}: {self.message}\n"
-            f"  a line was added to {self.changed}, so PCR0 is {self.pcr0.hex()[:24]}..."
+            f"rejected by {self.operator}: {self.rule}: {self.message}\n  a line was added to "
+            f"{self.changed}, so PCR0 is {self.pcr0.hex()[:24]}..."
         )
 
 

@@ -476,7 +476,7 @@ class RosterChange:
 
         await self._poll_until_ready(joined, [], request_agreement, "ready to join")
         if joined and not rejections:
-            self.progress("linking with the new operators")
+            self.progress("connecting to the new operators")
         if not rejections:
             await self._poll_until_ready(
                 old_members, [old_state], request_agreement, "linked with the newcomers"
@@ -600,10 +600,10 @@ class RosterChange:
         spell = await publish_roster(session, payer, roster)
         await self._open_faucet().confirm_tx(spell.txid, session.network.k)
         await session.refresh()
-        self.progress(f"the spell is {session.network.k} blocks deep")
+        self.progress(f"the roster transaction has {session.network.k} confirmations")
         participants = self._list_live_operators({*old_roster.keys, *roster.keys})
         await self._wait_for_epoch(participants, roster.epoch, [old_roster, roster])
-        self.progress("handing the key over to the next roster")
+        self.progress("resharing the group key with the next roster")
         await self._wait_for_key_shares(session.scopes()[-1])
         self.progress("waiting for heartbeats")
         await self.in_step(roster)

@@ -162,7 +162,7 @@ class RosterControls(DevnetHandle):
             state = self._portal.call(change.newest)
             batch_size = max(len(state.seats) - state.quorum, 1)
             while batch := upgrade.waiting()[:batch_size]:  # the others sign meanwhile
-                report_progress(f"moving: {', '.join(operator.name for operator in batch)}")
+                report_progress(f"upgrading: {', '.join(operator.name for operator in batch)}")
                 self._portal.call(upgrade.move, batch)
                 self._portal.call(change.in_step, state.roster)
             if state.images != (image.registers,):

@@ -135,7 +135,7 @@ def check(name: str) -> Path:
     source = folder_of(name)
     if not source.exists():
         saved_names = ", ".join(sorted(path.name for path in source.parent.glob("[!.]*"))) or "none"
-        raise Unavailable(f"no state {name!r} is saved", hint=f"there are: {saved_names}")
+        raise Unavailable(f"no state {name!r} is saved", hint=f"available: {saved_names}")
     _check_network_file(source, f"state {name!r}", f"copy {source} again, or load another state")
     if (source / MANIFEST).exists() and (damaged_files := _find_damaged_files(source)):
         suffix = f" (and {len(damaged_files) - 1:,} more)" if len(damaged_files) > 1 else ""

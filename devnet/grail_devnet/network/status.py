@@ -152,7 +152,7 @@ class Status(Table):
             f"devnet {self.name}: {len(self.operators)} operators, quorum {self.quorum}, {size}",
             self.isolation,
             *(
-                f"{rogue} runs a build with a fault, which this network accepts"
+                f"{rogue} runs a deliberately faulty build, which this network accepts"
                 for rogue in self.rogues
             ),
             *(
@@ -207,7 +207,7 @@ def _build_operator_rows(operator: OperatorStatus) -> list[Sequence[Cell]]:
             standby.zone,
             str(standby.enclave),
             str(standby.host),
-            "stands by" if standby.state is ReplicaState.STANDBY else str(standby.state),
+            "standby" if standby.state is ReplicaState.STANDBY else str(standby.state),
         )
         for standby in operator.standbys
     )

@@ -89,14 +89,14 @@ class Kept(Renderable):
         }
 
     def _title(self) -> str:
-        return f"{self.name}: kept by {self.operators} operators"
+        return f"{self.name}: stored by {self.operators} operators"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         passkey = "its passkey" if self.readers.passkey is not None else ""
         enclave = "an attested enclave" if self.readers.builds is not None else ""
         hardening_note = ", and the passkey's own secret" if self.hardened else ""
         return [
-            ("opens by", " and ".join(filter(None, (passkey, enclave)))),
+            ("unlocked by", " and ".join(filter(None, (passkey, enclave)))),
             ("takes", f"any {self.quorum} of the operators together{hardening_note}"),
         ]
 

@@ -92,7 +92,7 @@ def _find_view_method(app: DeployedApp, name: str) -> Method:
         )
     raise InvalidInput(
         f"{app.name} has no view method {name!r:.80}",
-        hint=f"it has: {', '.join(view_names) or 'none'}. `grail app show` prints its fields",
+        hint=f"available: {', '.join(view_names) or 'none'}. `grail app show` prints its fields",
     )
 
 
@@ -144,7 +144,9 @@ def list_events(
             if name in (None, event.name):
                 location = {"height": call.height, "txid": str(call.txid), "index": index}
                 entries.append(location | event.as_dict())
-                rows.append((call.height, Id(call.txid), repr(event)))
+                height = "unconfirmed" if call.height is None else f"{call.height:,}"
+                # A table would move an `Id` to its own line. One line for each event suits grep.
+                rows.append((height, str(call.txid), repr(event)))
     if limit is not None:
         entries = entries[-limit:]
         rows = rows[-limit:]
@@ -158,7 +160,7 @@ def _check_event_name(app: DeployedApp, name: str) -> None:
     names = sorted({event.name for event in journal.events}) if journal else []
     if name not in names:
         raise InvalidInput(
-            f"{app.name} has no event {name!r:.80}", hint=f"it has: {', '.join(names) or 'none'}"
+            f"{app.name} has no event {name!r:.80}", hint=f"available: {', '.join(names) or 'none'}"
         )
 
 

@@ -44,7 +44,8 @@ def load_app_class(spec: str) -> type[PooledApp]:
             if isinstance(v, type) and issubclass(v, PooledApp) and v is not PooledApp
         ]  # fmt: skip
         raise InvalidInput(
-            f"{location} has no app {name[:60]!r}", hint=f"it has: {', '.join(app_names) or 'none'}"
+            f"{location} has no app {name[:60]!r}",
+            hint=f"available: {', '.join(app_names) or 'none'}",
         )
     return app_class
 

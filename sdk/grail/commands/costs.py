@@ -93,7 +93,7 @@ def costs(
                 lines.append("it is from 0.6.0, which did not count children: --save renews it")
         if changes:
             lines = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
-            lines.append("if you meant this, run the command with --save, and commit the file")
+            lines.append("if this is intended, run the command with --save, and commit the file")
         text = "\n".join([str(report), "", *lines])
         emit({**report.as_dict(), "changes": changes}, as_json=as_json, text=text)
         if changes:

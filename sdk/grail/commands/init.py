@@ -184,7 +184,7 @@ def write_files(folder: Path, files: Mapping[str, str]) -> list[str]:
 
     if folder.exists() or folder.is_symlink():
         message = f"there is a {folder} here already"
-        raise InvalidInput(message, hint="take another name, or move the folder")
+        raise InvalidInput(message, hint="choose another name, or move the folder")
     temp_folder = folder.with_name(f".{folder.name}.unfinished")
     try:
         for path, text in files.items():
@@ -194,7 +194,7 @@ def write_files(folder: Path, files: Mapping[str, str]) -> list[str]:
     except OSError as exc:
         shutil.rmtree(temp_folder, ignore_errors=True)
         raise InvalidInput(
-            f"cannot write {folder}: {exc.strerror}", hint="go to a folder of your own"
+            f"cannot write {folder}: {exc.strerror}", hint="change to a writable folder"
         ) from exc
     return list(files)
 

@@ -10,7 +10,7 @@ from grail.errors import GrailError, InvalidInput, TooLarge, Truncated
 
 CHUNK_BYTES = 1 << 20
 
-TRUNCATED_HINT = "the file is cut short: fetch it or make it again"
+TRUNCATED_HINT = "the file is truncated: download or generate it again"
 
 
 def read_file(path: Path, max_bytes: int, hint: str = "give the path of a file") -> bytes:

@@ -95,7 +95,7 @@ def page(
             emit(
                 {"url": server.url},
                 as_json=as_json,
-                text=f"{server.url}\n{browser_hint}\nCtrl-C ends it",
+                text=f"{server.url}\n{browser_hint}\nCtrl-C stops it",
             )
             sys.stdout.flush()
             threading.Event().wait()

@@ -134,7 +134,7 @@ def _verify_charms_spell(
     age = "" if last_height is None else f" (retired above height {last_height:,})"
     return (
         {"valid": True, "txid": str(tx.txid), "version": version, "last_height": last_height},
-        f"the proof holds for the spell of version {version}{age} in\n{tx.txid}",
+        f"the proof is valid for the spell of version {version}{age} in\n{tx.txid}",
     )
 
 

@@ -35,12 +35,12 @@ EXIT_CODES: Sequence[tuple[type[GrailError], int]] = (
 EXIT_INTERRUPTED = 130
 
 EXIT_CODE_MEANINGS: Mapping[int, str] = {
-    0: "done",
+    0: "success",
     1: "failed",
-    2: "wrong input",
-    3: "refused",
+    2: "invalid input",
+    3: "refused by operators",
     4: "unreachable",
-    EXIT_INTERRUPTED: "stopped",
+    EXIT_INTERRUPTED: "interrupted",
 }
 """The meaning of each exit code, for the help."""
 
@@ -91,7 +91,7 @@ def make_output_error(error: OSError) -> Unavailable:
     message = f"the output cannot be written: {error.strerror}"
     paid_txids = open_payments.get_paid_txids()
     if not paid_txids:
-        return Unavailable(message, hint="make room on the disk, or write it elsewhere")
+        return Unavailable(message, hint="free some disk space, or write it elsewhere")
     txids = ", ".join(paid_txids)
     return Unavailable(
         f"done, txid {txids}; but {message}",

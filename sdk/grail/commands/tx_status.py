@@ -55,5 +55,5 @@ def lost(*, network: Network = None, as_json: Json = False) -> None:
     """
     with open_network(network) as net:
         statuses = net.lost()
-    text = "\n".join(str(status) for status in statuses) or "nothing is lost"
+    text = "\n".join(str(status) for status in statuses) or "no lost transactions"
     emit([status.as_dict() for status in statuses], as_json=as_json, text=text)

@@ -71,7 +71,7 @@ def verify(key: Key, proof: Proof, public: Public, *, as_json: Json = False) -> 
     emit(
         {"valid": True, "publics": [str(value) for value in publics]},
         as_json=as_json,
-        text=f"the proof holds for {_format_input_count(len(publics))}",
+        text=f"the proof is valid for {_format_input_count(len(publics))}",
     )
 
 

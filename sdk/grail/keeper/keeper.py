@@ -274,7 +274,7 @@ class Keeper(StaysHere, Renderable):
             if self._outage and (self._log or not previous_outage):
                 self._log_line(f"waiting: {self._outage}", urgent=True)
             elif previous_outage and not self._outage:
-                self._log_line("the network answers again")
+                self._log_line("the network is reachable again")
             return outcome == "done" and not self._outage
         finally:
             self._in_round.release()
@@ -458,14 +458,14 @@ class Keeper(StaysHere, Renderable):
         return f"keeper of {self.wallet.name}: {state}, {rounds}\n{note}".rstrip()
 
     def _head(self) -> Sequence[str]:
-        return ("handler", "runs on", "calls", "transactions", "errors")
+        return ("handler", "trigger", "calls", "transactions", "errors")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [*map(_format_handler_row, self._handlers)]
 
     def _tabulate_newest_errors(self) -> list[Listed[Failure]]:
         errors = self.errors
-        title = "errors" if len(errors) <= SHOWN_ERRORS else "the newest of keeper.errors"
+        title = "errors" if len(errors) <= SHOWN_ERRORS else "latest errors (keeper.errors)"
         return [_tabulate_errors(title, errors[-SHOWN_ERRORS:])] if errors else []
 
     def __str__(self) -> str:

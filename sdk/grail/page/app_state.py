@@ -153,9 +153,9 @@ def render_history_section(steps: Steps) -> Html:
             for name, text in changes
         )
         action_link = link(step.action, "transactions", str(step.txid))
-        sender = step.sender or tag("span", "not known", class_="name")
+        sender = step.sender or tag("span", "unknown", class_="name")
         rows.append((_render_block_link(step), sender, action_link, Html("".join(lines))))
-    head = ("block", "who", "action", "what changed")
+    head = ("block", "sender", "action", "state changes")
     return section("uses", *_render_long_table(head, rows), title="History")
 
 
@@ -186,7 +186,7 @@ def _render_long_table(
             render_responsive_table(head, extra_rows),
         )
     if total_rows > len(rows):
-        yield tag("p", f"The API has {total_rows - len(rows):,} further ones.", class_="soft")
+        yield tag("p", f"The API has {total_rows - len(rows):,} more.", class_="soft")
 
 
 def _to_table_cell(value: object) -> Cell:
@@ -196,7 +196,7 @@ def _to_table_cell(value: object) -> Cell:
 
 def _render_block_link(step: AppEvent) -> str:
     height = step.height
-    return "next" if height is None else link(f"{height:,}", "blocks", str(height))
+    return "unconfirmed" if height is None else link(f"{height:,}", "blocks", str(height))
 
 
 def render_chart_section(
@@ -248,10 +248,10 @@ def render_chart_section(
         )
         for name in series
     ]
-    choices = tag("nav", *links, class_="choices", aria_label="The number in the chart")
+    choices = tag("nav", *links, class_="choices", aria_label="Value to plot")
     yield section(
         "chart",
         choices,
         render_chart(selected_name, series[selected_name]),
-        title="Over time, action by action",
+        title="History chart",
     )

@@ -69,7 +69,7 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
         (link(abbreviate_id(name), "apps", name), kind, holdings, supply or "")
         for _, name, kind, holdings, supply in sorted(rows)
     ]
-    head = ("name", "what it is", "it holds", "units issued")
+    head = ("name", "type", "holdings", "units issued")
     return PageResponse(
         "Apps", [section("apps", app_state.render_responsive_table(head, table_rows))]
     )
@@ -106,7 +106,7 @@ async def render_app_page(request: PageRequest) -> PageResponse:
         parts.append(app_forms.render_theft_form(format_app_id(contract)))
     elif kind == "token":
         intro = tag("p", "A token. To send some, open a wallet that holds it.")
-        ids = tag("details", tag("summary", "Its id"), facts(("id", whole(contract.token))))
+        ids = tag("details", tag("summary", "Token id"), facts(("id", whole(contract.token))))
         parts.append(section("about", intro, ids))
     elif contract.vk == session.apps.first_pool.vk:
         parts.append(section("state", inside(await pool_view(session, contract))))
@@ -132,7 +132,7 @@ def _render_holders(session: Session, contract: Contract) -> Iterator[Html]:
             (_render_owner_link(session, holder), n) for holder, n in total.most_common(MAX_HOLDERS)
         ]
         overflow_note = f"{len(total) - MAX_HOLDERS:,} more" if len(total) > MAX_HOLDERS else ""
-        title = f"Who holds {abbreviate_id(format_app_name(session, contract))}"
+        title = f"Holders of {abbreviate_id(format_app_name(session, contract))}"
         yield section("holders", html_table(("holder", "units"), rows), overflow_note, title=title)
 
 
@@ -203,7 +203,7 @@ async def _render_app_sections(request: PageRequest, contract: Contract) -> list
     )
     details = tag(
         "details",
-        tag("summary", "More about it"),
+        tag("summary", "Details"),
         *(tag("p", paragraph) for paragraph in paragraphs),
     )
     return [

@@ -110,9 +110,9 @@ async def render_block_page(request: PageRequest) -> PageResponse:
     block_hash, txids = session.ledger.block(height)
     [block_time] = (await _fetch_block_times(session, height, height)).values()
     is_first = height == session.ledger.first
-    neighbor_links = [] if is_first else [link("Earlier block", "blocks", str(height - 1))]
+    neighbor_links = [] if is_first else [link("Previous block", "blocks", str(height - 1))]
     neighbor_links += (
-        [link("Later block", "blocks", str(height + 1))] if height < session.ledger.height else []
+        [link("Next block", "blocks", str(height + 1))] if height < session.ledger.height else []
     )
     summary = facts(
         ("hash", whole(block_hash)), ("mined", block_time), ("transactions", f"{len(txids):,}")

@@ -46,7 +46,7 @@ def _render_quorum(view: OperatorsView) -> Html:
     if view.margin >= 0:
         return tag("p", view.summary)
     outage_note = " Payments between wallets still work. Pegs, swaps and apps wait."
-    return tag("p", tag("b", "Nothing is signed now. "), view.summary, outage_note, class_="alarm")
+    return tag("p", tag("b", "Signing is unavailable. "), view.summary, outage_note, class_="alarm")
 
 
 def _render_zone_buttons(view: OperatorsView) -> Html:

@@ -34,11 +34,11 @@ def render_request_log(request: PageRequest) -> Html:
     if not rows:
         return section(
             "requests",
-            tag("p", "None yet. A payment between wallets asks no operator."),
+            tag("p", "None yet. A payment between wallets needs no operator."),
             title="Requests",
         )
     return section(
-        "requests", html_table(("at", "request", "outcome"), rows), pages, title="Requests"
+        "requests", html_table(("time", "request", "outcome"), rows), pages, title="Requests"
     )
 
 
@@ -64,10 +64,10 @@ async def render_request_page(request: PageRequest) -> PageResponse:
         else []
     )
     summary = facts(
-        ("at", _format_time(entry.at)),
+        ("time", _format_time(entry.at)),
         ("outcome", _render_outcome(entry)),
         *tx_rows,
-        ("why", entry.outcome),
+        ("reason", entry.outcome),
     )
     title_suffix = ": refused" if entry.outcome and entry.refusals else ""
     return PageResponse(

@@ -47,9 +47,7 @@ def render_tx_card(session: Session, tx: Tx) -> Html:
     flow = flow_of(tx, session.ledger, session.labels)
     height = session.ledger.confirmed_at(tx.txid)
     block_link = (
-        Html("waits for a block")
-        if height is None
-        else link(f"block {height:,}", "blocks", str(height))
+        Html("unconfirmed") if height is None else link(f"block {height:,}", "blocks", str(height))
     )
     headline = link(summarize_transaction(session, tx, flow), "transactions", str(tx.txid))
     actions = "".join(f"{action}, " for action in _format_app_actions(session, tx, flow))
@@ -63,12 +61,12 @@ def summarize_transaction(session: Session, tx: Tx, flow: Flow | None) -> str:
     if tx.inputs[0].outpoint == COINBASE:
         return f"{amount(sum(output.sats for output in tx.outputs))} to the miner of a block"
     if flow is None:
-        return "coins that are not known here"
+        return "unknown inputs"
     if calls := _describe_calls(session, tx):
         heading = f"{format_senders(flow)} {' and '.join(calls)}"
         return f"{heading}: {flow.happened}" if flow.happened else heading
     owners = " and ".join(flow.owners) or "somebody"
-    return flow.happened or f"{owners} moved coins, and nothing changed hands"
+    return flow.happened or f"{owners} made a self-transfer"
 
 
 def _describe_calls(session: Session, tx: Tx) -> list[str]:
@@ -136,31 +134,29 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
     height = ledger.confirmed_at(txid)
     flow = flow_of(tx, ledger, session.labels)
     depth = ledger.confirmations(txid)
-    finality = "final" if depth >= session.network.k else f"final when {session.network.k} deep"
-    location = "no block yet"
+    finality = "final" if depth >= session.network.k else f"final at {session.network.k}"
+    location = "unconfirmed"
     if height is not None:
         location = Html(
             link(f"block {height:,}", "blocks", str(height))
-            + tag("span", f", {depth:,} deep: {finality}")
+            + tag("span", f", confirmations: {depth:,} ({finality})")
         )
     elif not ledger.is_live(txid):
-        location = "nowhere: the node has dropped it"
+        location = "dropped from the mempool"
     fee = sum(p.sats for p in flow.spent) - sum(p.sats for p in flow.made) if flow else 0
-    rate = f"{amount(fee)}, {fee / tx.vsize:.1f} for each virtual byte" if fee else ""
+    rate = f"{amount(fee)}, {fee / tx.vsize:.1f} sat/vB" if fee else ""
     has_trace = bool(list_actions_in_tx(session, tx))
     summary = facts(
         ("txid", whole(txid)),
         ("what", ", ".join(_format_app_actions(session, tx, flow))),
-        ("trace", link("what each app did", "traces", str(txid)) if has_trace else ""),
+        ("trace", link("trace of each app", "traces", str(txid)) if has_trace else ""),
         ("in", location),
         ("fee", rate),
         ("size", f"{tx.vsize:,} virtual bytes"),
         ("rules", format_verdict(ledger.verdict(txid))),
     )
     diagram = (
-        flow.draw(_make_link_resolver(session))
-        if flow
-        else tag("p", "What it spends is not known here.")
+        flow.draw(_make_link_resolver(session)) if flow else tag("p", "Its inputs are unknown.")
     )
     return PageResponse(
         summarize_transaction(session, tx, flow),
@@ -191,12 +187,12 @@ def format_verdict(verdict: Validated | None) -> str:
     ):
         return ""
     if verdict.checked is not None:
-        return "checked here: all hold"
+        return "verified locally"
     if verdict.signed:
         return "not verified here: accepted since a quorum signed it"
     if verdict.unknown:
         return f"not verified: {verdict.refusal}"
-    return tag("span", f"broken, so its tokens count for nothing: {verdict.refusal}", class_="bad")
+    return tag("span", f"invalid, so its tokens are void: {verdict.refusal}", class_="bad")
 
 
 def _render_inputs_and_outputs(session: Session, flow: Flow | None) -> Html:
@@ -208,7 +204,7 @@ def _render_inputs_and_outputs(session: Session, flow: Flow | None) -> Html:
     for part in (flow.made if flow else ())[:MAX_COINS_PER_SIDE]:
         spender = session.ledger.spender(part.outpoint)
         unspent_label = (
-            "unspent" if session.ledger.is_spend_tracked(part.outpoint) else "not followed"
+            "unspent" if session.ledger.is_spend_tracked(part.outpoint) else "not tracked"
         )
         destination = render_tx_link(spender) if spender else unspent_label
         label = f"out\N{NO-BREAK SPACE}{part.outpoint.vout}"

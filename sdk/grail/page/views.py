@@ -41,7 +41,7 @@ async def handle_search(request: PageRequest) -> PageResponse | str:
     if text.strip() and (path := names.resolve_search(request.session, text)):
         return path
     return PageResponse(
-        f"Nothing here is called {text[:80]}" if text.strip() else "Search",
+        f"No results for {text[:80]}" if text.strip() else "Search",
         [section("found", tag("p", SEARCH_HELP))],
     )
 

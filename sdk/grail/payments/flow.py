@@ -272,7 +272,7 @@ class Flow:
         """Return the transaction as text: a line for each coin, and a line for the signers."""
         rows: list[Sequence[Cell]] = []
         coins = [part for part in self.made if part.whose != NOBODY]
-        for label, parts in (("coin in", self.spent), ("coin out", coins)):
+        for label, parts in (("input", self.spent), ("output", coins)):
             rows += [
                 (label, f"{part.whose}{_format_marker(part, self.change)}: {part.held}")
                 for part in parts[:MOST]
@@ -307,7 +307,7 @@ class Flow:
         change = self.change
         coins = tag(
             "details",
-            tag("summary", f"all coins: {len(self.spent):,} spent, {len(outputs):,} new"),
+            tag("summary", f"inputs ({len(self.spent):,}) and outputs ({len(outputs):,})"),
             draw_coin_bands(
                 _build_strands(self.spent, (), to),
                 [*_build_strands(outputs, change, to), *fee_strands],
@@ -321,7 +321,7 @@ class Flow:
         )
         unsigned = {name for name, signed in self.operators.items() if not signed}
         legend = ["hollow: not needed"] if unsigned - {*absent} else []
-        legend += ["crossed out: no help"] if unsigned & {*absent} else []
+        legend += ["crossed out: failed to sign"] if unsigned & {*absent} else []
         quorum: list[str] = [squares(self.operators, absent=absent)] if self.operators else []
         quorum += [f"({'; '.join(legend)})"] if legend else []
         signed_by = (
@@ -335,12 +335,12 @@ def _render_legend(parts: Sequence[Part]) -> Html:
     """Explain the widths of the bands, and their colours if there are two."""
     token_note = ", whatever tokens it holds" if any(part.charms for part in parts) else ""
     colours = [
-        *(tag("i", class_="own"), "\N{NO-BREAK SPACE}its owner spends it "),
-        *(tag("i", class_="kept"), "\N{NO-BREAK SPACE}the operators guard it"),
+        *(tag("i", class_="own"), "\N{NO-BREAK SPACE}spent with its owner's key "),
+        *(tag("i", class_="kept"), "\N{NO-BREAK SPACE}spent with the operators' signature"),
     ]
     colour_legend = colours if any(part.kept for part in parts) else []
     return tag(
-        "div", f"A band is as wide as the coin's sats{token_note}.", *colour_legend, class_="key"
+        "div", f"A band's width shows the coin's sats{token_note}.", *colour_legend, class_="key"
     )
 
 
@@ -427,7 +427,7 @@ def _format_coin_label(part: Part) -> list[str]:
     """Return the lines of a coin's label, without the sats of a coin that only carries charms."""
     units = [amount(count, token) for token, count in part.charms.items() if count is not None]
     if part.sats == CARRIER and part.charms:
-        return units or ["its state"]
+        return units or ["app state"]
     return [*units, *part.plain]
 
 

@@ -108,14 +108,14 @@ def warn_of_interrupted_calls(
         ):
             continue  # it pays nothing to others, or it confirmed more than a day ago
         if ledger.is_live(job.txid):
-            outcome = "it took place anyway. Get its receipt with wallet.retry(), or `grail retry`"
+            outcome = "it was paid anyway. Get its receipt with wallet.retry(), or `grail retry`"
         elif status.state != DROPPED:
             continue  # another transaction has taken its place
         elif job.coins.isdisjoint(spent):
-            outcome = f"it may still take place. {CANCEL_HINT}"
+            outcome = f"it may still be paid. {CANCEL_HINT}"
         else:
             outcome = (
-                "the present call spends its coins, so it will not take place. Repeat the earlier "
+                "this call spends its coins, so it will not be paid. Repeat the earlier "
                 "call if you want both"
             )
         user_warnings.warn_once(
@@ -256,8 +256,7 @@ def format_reserved_coins_hint(session: SendContext, script: bytes) -> str:
             "`grail retry`; if not, cancel it by wallet.give_up(), or `grail give-up`, for a fee"
         )
     return (
-        f"{amount(reserved_sats)} are reserved for a call that still runs: "
-        "wait until it has finished"
+        f"{amount(reserved_sats)} are reserved for a call in progress: wait until it has finished"
         if reserved_sats
         else ""
     )

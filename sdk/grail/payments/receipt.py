@@ -12,8 +12,11 @@ from grail.errors import InvalidInput
 from grail.payments.flow import Flow
 from grail.payments.status import REPLACED, WAITING, LiveStatus
 from grail.protocol.charms.app import App, Contract
+from grail.quorum.report import LIED, SILENT
 from grail.runtime.copying import Immutable
 from grail.types import Txid
+
+_ABSENCE_REASONS = {SILENT: "no response", LIED: "invalid response"}
 
 
 @dataclass(frozen=True, repr=False)
@@ -94,7 +97,7 @@ class Receipt(Renderable, Immutable):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         rows = self._format_transaction_rows()
-        resumed_rows = [("begun", "by an earlier call; nothing was paid twice")] * self.earlier
+        resumed_rows = [("resumed", "from an earlier call; nothing was paid twice")] * self.earlier
         return [*rows[:1], *resumed_rows, *rows[1:]]
 
     def _format_transaction_rows(self) -> list[Sequence[Cell]]:
@@ -107,7 +110,7 @@ class Receipt(Renderable, Immutable):
             # Receivers other than the wallets that signed have to wait for a block.
             if self.signers and status.state == WAITING:
                 owners = self.flow.owners if self.flow else ()
-                rows.append(("usable", " ".join(["now", *(f"by {owner}" for owner in owners)])))
+                rows.append(("spendable", " ".join(["now", *(f"by {owner}" for owner in owners)])))
         current_fee = self.outlook.now.fee if self.outlook else None
         fee = amount(self.fee)
         if current_fee is not None and current_fee > self.fee:
@@ -115,15 +118,23 @@ class Receipt(Renderable, Immutable):
         rows += [("fee", fee), ("size", f"{self.vsize:,} vB")]
         if self.constraints:
             rows.append(("constraints", f"{self.constraints:,}"))
-            rows.append(("proved in", _format_duration(self.proving_seconds)))
+            rows.append(("proving time", _format_duration(self.proving_seconds)))
         if self.signers:
-            rows.append(("signed in", _format_duration(self.signing_seconds)))
-        # Operators' names go into the second column, to keep the txid's line within 80 characters.
-        # Each error is shown only up to the first colon, because the rest may reveal details of
-        # this machine, and people share their notebooks.
-        absent = ((name, error.partition(":")[0]) for name, error in self.absent.items())
-        rows += [("no help", f"{name}: {error}") for name, error in absent]
-        return rows
+            rows.append(("signing time", _format_duration(self.signing_seconds)))
+        return [*rows, *_format_absent_rows(self.absent)]
+
+
+def _format_absent_rows(absent: Mapping[str, str]) -> list[tuple[str, str]]:
+    """Return one row for each reason why operators did not sign."""
+    names_by_reason: dict[str, list[str]] = {}
+    for name, error in sorted(absent.items()):
+        # The text after the colon may reveal details of this machine, and people share notebooks.
+        outcome = error.partition(":")[0]
+        names_by_reason.setdefault(_ABSENCE_REASONS.get(outcome, outcome), []).append(name)
+    return [
+        ("did not sign", f"{', '.join(names)} ({reason})")
+        for reason, names in names_by_reason.items()
+    ]
 
 
 def serialize_retry(retry_of: Sequence[Txid]) -> dict[str, list[str]]:
@@ -195,7 +206,7 @@ class Receipts(Table, list[Receipt]):
         return "transactions" if self else "no transactions"
 
     def _head(self) -> Sequence[str]:
-        return (*["txid", "final", "fee in sats"] * self._has_txids, "what happened")
+        return (*["txid", "final", "fee in sats"] * self._has_txids, "summary")
 
     @property
     def _has_txids(self) -> bool:

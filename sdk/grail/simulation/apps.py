@@ -16,7 +16,7 @@ from grail.client.apps.field_assignment import (
     make_missing_attribute_error,
     warn_of_field_assignment,
 )
-from grail.client.async_app import HOW_TO_USE, ActionCall, AppAction
+from grail.client.async_app import ActionCall, AppAction, format_unsent_warning
 from grail.client.deployed_app import DeployedApp
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.plain.app import NO_SENDER
@@ -99,7 +99,7 @@ class SimulatedCall:
         if self.unused_at is not None:
             code, offset = self.unused_at
             line = next(line for start, end, line in code.co_lines() if start <= offset < end)
-            message = f"{self.action.app.name}.{self.action.name}(..) was never sent; {HOW_TO_USE}"
+            message = format_unsent_warning(self.action.app.name, self.action.name)
             warnings.warn_explicit(message, RuntimeWarning, code.co_filename, line)
 
 
@@ -343,7 +343,7 @@ class SimulatedApp(Renderable):
 
     def _title(self) -> str:
         reason = old_handles.explain_outdated(self._simulation.world, self._deployed)
-        return f"app {self.name}, simulated" + f"\nit is old: {reason}" * bool(reason)
+        return f"app {self.name}, simulated" + f"\noutdated: {reason}" * bool(reason)
 
     _head = DeployedApp._head  # noqa: SLF001 -- the same table
 

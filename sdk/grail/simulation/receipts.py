@@ -330,7 +330,8 @@ class SimulatedPreview(_Result, Preview):
         """Plan the previewed call again for the present state. All of `more` must be empty."""
         if any(more):
             raise InvalidInput(
-                "a preview has its arguments already", hint="give no others: alice.use(preview)"
+                "a preview has its arguments already",
+                hint="pass only the preview: alice.use(preview)",
             )
         plan = self.plan
         state = world.state_of(self.plan.state.app)
@@ -357,7 +358,7 @@ class SimulatedPreview(_Result, Preview):
         return quote_plan(self.plan)
 
     def _title(self) -> str:
-        return f"{self.what}, if it were simulated now\n{self.warning}".rstrip()
+        return f"Preview: {self.what} (simulated)\n{self.warning}".rstrip()
 
 
 def _label_gets(plan: Plan) -> dict[str, int]:

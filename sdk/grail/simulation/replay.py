@@ -47,15 +47,15 @@ class Replay(Renderable):
             sum(getattr(receipt, name) for receipt in self.receipts) / max(count, 1)
             for name in ("fee", "vsize", "proving_seconds")
         )
-        rows = [("left out", f"{', '.join(self.left_out)}: replaced")] * bool(self.left_out)
+        rows = [("skipped", f"{', '.join(self.left_out)}: replaced")] * bool(self.left_out)
         if not count:
             return rows
         return [
             *rows,
-            ("compared", "payments, results, events, writes to maps, and the pools' states"),
-            ("fee of a call", amount(round(fee))),
-            ("size of a call", f"{size:,.0f} vB"),
-            ("proving a call", f"{1000 * proving:,.0f} ms"),
+            ("compared", "payments, results, events, map writes and app state"),
+            ("fee per call", amount(round(fee))),
+            ("size per call", f"{size:,.0f} vB"),
+            ("proving time per call", f"{1000 * proving:,.0f} ms"),
         ]
 
 

@@ -350,4 +350,4 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         steps = self._receipt.steps if self._receipt else self._build_step_receipts()
-        return [*step_rows(steps), ("in all", f"the sender {flow_told(self.gets)}")]
+        return [*step_rows(steps), ("total", f"the sender {flow_told(self.gets)}")]

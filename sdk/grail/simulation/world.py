@@ -350,7 +350,7 @@ class World:
             self.directory.owners[script_fe(script)] = addresses.to_address(script, "bcrt")
             return script
         wallets_hint = (
-            f"wallets here: {', '.join([*self.wallets][:20]) or 'none'}; or give an address"
+            f"known wallets: {', '.join([*self.wallets][:20]) or 'none'}; or give an address"
         )
         raise InvalidInput(
             f"no wallet is called {name[:90]!a} here, and it is no address of regtest",

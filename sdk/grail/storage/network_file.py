@@ -105,7 +105,7 @@ class NetworkFile:
         by_name = {operator.name: operator for operator in self.operators}
         if name not in by_name:
             names = ", ".join(sorted(by_name))
-            error = InvalidInput(f"no operator is called {name[:60]!r}", hint=f"there are: {names}")
+            error = InvalidInput(f"no operator is called {name[:60]!r}", hint=f"available: {names}")
             error.missing_operator = name
             raise error
         return by_name[name]
@@ -285,7 +285,7 @@ def find_devnet_or_joined(name: str | None = None) -> NetworkFile:
         return load(get_joined_folder() / joined_networks[0])
     if name is not None and not folder_of(name).exists():
         names = ", ".join([*joined_networks, *(network.name for network in running())])
-        raise Unavailable(f"no network is called {name!r}", hint=f"there are: {names}")
+        raise Unavailable(f"no network is called {name!r}", hint=f"available: {names}")
     try:
         return find(name)
     except Unavailable as exc:

@@ -204,7 +204,5 @@ def unwritable(path: Path, error: OSError) -> Unavailable:
     is_disk_full = error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
     return Unavailable(
         f"{path}: cannot be written: {error.strerror}",
-        hint="make room on the disk, then do the same again"
-        if is_disk_full
-        else "check the folder",
+        hint="free some disk space, then try again" if is_disk_full else "check the folder",
     )

@@ -93,8 +93,8 @@ class Theft(Renderable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         if not self.rule:
             return []
-        rows: list[Sequence[Cell]] = [("check", self.rule)]
-        details = (("why", self.why), ("got", self.got), ("expected", self.expected))
+        rows: list[Sequence[Cell]] = [("error", self.rule)]
+        details = (("reason", self.why), ("got", self.got), ("expected", self.expected))
         rows += [(name, text) for name, text in details if text]
         return rows
 
@@ -110,7 +110,7 @@ class Theft(Renderable):
         passed_names = [gate.name for gate in gates.GATES[:failed_index]]
         rows: list[Sequence[Cell]] = [("passed", ", ".join(passed_names) or "nothing")]
         if failed_index is not None:
-            label = "honest ones asked" if self.succeeded else "stopped at"
+            label = "honest operators checked" if self.succeeded else "failed check"
             rows.append((label, gates.GATES[failed_index].asks))
         return rows
 
@@ -123,7 +123,10 @@ class Theft(Renderable):
         if failed_index is not None:
             criterion = gates.GATES[failed_index].asks
             parts.append(
-                tag("div", f"The honest ones asked: {criterion}" if self.succeeded else criterion)
+                tag(
+                    "div",
+                    f"The honest operators checked: {criterion}" if self.succeeded else criterion,
+                )
             )
         if BITCOIN not in self.answers:
             parts += [gates.render_vote_lamps(self.answers), tag("div", self._vote_caption)]
@@ -134,10 +137,14 @@ class Theft(Renderable):
         approvals = sum(not rule for rule in self.answers.values())
         if self.succeeded:
             return (
-                f"full: refused; hollow: agreed. {approvals} agreed, and {self.quorum} are enough."
+                f"filled: refused; hollow: agreed. {approvals} agreed, and {self.quorum} are "
+                "enough."
             )
         if approvals:
-            return f"full: refused; hollow: agreed. {approvals} agreed, and it takes {self.quorum}."
+            return (
+                f"filled: refused; hollow: agreed. {approvals} agreed, and {self.quorum} are "
+                "required."
+            )
         if SILENT in self.answers.values():
             return "Nobody agreed. Those that are crossed out did not answer."
         return "All refused, each after its own check."

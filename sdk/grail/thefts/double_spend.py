@@ -104,7 +104,7 @@ class DoubleSpend(Renderable):
         rules = ", ".join(dict.fromkeys(self.refusals.values()))
         phrases = [f"refused: {rules}"] if rules else []
         phrases += [f"agreed to by {len(self.dishonest)}"] if self.dishonest else []
-        return ("in the end", "in the next block", "; ".join(phrases))
+        return ("outcome", "in the next block", "; ".join(phrases))
 
 
 def _wrap_in_narrow_box(content: Html) -> Html:

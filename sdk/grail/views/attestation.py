@@ -68,7 +68,7 @@ class OperatorAttestation(Renderable):
             *_draw_arrow(151, 225, "certifies"),
             *_draw_box(225, 1, "security module", "measures the enclave"),
             *_draw_arrow(375, 449, "signs"),
-            *_draw_box(449, 1, "document", "states three facts"),
+            *_draw_box(449, 1, "document", "attests to three facts"),
             path("M524,45 V89 M524,67 H76 V89 M300,67 V89", "var(--grey)", width=1),
         ]
         facts = [

@@ -53,9 +53,9 @@ class OperatorsView(Table):
     def summary(self) -> str:
         """The count of operators, and which failures the quorum survives, in a few lines."""
         count = f"{self.available} of {len(self.clusters)}"
-        lines = [f"{count} operators can sign, and it takes {self.quorum}."]
+        lines = [f"{count} operators can sign ({self.quorum} required)."]
         if self.margin < 0:
-            lines.append(f"The quorum is lost: {-self.margin} more must come back.")
+            lines.append(f"The quorum is lost: {-self.margin} more must come back online.")
         elif self.margin == 0:
             lines.append("The quorum survives no further operator failure.")
         else:

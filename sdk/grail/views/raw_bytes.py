@@ -54,19 +54,23 @@ def parts_of(tx: Tx, chain: Chain) -> Iterator[Part]:
     has_witness = any(txin.witness for txin in tx.inputs)
     yield Part(FORM, tx.version.to_bytes(4, "little"), f"version {tx.version}")
     if has_witness:
-        yield Part(FORM, b"\x00\x01", "signatures follow at the end")
-    yield Part(FORM, compact_size(len(tx.inputs)), f"coins that it spends: {len(tx.inputs)}")
+        yield Part(FORM, b"\x00\x01", "SegWit marker: signatures follow at the end")
+    yield Part(FORM, compact_size(len(tx.inputs)), f"inputs: {len(tx.inputs)}")
     for txin in tx.inputs:
         outpoint = txin.outpoint
         yield Part(
             COIN, outpoint.serialize(), f"output {outpoint.vout} of transaction {outpoint.txid}"
         )
         script = compact_size(len(txin.script_sig)) + txin.script_sig
-        yield Part(FORM, script, "no old-style signature" if len(script) == 1 else "a signature")
+        yield Part(
+            FORM,
+            script,
+            "empty scriptSig (no legacy signature)" if len(script) == 1 else "a signature",
+        )
         rbf_phrase = "may" if txin.sequence < UNREPLACED else "does not ask to"
         sequence = txin.sequence.to_bytes(4, "little")
         yield Part(FORM, sequence, f"{rbf_phrase} be replaced by one with a higher fee")
-    yield Part(FORM, compact_size(len(tx.outputs)), f"coins that it makes: {len(tx.outputs)}")
+    yield Part(FORM, compact_size(len(tx.outputs)), f"outputs: {len(tx.outputs)}")
     for txout in tx.outputs:
         yield Part(AMOUNT, txout.sats.to_bytes(8, "little"), amount(txout.sats))
         script = compact_size(len(txout.script)) + txout.script
@@ -75,17 +79,17 @@ def parts_of(tx: Tx, chain: Chain) -> Iterator[Part]:
         for number, txin in enumerate(tx.inputs):
             stack = (compact_size(len(item)) + item for item in txin.witness)
             raw = compact_size(len(txin.witness)) + b"".join(stack)
-            yield Part(SIGNATURE, raw, f"what unlocks coin {number + 1}")
+            yield Part(SIGNATURE, raw, f"witness that unlocks input {number + 1}")
     yield Part(FORM, tx.locktime.to_bytes(4, "little"), _describe_locktime(tx))
 
 
 def _describe_locktime(tx: Tx) -> str:
     if not tx.locktime or all(txin.sequence == FINAL for txin in tx.inputs):
-        return "may be in any block"
+        return "locktime: valid in any block"
     if tx.locktime < LOCKTIME_THRESHOLD:
-        return f"may be in any block after block {tx.locktime:,}"
+        return f"locktime: valid in any block after block {tx.locktime:,}"
     time = datetime.fromtimestamp(tx.locktime, UTC)
-    return f"may be in any block after {time:%Y-%m-%d %H:%M:%S} UTC"
+    return f"locktime: valid in any block after {time:%Y-%m-%d %H:%M:%S} UTC"
 
 
 def script_in_words(script: bytes, chain: Chain) -> str:
@@ -93,13 +97,13 @@ def script_in_words(script: bytes, chain: Chain) -> str:
     if script[:1] == bytes([Op.RETURN]):
         return f"{len(script):,} bytes of data: nobody can spend this"
     if classify(script) is ScriptType.P2TR:
-        spender = "whoever signs with the key behind"
+        spender = "spendable with the key of"
     else:
-        spender = "whoever fulfils the script of"
+        spender = "spendable by the script of"
     try:
         return f"{spender} {addresses.to_address(script, chain.hrp)}"
     except InvalidInput:
-        return f"whoever fulfils a script of {len(script):,} bytes"
+        return f"spendable by a script of {len(script):,} bytes"
 
 
 @dataclass(frozen=True, repr=False)
@@ -116,7 +120,7 @@ class RawTransaction(Renderable):
         return str(self.tx.txid)
 
     def _head(self) -> Sequence[str]:
-        return ("bytes", "in hexadecimal", "what they say")
+        return ("bytes", "in hexadecimal", "meaning")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [(len(part.raw), _abbreviate_hex(part.raw), part.says) for part in self.parts]

@@ -55,8 +55,8 @@ def check_fee_rate(rate: int, minimum: int, maximum: int, default: int) -> None:
         raise InvalidInput(
             f"fee rate of {rate:,} sat/vB, "
             f"expected {minimum:,} (the least that is accepted now) to {maximum:,}",
-            hint=f"the rate is for each byte. Leave out fee_rate= or --fee-rate to pay the usual "
-            f"{default:,} sat/vB",
+            hint="the rate is in sats per vbyte. Leave out fee_rate= or --fee-rate to pay the "
+            f"usual {default:,} sat/vB",
         )
 
 

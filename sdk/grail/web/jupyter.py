@@ -69,5 +69,5 @@ class JupyterSocket:
             url = f"{self._prefix}{self._port}/{token}/"
             advice = ""
         frame = tag("iframe", src=url, width="100%", height=HEIGHT, title="the network")
-        link = tag("a", "in a tab of its own", href=url, target="_blank")
+        link = tag("a", "in a new tab", href=url, target="_blank")
         return page(frame, tag("div", "Open it ", link, ". ", advice))

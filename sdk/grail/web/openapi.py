@@ -18,7 +18,7 @@ API_DESCRIPTION = (
 )
 
 ERRORS = {
-    400: "The input is invalid, or the wallet has too little.",
+    400: "The input is invalid, or the wallet's balance is insufficient.",
     403: "The request comes from a website that is not allowed.",
     404: "The token is wrong, or nothing has this name.",
     409: "A rule of the app, a limit of the caller or the operators refused.",

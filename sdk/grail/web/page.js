@@ -5,7 +5,7 @@ const news = document.getElementById("news");
 const main = document.getElementById("main");
 let stream = null;
 
-const LOST = "The program behind this page does not answer. If it has ended, open the page again: grail page in a shell, or net.page() in Python.";
+const LOST = "The server does not respond. If it has stopped, open the page again: grail page in a shell, or net.page() in Python.";
 
 // Attributes that the user or a form's script sets. An update leaves them alone.
 const OWN = new Set(["open", "aria-busy", "tabindex"]);

@@ -173,7 +173,7 @@ def _render_prompt(options: Mapping[str, Any]) -> Any:
     """A button that starts the request, because browsers ask for a passkey only after a click."""
     return section(
         "passkey",
-        tag("p", tag("button", "Go on", id="ask", type="button")),
+        tag("p", tag("button", "Continue", id="ask", type="button")),
         tag("p", id="said", role="status"),
         tag("p", "This passkey is for play money. Use it for nothing else."),
         tag("div", id="asked", data_options=json.dumps(options)),

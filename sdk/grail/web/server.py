@@ -145,7 +145,7 @@ class Page(Renderable):
     # ---- display
 
     def _title(self) -> str:
-        return "page of the network, open as long as this program runs"
+        return "web UI of the network, available while this program runs"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [("address", self.url)]

@@ -133,7 +133,7 @@ def facts(*rows: tuple[str, str]) -> Html:
 def failed(error: GrailError) -> PageResponse:
     """Render an error page with the error's message and hint."""
     hint = [tag("p", error.hint)] if error.hint else []
-    title = "Not found" if isinstance(error, InvalidInput) else "No answer now"
+    title = "Not found" if isinstance(error, InvalidInput) else "Network unavailable"
     return PageResponse(title, [section("failed", tag("p", str(error)), *hint)])
 
 
@@ -183,7 +183,7 @@ def framed(
         *([tag("script", src=name, defer="") for name in SCRIPTS] if menu and live else []),
     )
     header = (
-        tag("a", "Skip the menu", href=f"{path[1:]}#main", class_="skip"),
+        tag("a", "Skip to content", href=f"{path[1:]}#main", class_="skip"),
         tag(
             "header", tag("b", f"network {network}"), tag("nav", *menu, aria_label="Views"), search
         ),

@@ -19,7 +19,7 @@ from typing import Any, NoReturn
 
 from grail.errors import RefusalKind, Unsatisfied, escaped
 from grail.native import R
-from grail.zk.refusal_kinds import classify_rule_message
+from grail.zk.refusal_kinds import classify_rule_message, is_overdraft_message
 
 # the last has methods of lists
 _LANGUAGE_MODULES = (
@@ -28,11 +28,14 @@ _LANGUAGE_MODULES = (
     "collections.abc",
 )
 
+_OVERDRAFT_HINT = "insufficient balance: the call takes more out of the app than the app holds"
+
 _HINTS = {
-    RefusalKind.UNDERFLOW: "subtract no more than there is; in an app, I64(a) - b may be negative",
-    RefusalKind.UNKNOWN_TOKEN: "give a token that a field of the app names: its pool holds no "
-    "others, even with any_token=True. To hold another token, such an app needs a guarded coin "
-    "with a Token field: tx.open(self.Box(token=token), {token: amount})",
+    RefusalKind.UNDERFLOW: "unsigned integer underflow: subtract less; for a signed result in an "
+    "app, write I64(a) - b",
+    RefusalKind.UNKNOWN_TOKEN: "unsupported token: pass a token that a field of the app names. "
+    "Its main UTXO holds no others, even with any_token=True. To hold another token, such an app "
+    "needs a guarded coin with a Token field: tx.open(self.Box(token=token), {token: amount})",
 }
 
 _deferred_line: ContextVar[tuple[str, int] | None] = ContextVar("deferred", default=None)
@@ -125,7 +128,7 @@ def unsatisfied(
     text = f"{place(file, line)}: {message}" if file else message
     if details:
         text += f" ({', '.join(details)})"
-    hint = _HINTS.get(kind, "")
+    hint = _OVERDRAFT_HINT if is_overdraft_message(message) else _HINTS.get(kind, "")
     error = Unsatisfied(escaped(text), file=file, line=line, values=values, hint=hint)
     error.kind = kind
     return error

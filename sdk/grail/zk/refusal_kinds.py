@@ -52,6 +52,11 @@ def is_unknown_token_message(message: str, parameter: str) -> bool:
     return message == f"{parameter} is none of the app's tokens"
 
 
+def is_overdraft_message(message: str) -> bool:
+    """Whether the message says that an app pays out more than it holds."""
+    return message.startswith("more than is there")
+
+
 def is_duplicate_bound_message(message: str) -> bool:
     """Whether this is the rule that `pay=` and `get=` of a call have different tokens."""
     return re.fullmatch("the bounds of .+ name a token twice", message) is not None

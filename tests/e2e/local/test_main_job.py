@@ -275,10 +275,10 @@ def test_unserved_deposit_is_recovered_after_its_delay(net: Connection, bob: Wal
     with pytest.raises(InvalidInput, match="can be taken back"):
         bob.recover(deposit)
     net.mine(107)
-    assert "peg_in() makes zkBTC of it now" in str(deposit)
+    assert "peg_in() converts it to zkBTC now" in str(deposit)
     net.mine()
     back = f"{net.height + SERVICE_MARGIN:,}"
-    assert f"recover() takes it back from block {back} on" in str(deposit)
+    assert f"recover() refunds it from block {back}" in str(deposit)
     with pytest.raises(InvalidInput, match=f"no longer peg in this deposit.* height {back} on"):
         bob.peg_in(deposit)
     net.mine(36)

@@ -191,7 +191,7 @@ def test_G9_a_fee_is_raised_by_one_narrow_replacement(life: Life) -> None:
         _raise_too_far(life)
     net.mine()
     assert net.fate(again).state == CONFIRMED
-    assert f"replaced by  {again.txid}" in str(paid)  # nobody finds the first txid in a block
+    assert f"replaced by {again.txid}" in " ".join(str(paid).split())  # the first is in no block
     gone = life.alice.peg_out(60_000, to=life.bob)
     with pytest.raises(InvalidInput, match="no change"):
         life.alice.raise_fee(gone, 30, by="replacement")
@@ -235,7 +235,7 @@ def test_D18_a_full_disk_is_said_before_anything_is_asked_or_paid(life: Life, di
     ):
         with pytest.raises(Unavailable, match="No space left on device") as caught:
             wish()
-        assert "make room" in caught.value.hint
+        assert "disk space" in caught.value.hint
     assert listing(disk) == before
     assert mempool(life) == waiting
     filler.unlink()

@@ -30,7 +30,7 @@ pytestmark = pytest.mark.devnet
 
 
 ROGUE = "operator-03"
-"""Runs a build with a fault, which this network accepts; it does no harm before the last test."""
+"""Runs a deliberately faulty build, which this network accepts; it does no harm before the last test."""
 NAME = f"attested-{os.getpid()}"
 
 
@@ -106,13 +106,13 @@ def test_the_table_from_the_shell(net: Devnet) -> None:
     code, out, err = shell("roster", "--network", NAME)
     assert (code, err) == (0, "")
     assert "any 3 of 4 operators sign" in out
-    assert "one owner has at most 1 of 4 seats, one account 1, one zone 1" in out
+    assert "at most 1 of 4 operators per owner, 1 per cloud account, 1 per zone" in out
     rows = [line for line in out.splitlines() if line.startswith("operator-")]
     assert len(rows) == 4
     found = members()
     for row, (name, member) in zip(rows, found.items(), strict=True):
         assert row.startswith(name)
-        assert row.endswith("in step")
+        assert row.endswith("synced")
         image = images[name == ROGUE]
         assert member["image"] == image
         assert f"  {image[:12]}  " in row
@@ -141,7 +141,7 @@ def test_A2_R1_changed_code_is_not_let_in(net: Devnet) -> None:
     assert told["pcr0"] != image.pcrs[0].hex()
     code, out, _ = shell("devnet", "impostor", "--name", NAME)
     assert code == 0
-    assert out.startswith("turned away by operator-01: PcrUnaccepted: ")
+    assert out.startswith("rejected by operator-01: PcrUnaccepted: ")
     assert not (net.folder.path / "run" / "im").exists()
 
 
@@ -200,7 +200,7 @@ def test_D16_the_folder_names_what_is_believed(net: Devnet) -> None:
 
 
 def test_D16_a_build_with_a_fault_is_shown_wherever_the_network_is(net: Devnet) -> None:
-    assert f"{ROGUE} runs a build with a fault" in repr(net)
+    assert f"{ROGUE} runs a deliberately faulty build" in repr(net)
     assert net.status().rogues == (ROGUE,)
     with pytest.raises(InvalidInput, match="operator-04"):
         Devnet(operators=3, quorum=3, rogue="operator-04")
@@ -227,8 +227,8 @@ def test_R5_a_member_that_tells_two_stories_is_expelled_by_all(
     assert two["key"] == str(key)
     others = [o for o in net.file.operators if o.name != ROGUE]
     until(lambda: all(seen.guilty == {key} and seen.links == 2 for seen in views(others)))
-    told = dict.fromkeys((o.name for o in others), "in step")
-    told[ROGUE] = "expelled: signed two rosters"
+    told = dict.fromkeys((o.name for o in others), "synced")
+    told[ROGUE] = "expelled: signed two conflicting rosters"
     until(lambda: {m.name: said_of(m) for m in connection.roster.members} == told)
     assert [name for name, member in members().items() if member["guilty"]] == [ROGUE]
     until(lambda: len(connection.graph().edges) == 3)

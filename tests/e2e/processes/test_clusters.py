@@ -63,7 +63,7 @@ def test_K8_K9_a_zone_that_is_lost_during_a_swap_costs_a_delay_alone(
         assert alice.balance().units(client.zkbtc) == before - 10_000
         assert working(net) == ["zone-b", "zone-b", "zone-c", "zone-b"]
         assert [operator.key for operator in net.status().operators] == keys
-        assert "stands by" not in str(net.status()).split("operator-02")[0]
+        assert "standby" not in str(net.status()).split("operator-02")[0]
         view = client.operators()
         assert view.as_dict()["operators"][0]["replicas"] == {"zone-a": "down", "zone-b": "active"}
         assert "zone-b" in view.critical_zones

@@ -34,7 +34,7 @@ def test_backup_in_the_shell_restore_on_another_machine(
         net.faucet(address, 500_000)
         done = grail("wallet", "backup", "--wallet", "lost", *here)
         assert done.returncode == 0, done.stderr
-        assert "wallet lost: kept by 4 operators" in done.stdout
+        assert "wallet lost: stored by 4 operators" in done.stdout
         net.session.store.remove("wallets/lost.json")
 
     # The other machine reaches the same hosts, and has a state folder with nothing in it.

@@ -97,7 +97,7 @@ def test_a_stranger_is_named_with_the_known(backend) -> None:
     backend.start("a", {"a": SLEEP})
     with pytest.raises(InvalidInput, match="'b'") as caught:
         backend.kill("b")
-    assert "there are: a" in caught.value.hint
+    assert "available: a" in caught.value.hint
 
 
 def test_starting_twice_is_refused(backend) -> None:

@@ -377,7 +377,7 @@ def test_a_preview_shows_a_coin_that_ends(w: SimpleNamespace, jars: Any) -> None
     seen = jars.preview(w.bob, jars.tidy, 1)
     assert (seen.gets, seen.coins) == ({}, [])
     assert [coin.holds for coin in seen.ended] == [{"USD": 1_000}]
-    assert "ends: owner bob, until" in str(seen)
+    assert "closed: owner bob, until" in str(seen)
 
 
 def test_a_preview_holds_when_only_time_and_others_went_on(w: SimpleNamespace, jars: Any) -> None:
@@ -392,7 +392,7 @@ def test_a_receipt_tells_an_app_from_a_wallet_of_its_name(w: SimpleNamespace) ->
     w.net.mine()
     receipt = str(w.bob.use(app.save, 1_000))
     assert "bob save: bob locked 1,000 USD" in receipt
-    assert "coin out     app bob (locked): 1,000 sats, 1,000 USD" in receipt
+    assert "output app bob (locked): 1,000 sats, 1,000 USD" in " ".join(receipt.split())
 
 
 def test_an_app_previews_no_action_of_another(w: SimpleNamespace, jars: Any) -> None:
@@ -507,7 +507,7 @@ def test_what_was_used_survives_a_reorganisation(w: SimpleNamespace, jars: Any) 
     assert w.net.reorg(3) == height + 1
     [jar] = jars.positions
     assert (jar.owner, jar.holds) == ("bob", {"USD": 1_000})
-    assert "3 of 6 blocks deep" in str(receipt)
+    assert "3 of 6 confirmations" in str(receipt)
 
 
 def test_an_app_that_no_block_has_yet_says_so(w: SimpleNamespace) -> None:

@@ -94,7 +94,7 @@ def test_a_preview_in_the_shell_sends_nothing(jar: Callable[[], int]) -> None:
     put = ("app", "use", "JAR", "put", "50", "by=bob", "-w", "alice", "--preview")
     seen = told(*put)
     assert (seen["gets"], seen["coins"][0]["owner"]) == ({"GOLD": -50}, "bob")
-    assert "put, if it were sent now" in (shown := shell(*put)).stdout
+    assert "Preview: put" in (shown := shell(*put)).stdout
     assert (shown.stderr, jar()) == ("nothing was sent\n", 0)
 
 

@@ -88,7 +88,9 @@ def test_events_are_filtered_by_name_before_the_limit_applies(receipts):
     assert [event["values"]["level"] for event in events] == [2, 30_000]
     assert (events[0]["txid"], events[0]["index"]) == (str(receipts[1].txid), 1)
     assert read_json("events METER --confirmations 99") == []
-    assert "Reached(level 30,000)" in shell.grail("app", "events", "METER").stdout
+    lines = shell.grail("app", "events", "METER").stdout.splitlines()
+    [line] = [line for line in lines if "Reached(level 30,000)" in line]
+    assert line.split()[1] == events[1]["txid"]
 
 
 def test_the_list_has_each_app_with_an_id_that_opens_it_and_no_tokens(monkeypatch):

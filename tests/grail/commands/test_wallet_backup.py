@@ -39,7 +39,7 @@ def test_words_bring_a_wallet_back(net: LocalConnection, monkeypatch: pytest.Mon
     address = net.wallet("alice").address
     done = shell("wallet", "words", "--wallet", "alice")
     assert len(done.stdout.split()) == 12
-    assert "whoever has these words has the coins" in done.stderr
+    assert "anyone with these words can spend the coins" in done.stderr
     net.session.store.remove(f"{WALLETS}/alice.json")
     net._wallets.clear()
     back = restore(monkeypatch, done.stdout)

@@ -94,7 +94,7 @@ def test_the_page_says_the_limits_of_the_code() -> None:
 
 
 def test_a_proof_that_holds() -> None:
-    assert grail(VERIFY).output == "the proof holds for 1 public input\n"
+    assert grail(VERIFY).output == "the proof is valid for 1 public input\n"
     assert json.loads(grail(f"{VERIFY} --json").output) == {"valid": True, "publics": ["33"]}
 
 

@@ -45,7 +45,7 @@ def test_cells_as_people_run_them(monkeypatch: pytest.MonkeyPatch) -> None:
     assert function[0].traceback == [
         "InvalidInput in cell 6, line 2",
         "no wallet is called 'alcie' here",
-        "hint: did you mean alice? wallets here: alice; or give an address",
+        "hint: did you mean alice? known wallets: alice; or give an address",
     ]
     assert few[0].text.startswith("warning: of 2,400 sats only")  # in its own cell
     assert len("\n".join(whole[-1].traceback).splitlines()) > 20

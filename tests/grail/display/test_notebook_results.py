@@ -57,7 +57,7 @@ def test_a_row_whose_earlier_state_is_unknown_says_that_it_has_the_whole_state(s
         swap(sim)
     part = sim.app("EX").history()[1:]
     part.pop(0)
-    assert part._rows()[0][-1].startswith("whole state: ")
+    assert part._rows()[0][-1].startswith("full state: ")
 
 
 def test_long_tables_mark_their_gap(sim):

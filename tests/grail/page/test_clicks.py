@@ -91,7 +91,7 @@ def test_from_faucet_to_peg_out_by_clicks(new_tab):
 
         tab.goto(served.url)
         follow(tab, "Wallets")
-        send(tab, "new-wallet", "Make the wallet", Name="carol")
+        send(tab, "new-wallet", "Create wallet", Name="carol")
         follow(tab, "Open the wallet carol")
         expect(send(tab, "faucet", "Get sats", Amount="1,000,000")).to_contain_text("Done")
         send(tab, "deposit", "Deposit", Amount="300000")
@@ -117,12 +117,12 @@ def test_from_faucet_to_peg_out_by_clicks(new_tab):
         expect(tab.locator("#uses")).to_contain_text("carol")
         expect(send(tab, "ask-missing", "Call")).to_contain_text("4,300")
         follow(tab, "Apps", "POOL")
-        tab.get_by_text("A theft", exact=True).click()
+        tab.get_by_text("Simulate a theft", exact=True).click()
         expect(send(tab, "steal", "Try to steal").locator(".refused")).to_contain_text(
             "proof holds"
         )
 
-        follow(tab, "Faucet, pay, peg")
+        follow(tab, "Open wallet")
         expect(send(tab, "peg-out", "Peg out", Amount="100000")).to_contain_text("Done")
         follow(tab, "Operators")
         for name in ("operator-01", "operator-02"):
@@ -154,7 +154,7 @@ def test_a_decimal_comma_is_not_read_as_a_separator_of_thousands(served, tab):
 @pytest.mark.nightly
 def test_an_update_does_not_turn_the_chosen_token_into_sats(served, tab):
     tab.goto(served.url + "wallets/alice")
-    tab.locator("form#pay").get_by_role("combobox", name="Of").select_option(label="GOLD")
+    tab.locator("form#pay").get_by_role("combobox", name="Token").select_option(label="GOLD")
     everything = str(served.units("alice", "GOLD"))
     served.post("pay", wallet="alice", to="bob", token="GOLD", amount=everything)
     expect(tab.locator("#balance")).not_to_contain_text("GOLD")
@@ -209,7 +209,7 @@ def test_the_example_front_end_does_not_call_a_swap_undone_whose_answer_is_lost(
 def test_a_lost_answer_and_a_second_click_pay_once(served, tab):
     tab.goto(served.url + "wallets/alice")
     tab.route("**/api/pay", lose, times=1)
-    tab.locator("form#pay").get_by_role("combobox", name="Of").select_option(label="TOK")
+    tab.locator("form#pay").get_by_role("combobox", name="Token").select_option(label="TOK")
     expect(send(tab, "pay", "Pay", Amount="7", To="bob")).to_contain_text("did not answer")
     expect(send(tab, "pay", "Pay")).to_contain_text("not paid again")
     assert served.units("bob", "TOK") == 7
@@ -253,7 +253,10 @@ def test_the_keyboard_suffices_and_updates_keep_what_is_typed(served, tab):
 def test_no_view_is_wider_than_a_phone(served, new_tab):
     tab = new_tab(width=400)
     served.post("apps/FUND/use/pledge", wallet="alice", arguments={"amount": "5"})
-    wider = "[...document.querySelectorAll('html, section')].filter(e => e.scrollWidth > e.clientWidth + 1).map(e => e.id)"
+    wider = (
+        "[...document.querySelectorAll('html, section')].filter(e => e.scrollWidth > "
+        "e.clientWidth + 1).map(e => e.id)"
+    )
     for path in ("", "apps", "apps/POOL", "apps/FUND", "operators", "wallets", "wallets/alice"):
         tab.goto(served.url + path)
         assert tab.evaluate(wider) == [], path

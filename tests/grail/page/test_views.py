@@ -166,7 +166,7 @@ def test_search_finds_by_txid_address_name_and_block(net: Connection, page: Page
     assert leads("gold") == "apps/GOLD"
     assert leads(alice.address) == f"addresses/{alice.address}"
     assert leads(f"{net.height:,}") == f"blocks/{net.height}"
-    assert "Nothing here is called nobody" in get(page, "search?q=nobody").text
+    assert "No results for nobody" in get(page, "search?q=nobody").text
 
 
 def test_D19_tokens_of_a_forged_spell_are_not_shown(net: Connection, page: Page) -> None:
@@ -184,7 +184,7 @@ def test_D19_tokens_of_a_forged_spell_are_not_shown(net: Connection, page: Page)
     net.portal.call(session.node.sendrawtransaction, forged.serialize())
     shown = get(page, f"transactions/{forged.txid}").text
     assert "35 GOLD" not in shown
-    assert "broken, so its tokens count for nothing" in shown
+    assert "invalid, so its tokens are void" in shown
     assert "tokens not shown" in get(page, "").text
     true = alice.pay(5_000, bob)
     assert "tokens not shown" not in get(page, f"transactions/{true.txid}").text

@@ -133,7 +133,7 @@ def test_D18_a_disk_without_room_leaves_the_old_file_whole(tmp_path) -> None:
     write_private(tmp_path / "key", b"first")
     with room(100), pytest.raises(Unavailable, match="cannot be written") as caught:
         write_private(tmp_path / "key", bytes(1_000))
-    assert "make room" in caught.value.hint
+    assert "disk space" in caught.value.hint
     assert (tmp_path / "key").read_bytes() == b"first"
     assert [path.name for path in tmp_path.iterdir()] == ["key"]
     write_private(tmp_path / "key", b"second")

@@ -51,10 +51,10 @@ def test_a_payment_says_whom_it_pays() -> None:
 @pytest.mark.parametrize(
     ("locktime", "sequence", "says"),
     [
-        (0, 0, "may be in any block"),
-        (140, 0xFFFFFFFE, "may be in any block after block 140"),
-        (140, 0xFFFFFFFF, "may be in any block"),
-        (1_700_000_000, 0, "may be in any block after 2023-11-14 22:13:20 UTC"),
+        (0, 0, "locktime: valid in any block"),
+        (140, 0xFFFFFFFE, "locktime: valid in any block after block 140"),
+        (140, 0xFFFFFFFF, "locktime: valid in any block"),
+        (1_700_000_000, 0, "locktime: valid in any block after 2023-11-14 22:13:20 UTC"),
     ],
 )
 def test_a_locktime_is_explained_as_bitcoin_enforces_it(locktime, sequence, says) -> None:

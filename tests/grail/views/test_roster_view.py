@@ -84,7 +84,7 @@ def test_a_table_of_what_all_say() -> None:
     text = str(view)
     for part in (
         "operator-01",
-        "in step",
+        "synced",
         "behind",
         "expelled",
         "3 of 4 operators sign",
@@ -110,7 +110,7 @@ def test_R2_seats_on_one_machine_are_seen() -> None:
     true, lie = says("i-1", "i-2", "i-1", "i-1"), says("i-1", "i-2", "i-3", "i-4")
     view = together(dict(zip(NAMES, (true, true, lie, true), strict=True)), NAMES)
     assert view.largest["machine"] == 3
-    assert "one machine 3" in str(view)
+    assert "3 per machine" in str(view)
     assert [each["machine"] for each in view.as_dict()["members"]] == ["i-1", "i-2", "i-1", "i-1"]
     alone = together(dict.fromkeys(NAMES, lie), NAMES)
     assert "machine" not in str(alone)
@@ -244,7 +244,7 @@ def test_R2_the_largest_owner_account_and_zone_are_shown() -> None:
     assert view.largest == {"owner": 3, "account": 2, "zone": 4, "machine": 0}
     assert view.as_dict()["largest"] == view.largest
     for text in (str(view), view._repr_html_()):
-        assert "one owner has at most 3 of 4 seats, one account 2, one zone 4" in text
+        assert "at most 3 of 4 operators per owner, 2 per cloud account, 4 per zone" in text
         for part in ("firm", "cloud", "here", "account"):
             assert part in text
     assert view.as_dict()["members"][0]["account"] in {"cloud", "c2", "c3"}
@@ -285,7 +285,7 @@ def test_who_is_silent_and_who_asks_to_leave() -> None:
     view = together(shown, NAMES)
     assert [member.silent for member in view.members] == [False, False, False, True]
     assert "silent since block 1,204" in str(view)
-    assert "in step, asks to leave" in str(view)
+    assert "synced, asks to leave" in str(view)
     assert view.as_dict()["members"][3]["silent"]
     for each in shown.values():
         assert RosterShown.from_fields(each.fields()) == each
@@ -295,12 +295,12 @@ def test_R8_operators_that_hear_too_few_others_are_not_called_well() -> None:
     """Their security modules ended, say: each answers, and none signs."""
     stale = tuple(replace(sight, alive=100_000) for sight in said().sights)
     good = {pair.public: said() for pair in MEMBERS}
-    assert "nothing is signed" not in str(together(good, NAMES))
+    assert "signing is unavailable" not in str(together(good, NAMES))
     one = together(good | {MEMBERS[0].public: replace(said(), sights=stale)}, NAMES)
     assert [member.cut_off for member in one.members] == [True, False, False, False]
-    assert "cut off: hears too few others" in str(one)
+    assert "cut off: too few peers" in str(one)
     every = together(dict.fromkeys(good, replace(said(), sights=stale)), NAMES)
-    assert "nothing is signed now: only 0 operators hear a quorum" in str(every)
+    assert "signing is unavailable: only 0 operators are connected to a quorum" in str(every)
 
 
 def test_R5_whoever_is_expelled_has_no_line() -> None:
@@ -341,8 +341,8 @@ def test_a_picture_of_the_links() -> None:
     assert ("operator-01", "operator-03") not in graph.edges
     assert len(graph.edges) == 5
     lines = str(graph).splitlines()
-    assert lines[0].endswith("in step, no link to operator-03")
-    assert lines[2].endswith("in step, no link to operator-01")
+    assert lines[0].endswith("synced, no link to operator-03")
+    assert lines[2].endswith("synced, no link to operator-01")
     picture = drawn(graph)
     assert len(picture.findall(f"{SVG}circle")) == 4
     assert len(picture.findall(f"{SVG}line")) == 5
@@ -368,15 +368,15 @@ def test_who_does_not_answer_has_no_line() -> None:
 
 
 STANDINGS = {
-    "cut off: hears too few others": member(cut_off=True),
-    "in step": member(),
-    "in step, asks to leave": member(leaving=True),
+    "cut off: too few peers": member(cut_off=True),
+    "synced": member(),
+    "synced, asks to leave": member(leaving=True),
     "behind": member(in_step=False),
     "behind, asks to leave": member(in_step=False, leaving=True),
     "no answer": member(in_step=None),
     "silent": member(in_step=None, silent=True),
     "silent since block 1,204": member(silent=True, height=1_204, leaving=True),
-    "expelled: signed two rosters": member(in_step=None, proof=GUILTY, silent=True),
+    "expelled: signed two conflicting rosters": member(in_step=None, proof=GUILTY, silent=True),
 }
 
 

@@ -98,7 +98,7 @@ def test_backup_and_restore_by_the_networks_page(net: LocalConnection, chromium:
         return httpx.get(here).text
 
     try:
-        assert "kept by 4 operators" in done("backup", "0", "/erin")
+        assert "stored by 4 operators" in done("backup", "0", "/erin")
         net.session.store.remove("wallets/erin.json")
         net.read_again()
         assert "no wallet is called" in httpx.get(f"{page.url}wallets/erin").text

@@ -203,4 +203,4 @@ def test_centered_reads_as_people_do() -> None:
 def test_a_difference_below_zero_is_explained() -> None:
     error = unsatisfied("the difference is below zero", "app.py", 3, {"debt": 5, "amount": 8})
     assert str(error) == "app.py:3: the difference is below zero (debt = 5, amount = 8)"
-    assert error.hint.startswith("subtract no more than there is")
+    assert error.hint.startswith("unsigned integer underflow")

@@ -77,7 +77,7 @@ def test_only_a_running_machine_stands_by(tmp_path, spare, expected):
     with free_ports(1) as (port,):
         operator = create_cluster(tmp_path, f"http://127.0.0.1:{port}")
         status = anyio.run(fetch_status, operator)
-    assert ("stands by" in str(status)) == (expected == "standby")
+    assert ("standby" in str(status)) == (expected == "standby")
     assert status.to_json()["operators"][0]["standbys"][0]["state"] == expected
     replicas = read_replicas([operator], processes)["operator-01"]
     assert [replica.state for replica in replicas] == ["active", expected]

@@ -39,8 +39,9 @@ def warn_of_child_ids(session: Session, planned: Planned, label: str) -> None:
         name = child.description.name
         if planned.built.spends[0].guarded is not None:
             text = (
-                f"{label} spends no coin of yours, so the id of its new {name} can still go to a "
-                "rival's app. Pay into it only when the call is final, and check its fields first"
+                f"{label} spends no coin of yours, so the id of its new {name} can still go "
+                "to a conflicting transaction's app. Pay into it only when the call is final, "
+                "and check its fields first"
             )
             warn(ChildIdWarning(text))
         elif planned_children.get(child.contract) not in (None, terms):

@@ -36,7 +36,7 @@ class DeployedClass:
         """Describe how the class has changed since its deploy, or return an empty string."""
         current_class = self._look_up_by_name()
         if self._was_named and isinstance(current_class, type) and current_class is not self._app:
-            change = "defined again"
+            change = "redefined"
         elif _snapshot_attributes(self._app) != self._attributes:
             change = "edited"
         else:
@@ -88,7 +88,7 @@ def release_name(labels: Labels, name: str, token: App) -> None:
 
 def format_lost_name(name: str) -> str:
     """The sentence for an app whose name a newer app has taken."""
-    return f"its name {name} has gone to a newer app: net.app({name!r}) gives that one"
+    return f"the name {name} now refers to a newer deployment; open it with net.app({name!r})"
 
 
 def explain_outdated(app: AppReader) -> str:
@@ -114,5 +114,5 @@ def notify_outdated_once(name: str, reason: str, last_note: LastNote | None) -> 
     """Show the note unless it repeats `last_note`, and return it."""
     note = getattr(notebook.shell(), "execution_count", 0), reason
     if note != last_note:
-        notebook.note(f"{name} is old: {reason}")
+        notebook.note(f"{name} is outdated: {reason}")
     return note

@@ -64,7 +64,7 @@ def check_payees(built: Assembled) -> None:
             raise InvalidInput(
                 f"the action would pay the script {script[:8].hex()}.., which is no address that "
                 "the operators pay",
-                hint="ask whoever has named this owner to name an ordinary address",
+                hint="ask the user who set this owner to use a standard address",
             )
     if scripts:
         built.check_unproven()
@@ -125,7 +125,7 @@ def reject_payment_to_app(label: str, app_name: str) -> NoReturn:
         f"{label} pays the address of {app_name}, which has no tx.collect",
         got="plain sats",
         expected="none",
-        hint="to keep the amount in the pool, write to=self, and not a field that holds self",
+        hint="to keep the amount in the app, write to=self, and not a field that holds self",
     )
 
 

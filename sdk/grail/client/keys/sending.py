@@ -89,7 +89,9 @@ async def upload_keys(
         except TimeoutError:
             results[host] = "no answer in time"
 
-    with show_transfer_progress(f"sending the keys of {name}", visible=show_progress) as progress:
+    with show_transfer_progress(
+        f"uploading the proving keys of {name}", visible=show_progress
+    ) as progress:
         async with anyio.create_task_group() as group:
             for host in range(len(keys)):
                 group.start_soon(upload_to_host, host)

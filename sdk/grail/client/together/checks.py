@@ -38,8 +38,8 @@ UNFINISHED_MESSAGE = "may have taken place: its sending was interrupted"
 FINISH_HINT = "finish it with t.send(), or run the same block again: you pay only once"
 
 OWN_OUTPUT_HINT = (
-    "what your own order gives, and what an app pays to= you, is a new coin that no step of the "
-    "same transaction can spend: hold these units already, or send that step first"
+    "a payout from your own order, or a payment with to=, is a new coin that no "
+    "step of the same transaction can spend: hold these units already, or send that step first"
 )
 
 R = TypeVar("R")
@@ -80,7 +80,8 @@ def check_one_action_per_app(apps: Iterable[tuple[Contract, str]]) -> None:
         if contract in seen:
             raise InvalidInput(
                 f"{name} would have two actions in one transaction",
-                hint=f"a callee can have no other caller, and be no step: {ONE_ACTION_HINT}",
+                hint="in one transaction, a called app cannot have a second caller or be a "
+                f"separate step: {ONE_ACTION_HINT}",
             )
         seen.add(contract)
 

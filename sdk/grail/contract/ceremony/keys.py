@@ -150,7 +150,7 @@ class Keys(Table):
         if not self.contributors:
             lines.append("Nobody has contributed yet, so the keys cannot be used.")
         elif self.mine:
-            lines.append("Your contribution is in.")
+            lines.append("Your contribution is included.")
         else:
             lines.append("You have not contributed to these keys on this machine.")
         return "\n".join(lines)

@@ -125,9 +125,9 @@ class Costs(Table):
                 action_rows.append((line_cost.constraints, position, code))
             other_constraints = sum(line_cost.constraints for line_cost in cost.lines[SHOWN_LINES:])
             if other_constraints:
-                action_rows.append((other_constraints, "", "its other lines"))
+                action_rows.append((other_constraints, "", "other lines"))
             overhead = cost.constraints[1] - sum(line_cost.constraints for line_cost in cost.lines)
-            action_rows.append((overhead, "", "no line: inputs, fields and outputs"))
+            action_rows.append((overhead, "", "overhead: inputs, fields and outputs"))
             rows += [("" if i else name, *row) for i, row in enumerate(action_rows)]
         return rows
 
@@ -136,7 +136,7 @@ class Costs(Table):
 
     def _render_parts(self) -> list[Html]:
         lines = (
-            tag("p", "the lines that cost most"),
+            tag("p", "most expensive lines"),
             html_table(LINE_TABLE_HEADER, self._build_line_rows()),
         )
         return [*super()._render_parts(), *lines]

@@ -44,8 +44,8 @@ _HINTS_BY_MESSAGE = {
     "coin.__init__": "name each field: self.Locker(owner=tx.sender)",
     "tx.emit(": 'name each value: tx.emit("Voted", who=tx.sender)',
     "tx.open(": "write tx.open(coin, {token: amount})",
-    "'Hash'": "a hash can be compared, stored and hashed, but it is no number",
-    "'Bytes32'": "a Bytes32 can be compared, stored and hashed, but it is no number",
+    "'Hash'": "a hash can be compared, stored and hashed, but it is not a number",
+    "'Bytes32'": "a Bytes32 can be compared, stored and hashed, but it is not a number",
     "'str'": "a string can be compared, stored and hashed, and len(text) counts its characters",
     "'app'": "an app as a value has only its `token` and the actions of its interfaces: let an "
     "action return what you need, or name the app in a field that is fixed at the deploy",

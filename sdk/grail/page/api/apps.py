@@ -302,7 +302,7 @@ async def get_map(call: ApiCall, query: Part) -> Entries:
         key: view for key, view in (await app.state()).fields.items() if formatting.is_map(view)
     }
     if name not in maps:
-        hint = f"it has: {', '.join(maps) or 'none'}"
+        hint = f"available: {', '.join(maps) or 'none'}"
         raise NotFound(f"{app.name} has no map {name[:80]!r}", hint=hint)
     matches = (
         _look_up_entry(app, maps[name], name, query.key)
@@ -368,7 +368,7 @@ async def ask(call: ApiCall, body: Question) -> Answer:
     name = call.path_params["question"]
     view_names = [method.name for method in to_api_app(app).questions]
     if name not in view_names:
-        hint = f"it has: {', '.join(view_names) or 'none'}"
+        hint = f"available: {', '.join(view_names) or 'none'}"
         raise NotFound(f"{app.name} has no question {name[:80]!r}", hint=hint)
     wallet = None if body.wallet is None else open_local_wallet(call.session, body.wallet)
     arguments = parse_json_arguments(app, app.description.method(name), body.arguments, wallet)

@@ -124,7 +124,7 @@ def _resolve_local_operator(call: ApiCall) -> tuple[OperatorControls, str]:
     name = call.path_params["operator"]
     names = [operator.name for operator in call.session.file.operators]
     if name not in names:
-        hint = f"there are: {', '.join(names)}"
+        hint = f"available: {', '.join(names)}"
         raise NotFound(f"no operator is called {user_input.as_given(name)}", hint=hint)
     return _require_controls(call), name
 
@@ -162,7 +162,7 @@ def _find_zone_replicas(controls: OperatorControls, zone: str) -> list[Replica]:
     replicas = [replica for cluster in controls.replicas().values() for replica in cluster]
     zones = sorted({replica.zone for replica in replicas})
     if zone not in zones:
-        hint = f"there are: {', '.join(zones)}"
+        hint = f"available: {', '.join(zones)}"
         raise NotFound(f"no zone is called {user_input.as_given(zone)}", hint=hint)
     return [replica for replica in replicas if replica.zone == zone]
 

@@ -43,7 +43,7 @@ async def check_storage_capacity(session: SendContext, apps: Sequence[AppFiles])
             FULL,
             f"{len(answers.succeeded)} hosts have room for {apps[0].name}, expected {min_copies}: "
             f"nothing was paid. {files.format_host_errors(hosts, answers.errors)}",
-            hint="the operators must enlarge their rooms for apps, or free disk space",
+            hint="the operators must raise their storage quota for apps, or free disk space",
         )
 
 

@@ -74,7 +74,7 @@ def test_a_loan_reads_as_one_and_its_money_is_there_to_use(w: SimpleNamespace) -
     assert "got 7,000 USD" in str(taken)
     assert "LEND (locked): 1,000 sats, 100,000 sats of zkBTC" in str(taken)
     assert taken._repr_html_().count("LEND (locked)") == 1
-    assert "usable       now by bob" in str(taken)
+    assert "spendable now by bob" in " ".join(str(taken).split())
     assert "of USD, in no block yet: usable" in str(w.bob.balance())
     # others wait for a block, and so does he after a payment that no operator signed
     w.bob.transfer(w.usd, 7_000, w.carol)
@@ -82,7 +82,7 @@ def test_a_loan_reads_as_one_and_its_money_is_there_to_use(w: SimpleNamespace) -
     [usable] = [row for row in str(w.bob.balance()).splitlines() if "usable" in row]
     assert "zkBTC" in usable  # the loan's change, which the transfer has not touched
     w.net.mine()
-    assert "usable" not in str(taken)
+    assert "spendable" not in str(taken)
     given = w.bob.use(w.market.repay, w.market.positions[0])
     assert "bob paid 70,0" in str(given)
     assert "got 1,000,000 sats of zkBTC" in str(given)
