@@ -120,10 +120,30 @@ class _CompileAttempt:
     merges_all: bool
     has_forked: bool = False
     circuits: dict[str, int] = field(default_factory=dict)
+    is_last: bool = False
+    """Whether all other attempts have failed, so that methods get `Plan.is_last_attempt`."""
+    last_attempt_may_help: bool = False
+    has_too_many_paths: bool = False
+    """Whether a method that the last attempt may help had too many paths, although it merged."""
 
     @property
     def can_merge(self) -> bool:
         return self.has_forked and not self.merges_all and Correction.MERGED_BRANCHES.applies
+
+    def plan_retry(self, error: TooLarge | InvalidInput) -> _CompileAttempt | None:
+        """Return the attempt that follows this failure, if any.
+
+        A class gets the first attempt that works, and so keeps its id when a release adds another.
+        """
+        if self.is_last or isinstance(error, LoopTooLong):
+            return None
+        is_large = isinstance(error, TooLarge) or sum(self.circuits.values()) > MAX_ACTIONS
+        if is_large and self.can_merge:
+            return _CompileAttempt(self.app, merges_all=True)
+        exceeds_limit = is_large or self.has_too_many_paths
+        if exceeds_limit and self.last_attempt_may_help and _has_last_attempt():
+            return _CompileAttempt(self.app, merges_all=True, is_last=True)
+        return None
 
 
 _attempt: ContextVar[_CompileAttempt | None] = ContextVar("attempt", default=None)
@@ -131,7 +151,23 @@ _attempt: ContextVar[_CompileAttempt | None] = ContextVar("attempt", default=Non
 _merging_all: WeakSet[type[Pooled]] = WeakSet()
 """The classes whose last compilation merged all methods. Tools that trace them do the same."""
 
+_in_last_attempt: WeakSet[type[Pooled]] = WeakSet()
+"""Likewise, the classes that needed the last attempt."""
+
 _Result = TypeVar("_Result")
+
+
+def _has_last_attempt() -> bool:
+    return get_active_edition() > Edition.SEVENTH
+
+
+def _get_attempt(app: type[Pooled]) -> _CompileAttempt:
+    """Return the running attempt. A tool that traces single methods gets one like the latest."""
+    attempt = _attempt.get()
+    if attempt is not None and attempt.app is app:
+        return attempt
+    is_last = app in _in_last_attempt and _has_last_attempt()
+    return _CompileAttempt(app, app in _merging_all, is_last=is_last)
 
 
 def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> TracedPaths:
@@ -140,6 +176,46 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
     Branches merge only if the paths would be too many, so every other method keeps its circuits.
     For the same reason, only a method that fails otherwise gets `Plan.is_fallback`.
     """
+    attempt = _get_attempt(layout.app)
+    if attempt.is_last:
+        return _trace_in_last_attempt(layout, name, trial=trial)
+    try:
+        return _trace_with_fallback(layout, name, trial=trial)
+    except (ChangedOutside, LoopTooLong):
+        raise
+    except InvalidInput:
+        is_compiling = attempt is _attempt.get()
+        may_help = _get_plan(layout, name).last_attempt_may_help and _has_last_attempt()
+        if is_compiling or not may_help:
+            raise
+    # The audit and `verify` trace methods of a class that may never have been compiled.
+    plan.plans_by_layout[layout][name] = _make_last_plan(layout)
+    return _trace_with_needed_values(layout, name, trial=trial)
+
+
+def _trace_in_last_attempt(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
+    first_plan = enable_merging(layout, name)
+    try:
+        return _trace_with_fallback(layout, name, trial=trial)
+    except (ChangedOutside, LoopTooLong):
+        raise
+    except InvalidInput as error:
+        if not first_plan.is_last_attempt:
+            raise
+        failure = error
+    # Another method may be the reason for this attempt, while this one compiles only with forks.
+    plans = plan.plans_by_layout[layout]
+    plans[name] = _make_first_plan(layout)
+    try:
+        return _trace_with_fallback(layout, name, trial=trial)
+    except InvalidInput:
+        plans[name] = first_plan
+        if isinstance(failure, TooComplex):
+            raise
+    raise failure
+
+
+def _trace_with_fallback(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
     try:
         return _trace_with_needed_values(layout, name, trial=trial)
     except (ChangedOutside, LoopTooLong, TooLarge):
@@ -176,6 +252,16 @@ def _may_fallback_help(layout: Layout, name: str) -> bool:
 
 def _get_plan(layout: Layout, name: str) -> Plan:
     return plan.plans_by_layout.get(layout, {}).get(name, Plan())
+
+
+def _make_first_plan(layout: Layout) -> Plan:
+    if layout.enums:
+        return Plan(exact=set(plan.ExactOption), by_value=True, enums=layout.enums)
+    return Plan()
+
+
+def _make_last_plan(layout: Layout) -> Plan:
+    return replace(_make_fallback_plan(layout), is_last_attempt=True)
 
 
 def _make_fallback_plan(layout: Layout) -> Plan:
@@ -228,10 +314,8 @@ def _list_retry_plans(layout: Layout, failure: NeedsValue) -> list[Plan]:
 def _trace_forked_or_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
     if not Correction.MERGED_BRANCHES.applies:
         return _trace_all_list_lengths(layout, name, trial=trial)
-    attempt = _attempt.get()
+    attempt = _get_attempt(layout.app)
     paths = None
-    if attempt is None or attempt.app is not layout.app:
-        attempt = _CompileAttempt(layout.app, layout.app in _merging_all)
     if not attempt.merges_all and name not in plan.plans_by_layout.get(layout, {}):
         with suppress(TooManyWays):
             paths = _trace_all_list_lengths(layout, name, trial=trial)
@@ -263,6 +347,7 @@ def _trace_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
 
 def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
     merge_plan = enable_merging(layout, name)
+    attempt = _get_attempt(layout.app)
     first_error = None
     trace = partial(
         trace_without_leaks, merge_plan, partial(_trace_all_list_lengths, layout, name, trial=trial)
@@ -279,6 +364,7 @@ def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPath
                     "if another app returns that value, convert it there with U64(..)",
                 ) from None
         except TooManyWays as exc:
+            attempt.has_too_many_paths |= merge_plan.last_attempt_may_help
             if isinstance(first_error, InvalidInput):  # its line tells more
                 raise first_error from None
             # Merged constants may hide that two effects exclude each other.
@@ -287,15 +373,19 @@ def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPath
             with suppress(TooManyWays, CannotMerge):
                 return trace()
             raise exc from None
+        finally:
+            attempt.last_attempt_may_help |= merge_plan.last_attempt_may_help
 
 
 def retry_merged_if_too_large(
     compile_: Callable[[type[Pooled]], _Result],
 ) -> Callable[[type[Pooled]], _Result]:
-    """Compile a class once more, with all methods merged, if it has too many circuits or bytes."""
+    """Compile a class again, with more branches merged, while it has too many circuits or bytes."""
 
     def run_attempt(attempt: _CompileAttempt) -> _Result:
         (_merging_all.add if attempt.merges_all else _merging_all.discard)(attempt.app)
+        if _has_last_attempt():
+            (_in_last_attempt.add if attempt.is_last else _in_last_attempt.discard)(attempt.app)
         token = _attempt.set(attempt)
         try:
             return compile_(attempt.app)
@@ -304,16 +394,15 @@ def retry_merged_if_too_large(
 
     @wraps(compile_)
     def compile_with_retry(app: type[Pooled]) -> _Result:
-        first = _CompileAttempt(app, merges_all=False)
-        try:
-            return run_attempt(first)
-        except LoopTooLong:
-            raise
-        except (TooLarge, InvalidInput) as error:
-            is_large = isinstance(error, TooLarge) or sum(first.circuits.values()) > MAX_ACTIONS
-            if not (is_large and first.can_merge):
-                raise
-        return run_attempt(_CompileAttempt(app, merges_all=True))
+        attempt = _CompileAttempt(app, merges_all=False)
+        while True:
+            try:
+                return run_attempt(attempt)
+            except (TooLarge, InvalidInput) as error:
+                next_attempt = attempt.plan_retry(error)
+                if next_attempt is None:
+                    raise
+                attempt = next_attempt
 
     return compile_with_retry
 
@@ -326,10 +415,8 @@ def can_merge(app: type[Pooled]) -> bool:
 
 def enable_merging(layout: Layout, name: str) -> Plan:
     """Enable branch merging for a method, and return its merge plan."""
-    if layout.enums:
-        new_plan = Plan(exact=set(plan.ExactOption), by_value=True, enums=layout.enums)
-    else:
-        new_plan = Plan()
+    is_last = _get_attempt(layout.app).is_last
+    new_plan = _make_last_plan(layout) if is_last else _make_first_plan(layout)
     return plan.plans_by_layout.setdefault(layout, {}).setdefault(name, new_plan)
 
 

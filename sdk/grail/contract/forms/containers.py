@@ -15,7 +15,7 @@ from typing import Any, NoReturn
 
 from grail.contract.forms import runs
 from grail.contract.forms.app_list import AppListField
-from grail.contract.forms.packed import Packed, find_mutable_record, unpack_value
+from grail.contract.forms.packed import Packed, find_mutable_record, unpack_as_present, unpack_value
 from grail.contract.forms.references import LIST_COPY, CopyMemo, Value, get_record_tracker
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
@@ -100,6 +100,14 @@ class PackedField:
     def get(self, coin: object) -> Any:
         """Return the field's value."""
         return self._make_cell(coin).value()
+
+    def read_as_present(self, coin: object) -> Any:
+        """Return the X of a traced `X | None`. Only calls in which it is set may use the result."""
+        cell = self._make_cell(coin)
+        record = find_mutable_record(self.form)
+        if record is None:
+            return unpack_as_present(cell.read(), self.name)
+        return get_record_tracker().read_record(cell, record)
 
     def set(self, coin: object, value: object, write: Callable[[Any], None]) -> None:
         """Assign the field. `write` does that for a field of any type."""

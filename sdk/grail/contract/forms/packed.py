@@ -52,6 +52,9 @@ from grail.zk import location
 from grail.zk.circuit import Circuit, Field, circuit_of, enforce_zero
 from grail.zk.gadgets.bits import Bool, decompose_whole
 
+NONE_FORKS = "unlike a value such as 0, NOBODY or a member EMPTY"
+"""Ends the reason of a fork at an `X | None`."""
+
 
 class Packed(Split):
     """A packed value in a circuit. Its pieces are valid even in a branch that is not taken.
@@ -140,7 +143,7 @@ class Packed(Split):
         flow = current_flow.get()
         if flow is None or is_set.element.is_constant:
             return not compute_once(is_set.element, "is set", lambda: bool(is_set))
-        reason = f"a {self.ABI.written}, unlike a value such as 0, NOBODY or a member EMPTY"
+        reason = f"a {self.ABI.written}, {NONE_FORKS}"
         return not compute_once(is_set.element, "is set", lambda: flow.decide(is_set, reason))
 
     def check(self) -> None:
@@ -198,6 +201,12 @@ def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> An
     if is_argument and hasattr(record, "__post_init__"):
         _run_post_init(packed_class, record)
     return record if is_argument else mark_as_stored(record, value)
+
+
+def unpack_as_present(optional: Packed, name: str) -> Any:
+    """Return the X of an `X | None` without a branch. It has no meaning in calls with None."""
+    _is_set, value = optional.read_parts(name)
+    return _mark_present(unpack_value(value, name))
 
 
 def _mark_present(value: Any) -> Any:

@@ -9,5 +9,6 @@ docs/reference/limits.md states the rule, under "Branches".
 - `leaks` finds the changes that `states` cannot restore.
 - `numbers`, `bools` and `copies` keep Python's meaning for merged values, quotients and lists.
 - `by_value` turns lookups in tables, and bools in arithmetic, into branches.
+- `optionals` tests fields that may be None.
 - `plan` has the branches that fork after all.
 """

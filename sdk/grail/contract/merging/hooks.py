@@ -20,7 +20,7 @@ from grail.contract.language.running import NO_ITEM, resolve_condition
 from grail.contract.language.texts import clean_message
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
-from grail.contract.merging import bools, by_value, integers, positions, states
+from grail.contract.merging import bools, by_value, integers, optionals, positions, states
 from grail.contract.merging.attributes import changing, read_attribute, wrap_introspection
 from grail.contract.merging.comparisons import (
     compare,
@@ -307,7 +307,6 @@ class Hooks:
     show = staticmethod(printing.Guard.show)
     allowed = staticmethod(printing.Guard.allowed)
     in_order = staticmethod(set_order.in_order)
-    truth = staticmethod(truth)
     negated = staticmethod(negated)
     boolean = staticmethod(boolean)
     branch = staticmethod(branch)
@@ -359,6 +358,20 @@ class Hooks:
         if method and _computes_builtins():
             return method
         return _check_list_not_converted(read_attribute(owner, name))
+
+    @staticmethod
+    def attribute_optional(owner: Any, name: str) -> Any:
+        """`owner.name` for a test or a variable, which take a `MaybeNone` without a fork."""
+        return optionals.read_undecided_field(owner, name) or Hooks.attribute(owner, name)
+
+    @staticmethod
+    def truth(value: Any) -> Condition | bool:
+        """Return the truth of a tested value."""
+        if not isinstance(value, states.MaybeNone):
+            return truth(value)
+        if get_flow().plan.request_last_attempt():
+            return optionals.evaluate_truth(value)
+        return truth(Hooks.read(value))
 
     sliced = staticmethod(positions.read_slice)
 

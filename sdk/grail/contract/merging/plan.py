@@ -83,6 +83,13 @@ class Plan:
     """
     fallback_may_help: bool = False
     """Whether a run has met an operation that only the fallback merges."""
+    is_last_attempt: bool = False
+    """Whether the whole class did not compile otherwise. Release 0.8 gave ids to the fallback.
+
+    It then also merges fields that may be None, and exponents that are constants on some side.
+    """
+    last_attempt_may_help: bool = False
+    """Whether a run has met an operation that only the last attempt merges."""
     leaks: set[Site] = field(default_factory=set)
     """The sites of which a side has changed what no state saves."""
     constants: set[Site] = field(default_factory=set)
@@ -101,6 +108,11 @@ class Plan:
         """Note an operation that only the fallback merges, and return whether this is it."""
         self.fallback_may_help = True
         return self.is_fallback
+
+    def request_last_attempt(self) -> bool:
+        """Note an operation that only the last attempt merges, and return whether this is it."""
+        self.last_attempt_may_help = True
+        return self.is_last_attempt
 
     def require_option(self, option: ExactOption) -> None:
         """Start again with this option, unless the method has it."""

@@ -227,7 +227,7 @@ class _BlockRewriter(ast.NodeTransformer):
             )
         if isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not):
             return build_hook_call("negated", self._rewrite_condition(node.operand), anchor=node)
-        return build_hook_call("truth", self.visit(node), anchor=node)
+        return build_hook_call("truth", _allow_optional(self.visit(node)), anchor=node)
 
     @staticmethod
     def _build_boolean_chain(node: ast.BoolOp, values: list[ast.expr]) -> ast.expr:
@@ -244,6 +244,16 @@ class _BlockRewriter(ast.NodeTransformer):
 
     def visit_Nonlocal(self, node: ast.Nonlocal) -> ast.AST:
         return _build_line_anchor(node)
+
+    def visit_Assign(self, node: ast.Assign) -> ast.AST:
+        self.generic_visit(node)
+        match node:
+            case ast.Assign([ast.Name()], value):
+                node.value = _allow_optional_field(value)
+            case ast.Assign([ast.Tuple(targets)], ast.Tuple(values) as row):
+                if all(isinstance(target, ast.Name) for target in targets):
+                    row.elts = list(map(_allow_optional_field, values))
+        return node
 
     def visit_If(self, node: ast.If) -> list[ast.stmt]:
         arms = [node]
@@ -343,12 +353,8 @@ class _BlockRewriter(ast.NodeTransformer):
     def visit_Compare(self, node: ast.Compare) -> ast.AST:
         self.generic_visit(node)
         match node:
-            case ast.Compare(
-                ast.Call(ast.Attribute(attr="read"), [name]),
-                [ast.Is() | ast.IsNot()],
-                [ast.Constant(None)],
-            ) if is_hook_call(node.left):
-                node.left = build_hook_call("read_optional", name, anchor=name)
+            case ast.Compare(left, [ast.Is() | ast.IsNot()], [ast.Constant(None)]):
+                node.left = _allow_optional(left)
         ops = ast.Constant(tuple(type(op).__name__ for op in node.ops))  # type: ignore[arg-type]
         right, *rest = node.comparators
         return build_hook_call(
@@ -378,6 +384,21 @@ class _BlockRewriter(ast.NodeTransformer):
                 # an item that is left out becomes one without effect
                 _rewrite_filter(function, items, node)
         return self.generic_visit(node)
+
+
+def _allow_optional(node: ast.expr) -> ast.expr:
+    """Let the read of a variable or a field give a `MaybeNone`. Other expressions stay."""
+    match node:
+        case ast.Call(ast.Attribute(attr="read"), [name]) if is_hook_call(node):
+            return build_hook_call("read_optional", name, anchor=name)
+    return _allow_optional_field(node)
+
+
+def _allow_optional_field(node: ast.expr) -> ast.expr:
+    match node:
+        case ast.Call(ast.Attribute(attr="attribute"), arguments) if is_hook_call(node):
+            return build_hook_call("attribute_optional", *arguments, anchor=node)
+    return node
 
 
 def _rewrite_filter(

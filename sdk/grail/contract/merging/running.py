@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from contextvars import ContextVar
 from typing import Any, Protocol, TypeVar
 
+from grail.contract.forms.packed import NONE_FORKS
 from grail.contract.language import signs
 from grail.contract.language.running import current_flow
 from grail.contract.merging import hooks
@@ -54,11 +55,19 @@ def make_too_many_paths_error(problem: str, runs: Iterable[ForkedRun]) -> TooMan
             location.place(*source_line) for source_line in sorted(places)[:_MAX_LISTED_LINES]
         )
         cause_texts.append(f"{cause or 'a branch of another app'} ({locations})")
+    hint = (
+        "do it once and outside the `if`, with values that the `if` chooses; or split the "
+        "action. Other branches cost no circuit"
+    )
+    if any(cause.endswith(NONE_FORKS) for cause in lines_by_cause):
+        hint += (
+            ". A field of the app that may be None costs none either, if you use it only under a "
+            "test such as `if self.best is not None:`"
+        )
     return TooManyWays(
         f"{problem}. Each of these needs a circuit with it and one without: "
         f"{'; '.join(cause_texts)}",
-        hint="do it once and outside the `if`, with values that the `if` chooses; or split the "
-        "action. Other branches cost no circuit",
+        hint=hint,
     )
 
 
