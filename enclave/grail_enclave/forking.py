@@ -50,30 +50,34 @@ def main(arguments: list[str], load: Callable[[], Program]) -> int:
     harden()
     end_with_parent()
     channels = [socket.socket(fileno=int(each)) for each in arguments]
-    read, write = os.pipe()
+    read_fd, write_fd = os.pipe()
     if importer := os.fork():
-        os.close(write)
+        os.close(write_fd)
         own_sandbox.drop_capabilities()
-        with open(read, "rb") as forked:  # noqa: PTH123 -- a file descriptor
-            pids = [int(each) for each in forked.read().split()]
+        with open(read_fd, "rb") as pipe:  # noqa: PTH123 -- a file descriptor
+            pids = [int(each) for each in pipe.read().split()]
         if os.waitpid(importer, 0)[1] != 0:
             return 1  # the kernel now kills all processes of the sandbox
-        _report_ends(dict(zip(pids, channels, strict=True)))
+        _report_exit_codes(dict(zip(pids, channels, strict=True)))
         return 0
     program = load()
     gc.freeze()  # garbage collection in an enclave would copy the shared memory pages
-    itself = own_sandbox.this_process()
+    importer_pidfd = own_sandbox.this_process()
     for index, channel in enumerate(channels):
-        if pid := own_sandbox.fork(itself):
-            os.write(write, b"%d " % pid)
+        if pid := own_sandbox.fork(importer_pidfd):
+            os.write(write_fd, b"%d " % pid)
             continue
-        os.close(write)
+        os.close(write_fd)
         # An enclave has itself killed when its parent ends. So the importer must end first.
-        ended = select.poll()
-        ended.register(itself, select.POLLIN)
-        ended.poll()
-        for handle in (read, itself, *(each.detach() for each in channels if each is not channel)):
-            os.close(handle)
+        poller = select.poll()
+        poller.register(importer_pidfd, select.POLLIN)
+        poller.poll()
+        for fd in (
+            read_fd,
+            importer_pidfd,
+            *(each.detach() for each in channels if each is not channel),
+        ):
+            os.close(fd)
         with channel:
             command = _enter_sandbox(channel, f"/{index}")
         return 0 if command is None else program(command)
@@ -88,19 +92,19 @@ def _enter_sandbox(channel: socket.socket, root: str) -> list[str] | None:
     raw, files, _flags, _address = socket.recv_fds(channel, MAX_MESSAGE, 2)
     if not raw:
         return None
-    asked, (stdin, log) = json.loads(raw), files
+    request, (stdin, log) = json.loads(raw), files
     own_sandbox.enter(root)
-    if asked["filter"]:
-        install_filter(bytes.fromhex(asked["filter"]))
-    for standard, file in enumerate((stdin, log, log)):
-        os.dup2(file, standard)
+    if request["filter"]:
+        install_filter(bytes.fromhex(request["filter"]))
+    for standard_fd, file in enumerate((stdin, log, log)):
+        os.dup2(file, standard_fd)
     os.close(stdin)
     os.close(log)
     channel.send(CONFINED)
-    return list(asked["command"])
+    return list(request["command"])
 
 
-def _report_ends(running: dict[int, socket.socket]) -> None:
+def _report_exit_codes(running: dict[int, socket.socket]) -> None:
     while running:
         pid, status = os.wait()
         with running.pop(pid) as channel:

@@ -60,10 +60,10 @@ def main(parent: int = PARENT, module: Path = DEVICE) -> None:
         show_life(Vsock(parent, LIFE_PORT))
         serve(Vsock(parent, FRAMES), host, module)
     except BaseException as exc:  # noqa: BLE001 -- every error shuts the enclave down
-        why = explained(exc)
-        print(f"grail_enclave: {why}", file=sys.stderr, flush=True)  # noqa: T201
+        reason = explained(exc)
+        print(f"grail_enclave: {reason}", file=sys.stderr, flush=True)  # noqa: T201
         with suppress(GrailError, TimeoutError):
-            asyncio.run(asyncio.wait_for(_asked(host, ENDED, why), TOLD_SECONDS))
+            asyncio.run(asyncio.wait_for(_call_host(host, ENDED, reason), TOLD_SECONDS))
     finally:
         libc.reboot(_RESTART)
 
@@ -82,9 +82,9 @@ def _mount(source: bytes | None, target: bytes, kind: bytes | None, flags: int) 
 def show_life(parent: Address) -> None:
     """Tell the parent that the enclave has started. Raises `Unavailable` or `DecodeError`."""
     try:
-        with connected(parent, LIFE_SECONDS) as line:
-            line.sendall(SIGN_OF_LIFE)
-            answer = line.recv(1)
+        with connected(parent, LIFE_SECONDS) as connection:
+            connection.sendall(SIGN_OF_LIFE)
+            answer = connection.recv(1)
     except OSError as exc:
         raise Unavailable(f"the parent does not answer at {parent.name}: {exc}") from exc
     if answer != SIGN_OF_LIFE:
@@ -94,20 +94,20 @@ def show_life(parent: Address) -> None:
 def serve(frames: Address, host: Address, module: Path = DEVICE) -> None:
     """Wait on standby, then get and measure the configuration, and answer frames."""
     turn = wait_for_turn(host)
-    text = read(File, asyncio.run(_asked(host, CONFIGURATION)), CONFIGURATION)
+    text = read(File, asyncio.run(_call_host(host, CONFIGURATION)), CONFIGURATION)
     configuration = Configuration.from_json(text)
-    found = Module.at(module)
-    bind(found, text.encode())
+    security_module = Module.at(module)
+    bind(security_module, text.encode())
     try:
-        asyncio.run(run(frames, configuration, found, host=host))
+        asyncio.run(run(frames, configuration, security_module, host=host))
     finally:
         if turn is not None:
             turn.close()
 
 
-async def _asked(host: Address, kind: str, body: str | None = None) -> object:
-    async with aclosing(HostClient(host)) as line:
-        return await line.ask(kind, body)
+async def _call_host(host: Address, kind: str, body: str | None = None) -> object:
+    async with aclosing(HostClient(host)) as client:
+        return await client.ask(kind, body)
 
 
 def explained(error: BaseException) -> str:

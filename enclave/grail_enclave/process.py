@@ -36,8 +36,8 @@ async def run(
     """
     task = asyncio.ensure_future(_serve(socket, configuration, module, host))
     loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, task.cancel)
+    for signal_number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(signal_number, task.cancel)
     if while_open:
         loop.add_reader(sys.stdin.fileno(), lambda: os.read(sys.stdin.fileno(), 1) or task.cancel())
     with suppress(asyncio.CancelledError):
@@ -47,26 +47,26 @@ async def run(
 async def _serve(
     socket: Address, configuration: Configuration, module: Module | None, host: Address | None
 ) -> None:
-    def draw() -> bytes:
+    def generate_secret() -> bytes:
         # A few values of 32 bytes are not valid keys, but they practically never occur. `KeyPair`
         # would refuse such a value, and the process would not start.
         return entropy.seed(None if module is None else module.random)
 
-    def ready() -> None:
+    def report_ready() -> None:
         print(f"ready {key.public}", flush=True)  # noqa: T201
 
     if module is None or host is None:
-        key = KeyPair(draw())
-        await Server(socket, Enclave(configuration, key, module=module).answer).run(ready)
+        key = KeyPair(generate_secret())
+        await Server(socket, Enclave(configuration, key, module=module).answer).run(report_ready)
         return
-    async with aclosing(HostClient(host)) as line:
-        start = await started(line, configuration, module, draw)
-        key, keeper = start.key, start.keeper
+    async with aclosing(HostClient(host)) as client:
+        start = await started(client, configuration, module, generate_secret)
+        key, writer = start.key, start.keeper
         enclave = Enclave(
             configuration, key, module=module, records=start.records, restored=start.restored
         )
-        server = Server(socket, enclave.answer, keep=keeper.keep)
-        await asyncio.gather(server.run(ready), keeper.lost, line.stay(start.opening))
+        server = Server(socket, enclave.answer, keep=writer.keep)
+        await asyncio.gather(server.run(report_ready), writer.lost, client.stay(start.opening))
 
 
 def serve(options: argparse.Namespace) -> None:

@@ -85,7 +85,7 @@ def _found_payload(raw: bytes) -> bytes:
 
 def _trailing(raw: bytes) -> bool:
     payload = Reader(_found_payload(raw), "payload")
-    format_detection._skip(payload)
+    format_detection._skip_item(payload)
     try:
         payload.end()
     except TrailingBytes:
@@ -95,7 +95,7 @@ def _trailing(raw: bytes) -> bool:
 
 def _third(raw: bytes) -> bool:
     """The pair announces more than two parts, or does not say how many."""
-    major, length = format_detection._head(Reader(_found_payload(raw), "payload"))
+    major, length = format_detection._read_head(Reader(_found_payload(raw), "payload"))
     return major == format_detection.ARRAY and (length is None or length > 2)
 
 

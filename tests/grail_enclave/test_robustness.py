@@ -403,7 +403,7 @@ def test_I12_the_state_is_of_every_roster_that_was_on_record(
     vote(enclave, request_).unwrap()
     (acting,) = enclave._epochs
     other = replace(acting.scope, roster=OutPoint(Txid(bytes(32)), 0))
-    enclave._epochs._states[other] = enclave._acceptor((other,))
+    enclave._epochs._states[other] = enclave._create_acceptor((other,))
     before = enclave.state_hash()
     acting.memory.outpoints.clear()
     assert enclave.state_hash() != before

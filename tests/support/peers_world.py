@@ -210,7 +210,7 @@ class Towns:
     def settled(self, *states: RosterState) -> None:
         """Every enclave has these rosters on record, as the chain would tell them."""
         for station in self.stations:
-            station.enclave._peers.settle([state.roster for state in states])
+            station.enclave._peers.follow_rosters([state.roster for state in states])
 
     def following(self, before: RosterState, seats: Iterable[Seat], **changes: Any) -> RosterState:
         """The roster after `before` with these seats."""

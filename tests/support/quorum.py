@@ -45,7 +45,7 @@ def give_share(enclave: Enclave, keys: Sequence[XOnlyKey], quorum: int) -> None:
     terms = KeyTerms(tuple(keys), quorum)
     if enclave._key.public in terms.keys:
         share = shares(len(keys), quorum)[terms.seat(enclave._key.public)]
-        enclave._keys._hold(terms, (share,))
+        enclave._keys._store_shares(terms, (share,))
 
 
 def signed_by_quorum(

@@ -85,14 +85,14 @@ class SharingEnclave(Enclave):
         self._rules = rules
         self.is_corrupt = is_corrupt
 
-    def _vote(self, raw: Request) -> Message:
-        """Do the same as `Enclave._vote()`, but a lying operator forgets its votes and locks."""
+    def _handle_vote(self, raw: Request) -> Message:
+        """Vote as an `Enclave` does, but a lying operator forgets its votes and locks."""
         if not self.is_corrupt:
-            return super()._vote(raw)
-        admitted = self._admitted_or_begun(raw)
+            return super()._handle_vote(raw)
+        admitted = self._admit_new_or_pending(raw)
         fresh_acceptor = copied(admitted.acceptor, memory=Memory())
         return self._reply_unless_blocked(
-            admitted, fresh_acceptor.vote(admitted.proposal, self._best())
+            admitted, fresh_acceptor.vote(admitted.proposal, self._get_best_header())
         )
 
     def reply(self, raw: bytes) -> Reply:

@@ -32,7 +32,7 @@ EQUIVOCATION_PATCH = b'''
 from dataclasses import replace
 from itertools import count
 
-_honest = AttestedPeers.say
+_honest = AttestedPeers.accept_roster_text
 
 
 def _say(self, state: RosterState):
@@ -40,7 +40,7 @@ def _say(self, state: RosterState):
     newest = self._texts.newest
     if newest is None or state.epoch != newest.epoch:
         return _honest(self, state)
-    pulse, turns = self._pulse, count()
+    pulse, turns = self._liveness, count()
     newer = pulse.newer
 
     def told(ages, most):
@@ -57,7 +57,7 @@ def _say(self, state: RosterState):
     pulse.newer = told
 
 
-AttestedPeers.say = _say
+AttestedPeers.accept_roster_text = _say
 '''
 
 

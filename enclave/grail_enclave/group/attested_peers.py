@@ -87,32 +87,38 @@ class AttestedPeers:
                 hint="start the enclave with --module",
             )
         self._attesting = attesting
-        self._register = pcr.measured(configuration.to_json().encode())
+        self._configuration_pcr = pcr.measured(configuration.to_json().encode())
         self._key = key
         network, digest = configuration.network.id, configuration.digest
         self._own = Own(key, module, network, digest, restored=restored)
-        self.dates = Dates(self._own, self._policy, clock)
-        terms = Terms(self._policy, self._admit, clock, attesting.reattest_seconds, self.dates.take)
+        self.dates = Dates(self._own, self._build_policy, clock)
+        terms = Terms(
+            self._build_policy, self._admit_peer, clock, attesting.reattest_seconds, self.dates.take
+        )
         self._board = Switchboard(self._own, terms)
         proposed = records.get(NEXT_TEXTS)
         self._proposed = [] if proposed is None else list(map(RosterState.parse, decode(proposed)))
         self._texts = RosterTexts(self._proposed)
         self._records = records
-        self._recorded: RosterState | None = None
-        ground = SigningDomain(configuration.network.id, configuration.digest)
-        self._pulse = LivenessTracker(ground, key.public, clock)
+        self._stored_text: RosterState | None = None
+        domain = SigningDomain(configuration.network.id, configuration.digest)
+        self._liveness = LivenessTracker(domain, key.public, clock)
         self._expected: frozenset[XOnlyKey] = frozenset()
         met = records.get(MET)
         self._met = (b"", ()) if met is None else read(tuple[bytes, Keys], decode(met), "met")
         # Random, so that no host can predict which peers this enclave talks to.
-        self._draw = secrets.SystemRandom()
+        self._random = secrets.SystemRandom()
 
     # Which enclaves are trusted.
 
-    def _policy(self) -> Policy:
-        return policy(self._attesting.root, tuple(sorted(self._accepted())), self._register)
+    def _build_policy(self) -> Policy:
+        return policy(
+            self._attesting.root,
+            tuple(sorted(self._get_accepted_images())),
+            self._configuration_pcr,
+        )
 
-    def _accepted(self) -> set[Image]:
+    def _get_accepted_images(self) -> set[Image]:
         """Return the builds that a peer may run."""
         state = self._texts.state
         images = set(self._attesting.images if state is None else state.images)
@@ -132,7 +138,7 @@ class AttestedPeers:
     def _own_machine(self) -> str:
         return self._own.machine()
 
-    def _admit(self, peer: Peer) -> None:
+    def _admit_peer(self, peer: Peer) -> None:
         """Raise `Refused` or `LinkInvalid` unless this peer may have a link (threat R18).
 
         Members may have links, and so may keys that the operator announced with `expect()`. A link
@@ -144,10 +150,10 @@ class AttestedPeers:
         new key since the last change of the roster. So founders and newcomers may restart.
         """
         newest, key = self._texts.newest, peer.key
-        text = b"" if newest is None else newest.text
-        met = self._met[1] if self._met[0] == text else ()
+        text_digest = b"" if newest is None else newest.text
+        met = self._met[1] if self._met[0] == text_digest else ()
         if not peer.restored and key in self._expected and key not in met:
-            self._met = text, (*(each for each in met if each in self._expected), key)
+            self._met = text_digest, (*(each for each in met if each in self._expected), key)
             self._records.put(MET, encode(written(self._met)))
         if peer.restored and key not in met and (newest is None or key not in newest.keys):
             # Somebody who stole a stored key must not get a new seat with it.
@@ -169,7 +175,7 @@ class AttestedPeers:
                     hint="announce the expected keys, which then do not count towards the limit",
                 )
             return
-        if key in self._pulse.guilty:
+        if key in self._liveness.guilty:
             raise Refused("NotMember", "this peer is expelled: it signed two rosters", got=str(key))
         if key not in newest.keys and key not in self._expected:
             raise Refused("NotMember", "this peer has no seat in the roster", got=str(key))
@@ -184,7 +190,7 @@ class AttestedPeers:
         """The key of this enclave, and the keys of all peers with an attested link to it."""
         return self._board.peers | {self._key.public}
 
-    def show(self, message: bytes) -> bytes:
+    def attest_message(self, message: bytes) -> bytes:
         """Return an attestation document that binds a message to this enclave."""
         return self._own.shown(message)
 
@@ -192,19 +198,19 @@ class AttestedPeers:
         """Return a document that ties this enclave's key, build and configuration to a nonce."""
         return self._own.challenged(nonce)
 
-    def has_shown(self, key: XOnlyKey, message: bytes, document: bytes) -> bool:
+    def is_message_attested(self, key: XOnlyKey, message: bytes, document: bytes) -> bool:
         """Return whether a document binds a message to this key.
 
         The document must come from an enclave with an accepted build.
         """
         try:
-            found = shown_by(key, message, document, self._own, self._policy())
-            self.dates.check_made(found.timestamp / 1_000, self._attesting.reattest_seconds)
+            attestation = shown_by(key, message, document, self._own, self._build_policy())
+            self.dates.check_recent(attestation.timestamp / 1_000, self._attesting.reattest_seconds)
         except GrailError:
             return False
         return True
 
-    def require(self, keys: Iterable[XOnlyKey]) -> None:
+    def require_links(self, keys: Iterable[XOnlyKey]) -> None:
         """Raise `Refused` RosterInvalid unless each of these keys has an attested link here."""
         linked = self.linked
         missing = [key for key in keys if key not in linked]
@@ -223,9 +229,9 @@ class AttestedPeers:
         Attestation documents prove which machine an enclave runs on. The owners and accounts in a
         roster are only claims.
         """
-        found = {key: reach.machine for key, reach in self._board.reaches().items()}
-        found[self._key.public] = self._own_machine
-        machine, seats = Counter(found[key] for key in keys if key in found).most_common(1)[0]
+        machines = {key: reach.machine for key, reach in self._board.reaches().items()}
+        machines[self._key.public] = self._own_machine
+        machine, seats = Counter(machines[key] for key in keys if key in machines).most_common(1)[0]
         if seats > 1:
             raise Refused(
                 "RosterInvalid",
@@ -239,19 +245,19 @@ class AttestedPeers:
 
     def dial(self) -> Sealed:
         """Begin a link to a peer, and return the first message."""
-        return self._sealed(self._board.dial())
+        return self._drain_outbox(self._board.dial())
 
     def answer(self, first: Message) -> Sealed:
         """Answer the first message of a link that a peer began."""
-        return self._sealed(self._board.answer(first))
+        return self._drain_outbox(self._board.answer(first))
 
     def carry(self, number: Number, message: Message) -> list[bytes]:
         """Handle a message that arrived on a link. Returns the messages to send back."""
-        said = self._board.carry(number, message)
-        if said and self._texts.newest is not None:
+        plaintext = self._board.carry(number, message)
+        if plaintext and self._texts.newest is not None:
             try:
-                answer = Gossip(self._texts, self._pulse).take(said)
-                self._remember_text()
+                answer = Gossip(self._texts, self._liveness).take(plaintext)
+                self._store_roster_text()
                 if answer is not None:
                     self._board.post(number, answer)
             except GrailError:
@@ -266,51 +272,51 @@ class AttestedPeers:
         """
         self._board.sweep()
         self.dates.renew()
-        if self._key.public in self._pulse.members:
-            self._pulse.beat(self._key, instance, best)
+        if self._key.public in self._liveness.members:
+            self._liveness.beat(self._key, instance, best)
         numbers, doubted = list(self._board.dialled()), self._board.doubted()
-        self._draw.shuffle(numbers)
+        self._random.shuffle(numbers)
         numbers.sort(key=lambda number: number not in doubted)
-        out = []
+        outgoing = []
         for number in sorted(numbers[: min(max(talks, len(doubted)), MAX_TALKS)]):
             try:
-                self._talk(number)
+                self._start_gossip(number)
             except GrailError:
                 if self._board.has(number):
                     raise
                 continue  # this link expired after the sweep: go on with the others
-            out.append(self._sealed(number))
+            outgoing.append(self._drain_outbox(number))
         board = self._board
-        members = len(self._pulse.members)
-        return Tick(len(self.alive), members, len(board.peers), board.dialled(), tuple(out))
+        members = len(self._liveness.members)
+        return Tick(len(self.alive), members, len(board.peers), board.dialled(), tuple(outgoing))
 
-    def _talk(self, number: int) -> None:
+    def _start_gossip(self, number: int) -> None:
         """Begin an exchange on a link. Raises the same errors as `Switchboard.post()`."""
         if self._texts.newest is None:  # an empty message shows the host whether the link works
             self._board.post(number, b"")
         else:
-            self._board.post(number, Gossip(self._texts, self._pulse).begin(), asks=True)
+            self._board.post(number, Gossip(self._texts, self._liveness).begin(), asks=True)
 
-    def _sealed(self, number: int) -> Sealed:
+    def _drain_outbox(self, number: int) -> Sealed:
         return Sealed(number, tuple(self._board.fetch(number)))
 
     # The roster.
 
-    def settle(self, rosters: Sequence[Roster]) -> None:
+    def follow_rosters(self, rosters: Sequence[Roster]) -> None:
         """Update the known members from the rosters on the chain.
 
         Until the deploy of zkBTC is in a block, `rosters` is the first roster, or empty.
         """
         self._texts.follow(rosters)
-        self._remember_text()
+        self._store_roster_text()
         newest = self._texts.newest
-        if newest is not None and newest.text != self._pulse.roster:
-            self._pulse.follow(newest.text, newest.keys)
+        if newest is not None and newest.text != self._liveness.roster:
+            self._liveness.follow(newest.text, newest.keys)
             self.dates.follow(newest.keys, newest.quorum)
             self._expected -= {key for roster in rosters for key in roster.keys}
             self._board.sweep()
 
-    def say(self, state: RosterState) -> None:
+    def accept_roster_text(self, state: RosterState) -> None:
         """Accept a roster's text from this enclave's operator. Raises `Refused`.
 
         The text of a next roster is stored at once. The chain will have only its digest, and all
@@ -320,9 +326,9 @@ class AttestedPeers:
         newest = self._texts.newest
         if newest is not None and state.epoch > newest.epoch:
             self._store_proposed([*(each for each in self._proposed if each != state), state])
-        self._remember_text()
+        self._store_roster_text()
 
-    def _remember_text(self) -> None:
+    def _store_roster_text(self) -> None:
         """Store the text of the newest roster.
 
         If all enclaves stopped, no peer could send the text again. A new process uses the stored
@@ -332,9 +338,9 @@ class AttestedPeers:
         if self._texts.lacking and raw is not None:
             self._texts.take(RosterState.parse(raw))
         state = self._texts.state
-        if state is not None and state is not self._recorded:
+        if state is not None and state is not self._stored_text:
             self._records.put(TEXT, state.serialize())
-            self._recorded = state
+            self._stored_text = state
             self._store_proposed([each for each in self._proposed if each.epoch > state.epoch])
 
     def _store_proposed(self, states: Sequence[RosterState]) -> None:
@@ -351,7 +357,7 @@ class AttestedPeers:
         accept exactly the configured builds. No owner, account or zone may have more seats than
         allowed.
         """
-        self.require(roster.keys)
+        self.require_links(roster.keys)
         state = self._texts.of(roster)
         if state.images != self._attesting.images:
             raise Refused(
@@ -372,30 +378,30 @@ class AttestedPeers:
             raise Refused("ViewStale", "this enclave has not received the newest roster text yet")
         check_follows(self._texts.of(newest), state, self._attesting)
         self._check_machines(roster.keys)
-        if guilty := sorted(self._pulse.guilty & set(roster.keys)):
+        if equivocators := sorted(self._liveness.guilty & set(roster.keys)):
             raise Refused(
                 "NotMember",
                 "a member that lied is in the next roster",
-                got=str(guilty[0]),
+                got=str(equivocators[0]),
                 expected="a new key in its place",
             )
-        runs = {key: reach.image for key, reach in self._board.reaches().items()}
-        runs[self._key.public] = self._own_image
+        images = {key: reach.image for key, reach in self._board.reaches().items()}
+        images[self._key.public] = self._own_image
         for key in roster.keys:
-            if key in runs and runs[key] not in state.images:
+            if key in images and images[key] not in state.images:
                 raise Refused(
                     "RosterInvalid",
                     f"member {key} runs a build that the roster does not accept",
-                    got=f"PCR0 {runs[key][0].hex()[:24]}..",
+                    got=f"PCR0 {images[key][0].hex()[:24]}..",
                     expected="a roster without this member, or one that accepts its build",
                     hint="replace this operator by one that runs an accepted build",
                 )
-        reached = (runs.keys() | self.alive) & set(roster.keys)
-        if len(reached) < roster.quorum:
+        reachable = (images.keys() | self.alive) & set(roster.keys)
+        if len(reachable) < roster.quorum:
             raise Refused(
                 "RosterInvalid",
                 "too few members of the next roster can be reached",
-                got=str(len(reached)),
+                got=str(len(reachable)),
                 expected=f"at least {roster.quorum}",
                 hint="wait until the unreachable members are back, or replace them",
             )
@@ -403,7 +409,7 @@ class AttestedPeers:
     def check_newcomers(self, roster: Roster) -> None:
         """Like `check_next()`, but new members must also have an attested link to this enclave."""
         newest = self._texts.newest
-        self.require(key for key in roster.keys if newest is None or key not in newest.keys)
+        self.require_links(key for key in roster.keys if newest is None or key not in newest.keys)
         self.check_next(roster)
 
     def leave(self, leaving: bool) -> None:
@@ -411,14 +417,14 @@ class AttestedPeers:
 
         The enclave continues to vote and to sign until another roster takes over.
         """
-        self._pulse.leaving = leaving
+        self._liveness.leaving = leaving
 
     # For the signing rules.
 
     @property
     def alive(self) -> frozenset[XOnlyKey]:
         """The members with a recent heartbeat, including this enclave."""
-        return self._pulse.alive(self._attesting.fresh_seconds)
+        return self._liveness.alive(self._attesting.fresh_seconds)
 
     @property
     def expelled(self) -> frozenset[XOnlyKey]:
@@ -426,42 +432,42 @@ class AttestedPeers:
 
         Their votes do not count, and the next roster must not contain them (threat R18).
         """
-        return self._pulse.guilty
+        return self._liveness.guilty
 
-    def heard(self) -> Mapping[XOnlyKey, BestHeader]:
+    def get_reported_tips(self) -> Mapping[XOnlyKey, BestHeader]:
         """Return the best header of each member that is alive."""
-        found: dict[XOnlyKey, BestHeader] = {}
-        for key in self._pulse.members:
-            age, newest = self._pulse.age(key), self._pulse.newest(key)
+        tips: dict[XOnlyKey, BestHeader] = {}
+        for key in self._liveness.members:
+            age, newest = self._liveness.age(key), self._liveness.newest(key)
             if newest is not None and age is not None and age <= self._attesting.fresh_seconds:
-                found[key] = newest.best
-        return found
+                tips[key] = newest.best
+        return tips
 
-    def shown(self) -> RosterShown:
+    def describe_roster(self) -> RosterShown:
         """Return the state of each member and of each announced key, for display."""
-        pulse, reaches = self._pulse, self._board.reaches()
+        liveness, reaches = self._liveness, self._board.reaches()
         return RosterShown(
             len(self._board.peers),
             self._texts.state,
-            hashlib.sha256(b"".join([pulse.roster, *sorted(pulse.guilty)])).digest(),
-            pulse.proofs,
+            hashlib.sha256(b"".join([liveness.roster, *sorted(liveness.guilty)])).digest(),
+            liveness.proofs,
             tuple(
-                self._sight(key, reaches.get(key))
-                for key in (*pulse.members, *sorted(self._expected))
+                self._describe_member(key, reaches.get(key))
+                for key in (*liveness.members, *sorted(self._expected))
             ),
         )
 
-    def _sight(self, key: XOnlyKey, reach: Reach | None) -> Sight:
-        newest = self._pulse.newest(key)
+    def _describe_member(self, key: XOnlyKey, reach: Reach | None) -> Sight:
+        newest = self._liveness.newest(key)
         image, machine = (None, None) if reach is None else (reach.image, reach.machine)
         if key == self._key.public:
             with suppress(GrailError):  # without a security module, show neither build nor machine
                 image, machine = self._own_image, self._own_machine
         return Sight(
             key,
-            _milliseconds(self._pulse.age(key)),
-            _milliseconds(None if reach is None else reach.age),
-            self._pulse.silence(key) > self._attesting.silent_seconds,
+            _to_milliseconds(self._liveness.age(key)),
+            _to_milliseconds(None if reach is None else reach.age),
+            self._liveness.silence(key) > self._attesting.silent_seconds,
             None if newest is None else newest.best.height,
             newest is not None and newest.leaving,
             image[0] or None if image else None,
@@ -470,7 +476,7 @@ class AttestedPeers:
         )
 
 
-def _milliseconds(seconds: float | None) -> int | None:
+def _to_milliseconds(seconds: float | None) -> int | None:
     return None if seconds is None else round(1_000 * seconds)
 
 

@@ -51,7 +51,7 @@ class Epochs:
         self._key = key
         self._members = members
         self._keys = keys
-        self._make = make
+        self._create_acceptor = make
         self._records = records
         self._states: dict[Scope, Acceptor] = {}
         self._pruned = {name.removeprefix(PRUNED) for name, _ in records.items(PRUNED)}
@@ -61,10 +61,10 @@ class Epochs:
 
     def body(self, wanted: Family) -> Blocker | None:
         """Return the decision and the signing request of a transaction, if an epoch knows them."""
-        known = filter(None, (state.body(wanted) for state in self))
-        return max(known, key=lambda told: (bool(told.decision), bool(told.body)), default=None)
+        blockers = filter(None, (state.body(wanted) for state in self))
+        return max(blockers, key=lambda each: (bool(each.decision), bool(each.body)), default=None)
 
-    def keep(self) -> None:
+    def store_changes(self) -> None:
         """Write all changes to the records. This must happen before an answer is sent."""
         for scope, state in self._states.items():
             if not self._records.kept:
@@ -72,11 +72,11 @@ class Epochs:
                 state.memory.relocked.clear()
                 continue
             for name, value in state.take_changes().items():
-                table = VOTES + scope.roster.serialize()
+                prefix = VOTES + scope.roster.serialize()
                 if value is None:
-                    self._records.delete(table + name)
+                    self._records.delete(prefix + name)
                 else:
-                    self._records.put(table + name, value)
+                    self._records.put(prefix + name, value)
 
     def resume(self) -> None:
         """Load or create the voting state of each epoch on record that has this enclave."""
@@ -86,15 +86,15 @@ class Epochs:
             except Refused:
                 continue  # voting is not safe with this number of members and this quorum
             if epoch < self._members.newest().epoch - 1:
-                self._prune(scope)
+                self._delete_votes(scope)
             if scope not in self._states:
-                state = self._make(tuple(map(self._members.scope, range(epoch + 1))))
-                table = VOTES + scope.roster.serialize()
-                if kept := self._records.items(table):
-                    state.restore([(name[len(table) :], value) for name, value in kept])
+                state = self._create_acceptor(tuple(map(self._members.scope, range(epoch + 1))))
+                prefix = VOTES + scope.roster.serialize()
+                if stored := self._records.items(prefix):
+                    state.restore([(name[len(prefix) :], value) for name, value in stored])
                 self._states[scope] = state
 
-    def _prune(self, scope: Scope) -> None:
+    def _delete_votes(self, scope: Scope) -> None:
         """Delete the votes of an epoch that two later rosters have followed.
 
         The enclave never votes in that epoch again, even if its host hides the later rosters.
@@ -116,14 +116,14 @@ class Epochs:
         In `held`, a quorum of the newest roster must have signed that they have shares of the group
         key. Raises `Refused`.
         """
-        epoch, newest = self._number(ended), self._members.newest()
+        epoch, newest = self._find_epoch_number(ended), self._members.newest()
         if epoch == newest.epoch:
             raise Refused("RosterInvalid", "no later roster is on record", got=f"epoch {epoch}")
-        self._keys.require_held(terms_of(newest), newest.epoch, group, held, newest.quorum)
+        self._keys.require_confirmations(terms_of(newest), newest.epoch, group, held, newest.quorum)
         state = self._states[self._members.scope(epoch)]
         return Closing.without_locks(state.head(best), state.key)
 
-    def acting(self, height: int) -> Acceptor:
+    def get_acceptor_at(self, height: int) -> Acceptor:
         """Return the voting state of the roster that decides at this height.
 
         Raises `Refused` ViewStale, RosterInvalid, EpochBegins or NotMember.
@@ -131,7 +131,7 @@ class Epochs:
         epoch = self._members.record.deciding(height)
         number = 0 if epoch is None else epoch.number
         scope = self._members.scope(number)
-        if self.begun(number):
+        if self.has_begun(number):
             return self._states[scope]
         if scope.roster.serialize() in self._pruned:
             raise Refused("ViewStale", f"epoch {number} has ended", expected="the later rosters")
@@ -149,18 +149,18 @@ class Epochs:
             expected="a key of that roster",
         )
 
-    def begun(self, epoch: int) -> bool:
+    def has_begun(self, epoch: int) -> bool:
         """Return whether this enclave votes in an epoch. A new roster first needs its shares."""
         try:
             scope = self._members.scope(epoch)
         except Refused:
             return False
-        member = scope in self._states and scope.roster.serialize() not in self._pruned
+        is_member = scope in self._states and scope.roster.serialize() not in self._pruned
         newest = self._members.newest()
-        waits = 0 < epoch == newest.epoch and not self._keys.shares(terms_of(newest))
-        return member and not waits
+        lacks_share = 0 < epoch == newest.epoch and not self._keys.shares(terms_of(newest))
+        return is_member and not lacks_share
 
-    def _number(self, roster: OutPoint) -> int:
+    def _find_epoch_number(self, roster: OutPoint) -> int:
         """Return the epoch of the roster with this id."""
         self._members.scope(0)
         for epoch in self._members.epochs():

@@ -83,7 +83,7 @@ class _Joining:
 class GroupKeys:
     """The shares that one enclave has, by roster, and the key generation in progress.
 
-    Once `settle()` has stored the network's key, this enclave refuses to generate or to hand over
+    Once it has stored the network's group key, this enclave refuses to generate or to hand over
     any other key. Without this rule, a host could give all members shares of a key of its own, and
     have the real shares deleted.
 
@@ -103,7 +103,7 @@ class GroupKeys:
         settled = self._records.get(SETTLED)
         self._settled = None if settled is None else XOnlyKey(settled)
         self._ceremony: _Ceremony | None = None
-        self._shares = dict(_restored(raw) for _, raw in self._records.items(SHARES))
+        self._shares = dict(_parse_shares(raw) for _, raw in self._records.items(SHARES))
         self._joining: dict[XOnlyKey, _Joining] = {}
 
     def copy(self, records: Records) -> GroupKeys:
@@ -112,22 +112,22 @@ class GroupKeys:
             self, _records=records, _ceremony=None, _joining={}, _shares=self._shares.copy()
         )
 
-    def _hold(self, terms: KeyTerms, shares: tuple[Share, ...]) -> None:
+    def _store_shares(self, terms: KeyTerms, shares: tuple[Share, ...]) -> None:
         self._shares[terms] = shares
         if not self._records.kept:
             return
         rows = [[each.seat, each.secret(), each.group.serialize()] for each in shares]
-        self._records.put(_record_of(terms), encode([terms.fields(), rows]))
+        self._records.put(_build_record_name(terms), encode([terms.fields(), rows]))
 
-    def settle(self, key: XOnlyKey) -> None:
+    def set_group_key(self, key: XOnlyKey) -> None:
         """Store the network's group key. The first roster names it, and all later ones keep it."""
         self._settled = key
         self._records.put(SETTLED, bytes(key))
 
-    def require_settled(self, group: GroupKey) -> None:
+    def require_group_key(self, group: GroupKey) -> None:
         """Raise `Refused` KeyInvalid unless this is the network's group key."""
         if group.key != self._settled:
-            raise _invalid(f"group key {group.key}", f"the network's, {self._settled}")
+            raise _key_error(f"group key {group.key}", f"the network's, {self._settled}")
 
     def shares(self, terms: KeyTerms) -> tuple[Share, ...]:
         """Return this enclave's shares in the roster with these `terms`, one for each dealing."""
@@ -137,14 +137,16 @@ class GroupKeys:
         """Return this enclave's newest share in the roster with these `terms`, or None."""
         return next(reversed(self.shares(terms)), None)
 
-    def held(self, terms: KeyTerms, epoch: int) -> list[tuple[GroupKey, bytes]]:
+    def confirm_shares(self, terms: KeyTerms, epoch: int) -> list[tuple[GroupKey, bytes]]:
         """Sign a confirmation for each share that this enclave has in the roster with `terms`.
 
         `epoch` is the number of the newest known roster.
         """
-        return [self._word(terms, epoch, share) for share in self.shares(terms)]
+        return [self._sign_share_confirmation(terms, epoch, share) for share in self.shares(terms)]
 
-    def _word(self, terms: KeyTerms, epoch: int, share: Share) -> tuple[GroupKey, bytes]:
+    def _sign_share_confirmation(
+        self, terms: KeyTerms, epoch: int, share: Share
+    ) -> tuple[GroupKey, bytes]:
         digest = terms.held_digest(self._network, epoch, share.group.serialize())
         return share.group, self._key.sign(digest)
 
@@ -163,7 +165,7 @@ class GroupKeys:
 
         Raises `Refused` NotMember, or RosterFixed if the network already has its key.
         """
-        self._require_unsettled()
+        self._require_no_group_key()
         if self._key.public not in terms.keys:
             raise Refused(
                 "NotMember",
@@ -171,11 +173,11 @@ class GroupKeys:
                 got=str(self._key.public),
             )
         seat = terms.seat(self._key.public)
-        alone = len(terms.keys) == 1
-        dealing = None if alone else Dealing(seat, len(terms.keys), terms.quorum)
-        self._ceremony = made = _Ceremony(terms, seat, dealing)
-        digest = terms.first_digest(self._network, self._configuration, made.first)
-        return SignedFirst(made.first, self._key.sign(digest))
+        is_only_member = len(terms.keys) == 1
+        dealing = None if is_only_member else Dealing(seat, len(terms.keys), terms.quorum)
+        self._ceremony = ceremony = _Ceremony(terms, seat, dealing)
+        digest = terms.first_digest(self._network, self._configuration, ceremony.first)
+        return SignedFirst(ceremony.first, self._key.sign(digest))
 
     def deal(self, firsts: Firsts) -> list[bytes]:
         """Return a signed part for each other member, encrypted so that only its receiver reads it.
@@ -184,32 +186,36 @@ class GroupKeys:
         must be signed by its member for this key generation (threats F7, F9). Raises `Refused`
         KeyInvalid, which names a member with a bad message.
         """
-        self._require_unsettled()
-        ceremony = self._under_way(dealt=False)
+        self._require_no_group_key()
+        ceremony = self._require_ceremony(dealt=False)
         terms = ceremony.terms
         if len(firsts) != len(terms.keys):
-            raise _invalid(f"{len(firsts)} messages", f"one from each of {len(terms.keys)} members")
-        for key, said in zip(terms.keys, firsts, strict=True):
-            digest = terms.first_digest(self._network, self._configuration, said.first)
+            raise _key_error(
+                f"{len(firsts)} messages", f"one from each of {len(terms.keys)} members"
+            )
+        for key, message in zip(terms.keys, firsts, strict=True):
+            digest = terms.first_digest(self._network, self._configuration, message.first)
             try:
-                schnorr.verify(key, digest, said.signature)
+                schnorr.verify(key, digest, message.signature)
             except Incorrect as exc:
-                raise _invalid(
+                raise _key_error(
                     f"the message of {key}: {exc}", "a valid signature of that member"
                 ) from exc
         if firsts[ceremony.seat - 1].first != ceremony.first:
-            raise _invalid(
+            raise _key_error(
                 "a different first message in this enclave's seat",
                 "the message that this enclave made for this key generation",
             )
-        session = session_digest(self._network, [said.first for said in firsts])
+        session = session_digest(self._network, [message.first for message in firsts])
         others = {
-            seat: said.first for seat, said in enumerate(firsts, start=1) if seat != ceremony.seat
+            seat: message.first
+            for seat, message in enumerate(firsts, start=1)
+            if seat != ceremony.seat
         }
         try:
             packets = {} if ceremony.dealing is None else ceremony.dealing.deal(others, session)
         except Incorrect as exc:
-            raise _invalid(
+            raise _key_error(
                 str(exc), "as many commitments as the quorum, and a proof of knowledge"
             ) from exc
         self._ceremony = replace(ceremony, session=session)
@@ -226,23 +232,23 @@ class GroupKeys:
         part, and saw the same first messages as this enclave. If members saw different first
         messages, this enclave cannot tell who caused that (threat F13).
         """
-        self._require_unsettled()
-        ceremony = self._under_way(dealt=True)
+        self._require_no_group_key()
+        ceremony = self._require_ceremony(dealt=True)
         if len(packets) != len(ceremony.terms.keys):
-            raise _invalid(
+            raise _key_error(
                 f"{len(packets)} packets", f"one from each of {len(ceremony.terms.keys)} members"
             )
         dealt = {
-            seat: _signed_packet(ceremony, seat, packet)
+            seat: _verify_packet(ceremony, seat, packet)
             for seat, packet in enumerate(packets, start=1)
             if seat != ceremony.seat
         }
         try:
             share = Share.alone() if ceremony.dealing is None else ceremony.dealing.finish(dealt)
         except Incorrect as exc:
-            raise _invalid(str(exc), "a part that matches its sender's commitments") from exc
+            raise _key_error(str(exc), "a part that matches its sender's commitments") from exc
         self._ceremony = None
-        self._hold(ceremony.terms, (share,))
+        self._store_shares(ceremony.terms, (share,))
         return share.group
 
     # The following methods give shares of the same key to the next roster. The old shares work
@@ -256,21 +262,21 @@ class GroupKeys:
 
         A repeated call returns the same message, so retries do no harm. Raises `Refused`.
         """
-        self.require_settled(before)
+        self.require_group_key(before)
         if self._key.public not in terms.keys:
             raise Refused(
                 "NotMember",
                 "this enclave's key is not among the members' keys",
                 got=str(self._key.public),
             )
-        self._joining = {by: each for by, each in self._joining.items() if each.terms == terms}
-        by = carrier or self._key.public
-        joining = self._joining.get(by)
+        self._joining = {host: each for host, each in self._joining.items() if each.terms == terms}
+        host = carrier or self._key.public
+        joining = self._joining.get(host)
         if joining is None or joining.before != before:
             seats = range(1, len(terms.keys) + 1)
-            made = Resharing(terms.seat(self._key.public), before, seats, terms.quorum)
+            resharing = Resharing(terms.seat(self._key.public), before, seats, terms.quorum)
             taken = 0 if joining is None else joining.taken
-            joining = self._joining[by] = _Joining(terms, before, made, taken)
+            joining = self._joining[host] = _Joining(terms, before, resharing, taken)
         first = joining.resharing.first
         digest = terms.first_digest(self._network, self._configuration, first)
         return SignedFirst(first, self._key.sign(digest))
@@ -288,20 +294,23 @@ class GroupKeys:
         message. The part is encrypted for that key. The caller must check that the next roster may
         have the group key. Raises `Refused`.
         """
-        self.require_settled(before)
+        self.require_group_key(before)
         shares = itertools.chain(*self._shares.values())
         share = next((each for each in shares if each.group == before), None)
         if share is None:
             raise Refused(
                 "NotMember", "this enclave has no share of that dealing", got=str(self._key.public)
             )
-        sent = self._joined(terms, firsts)
-        joined = {
-            s: first if terms.keys[s - 1] in attested else NOBODY for s, first in sent.items()
+        offered_keys = self._read_encryption_keys(terms, firsts)
+        encryption_keys = {
+            seat: first if terms.keys[seat - 1] in attested else NOBODY
+            for seat, first in offered_keys.items()
         }
-        session = self._session(share.group, terms, firsts)
-        dealt = _deal(share, joined, terms.quorum, session)
-        return Dealt(share.seat, dealt, self._key.sign(_dealt_digest(session, share.seat, dealt)))
+        session = self._hash_session(share.group, terms, firsts)
+        dealt = _split_share(share, encryption_keys, terms.quorum, session)
+        return Dealt(
+            share.seat, dealt, self._key.sign(_hash_dealt_parts(session, share.seat, dealt))
+        )
 
     def check(
         self,
@@ -315,16 +324,16 @@ class GroupKeys:
         All new members must use the same dealers. So if a dealer lied to one member, all members
         must leave out this dealer (threat F17). Raises `Refused` KeyInvalid.
         """
-        joining = self._asked_to_join(carrier)
-        _check_dealers(now, joining.before)
-        session = self._session(joining.before, joining.terms, firsts)
-        good = []
+        joining = self._require_handover(carrier)
+        _check_dealing_matches_roster(now, joining.before)
+        session = self._hash_session(joining.before, joining.terms, firsts)
+        valid_dealers = []
         for each in dealt:
             with suppress(GrailError):
-                _check_dealer(now, session, each)
+                _verify_dealer_signature(now, session, each)
                 joining.resharing.check(each.dealer, each.dealt, session)
-                good.append(each.dealer)
-        return good
+                valid_dealers.append(each.dealer)
+        return valid_dealers
 
     def take(
         self,
@@ -345,20 +354,20 @@ class GroupKeys:
 
         Raises `Refused`: KeyInvalid, which names a dealer with a bad message, or Busy.
         """
-        joining = self._asked_to_join(carrier)
+        joining = self._require_handover(carrier)
         terms, before = joining.terms, joining.before
-        _check_dealers(now, before)
-        session = self._session(before, terms, firsts)
+        _check_dealing_matches_roster(now, before)
+        session = self._hash_session(before, terms, firsts)
         for each in dealt:
-            _check_dealer(now, session, each)
+            _verify_dealer_signature(now, session, each)
         try:
             share = joining.resharing.finish({each.dealer: each.dealt for each in dealt}, session)
         except Incorrect as exc:
-            raise _invalid(str(exc), "shares of the present key") from exc
+            raise _key_error(str(exc), "shares of the present key") from exc
         if share.group.key != before.key:
-            raise _invalid(f"key {share.group.key}", f"the unchanged group key {before.key}")
-        known = self.shares(terms)
-        if share.group not in {each.group for each in known}:
+            raise _key_error(f"key {share.group.key}", f"the unchanged group key {before.key}")
+        stored_shares = self.shares(terms)
+        if share.group not in {each.group for each in stored_shares}:
             if joining.taken >= DEALINGS_EACH:
                 raise Refused(
                     "Busy",
@@ -368,8 +377,8 @@ class GroupKeys:
                     hint="let another member's host start the handover, or wait for a new roster",
                 )
             joining.taken += 1
-            self._hold(terms, (*known, share))
-        return self._word(terms, epoch, share)
+            self._store_shares(terms, (*stored_shares, share))
+        return self._sign_share_confirmation(terms, epoch, share)
 
     def forget(
         self, rosters: Sequence[KeyTerms], group: GroupKey, signatures: Sequence[bytes]
@@ -381,17 +390,17 @@ class GroupKeys:
         oldest first. Shares for a roster that this enclave has not seen on the chain are kept.
         Raises `Refused`.
         """
-        now = rosters[-1]
-        self.require_held(now, len(rosters) - 1, group, signatures, len(now.keys))
-        earlier = set(rosters) - {now}
-        self._shares = {of: held for of, held in self._shares.items() if of not in earlier}
+        current = rosters[-1]
+        self.require_confirmations(current, len(rosters) - 1, group, signatures, len(current.keys))
+        earlier = set(rosters) - {current}
+        self._shares = {key: held for key, held in self._shares.items() if key not in earlier}
         for terms in earlier:
-            self._records.delete(_record_of(terms))
+            self._records.delete(_build_record_name(terms))
         # A host may have kept the encrypted parts from which the deleted shares were computed. So
         # also delete the keys that decrypt those parts.
-        self._joining = {by: j for by, j in self._joining.items() if j.terms not in earlier}
+        self._joining = {host: j for host, j in self._joining.items() if j.terms not in earlier}
 
-    def require_held(
+    def require_confirmations(
         self,
         terms: KeyTerms,
         epoch: int,
@@ -404,56 +413,62 @@ class GroupKeys:
         The signatures must be for this `group` key, roster and epoch. They are in the order of the
         keys, and empty for members that did not sign. A wrong signature counts as empty.
         """
-        self.require_settled(group)
+        self.require_group_key(group)
         digest = terms.held_digest(self._network, epoch, group.serialize())
-        silent = set(terms.keys)
+        unsigned = set(terms.keys)
         for key, signature in zip(terms.keys, signatures, strict=False):
             with suppress(Incorrect):
                 schnorr.verify(key, digest, signature)
-                silent.remove(key)
-        said = len(terms.keys) - len(silent)
-        if said < least:
-            raise _invalid(
-                f"signatures of {said} members for their shares, and none from {min(silent)}",
+                unsigned.remove(key)
+        count = len(terms.keys) - len(unsigned)
+        if count < least:
+            raise _key_error(
+                f"signatures of {count} members for their shares, and none from {min(unsigned)}",
                 f"signatures of {least} members",
             )
 
-    def vouch(self, terms: KeyTerms, receivers: Sequence[XOnlyKey]) -> list[bytes]:
+    def sign_carrier_permits(self, terms: KeyTerms, receivers: Sequence[XOnlyKey]) -> list[bytes]:
         """For each receiver, sign a permit for this enclave's host to send it handover messages."""
         digests = (terms.carrier_digest(self._network, key) for key in receivers)
         return [self._key.sign(digest) for digest in digests]
 
     def carrier_digest(self, terms: KeyTerms) -> bytes:
-        """Return the digest that another member's `vouch()` signs with this enclave as receiver."""
+        """Return the digest of a carrier's permit that has this enclave as its receiver."""
         return terms.carrier_digest(self._network, self._key.public)
 
-    def _joined(self, terms: KeyTerms, firsts: Sequence[SignedFirst]) -> dict[int, bytes]:
+    def _read_encryption_keys(
+        self, terms: KeyTerms, firsts: Sequence[SignedFirst]
+    ) -> dict[int, bytes]:
         """Return the key for which each member's part is encrypted, by seat.
 
         The result is `NOBODY` for a member whose first message has no valid signature. So a member
         that lies gets no share, and all others get theirs. Raises `Refused` KeyInvalid.
         """
         if len(firsts) != len(terms.keys):
-            raise _invalid(f"{len(firsts)} messages", f"one for each of {len(terms.keys)} members")
-        joined = dict.fromkeys(range(1, len(firsts) + 1), NOBODY)
-        for seat, (key, said) in enumerate(zip(terms.keys, firsts, strict=True), start=1):
-            digest = terms.first_digest(self._network, self._configuration, said.first)
+            raise _key_error(
+                f"{len(firsts)} messages", f"one for each of {len(terms.keys)} members"
+            )
+        encryption_keys = dict.fromkeys(range(1, len(firsts) + 1), NOBODY)
+        for seat, (key, message) in enumerate(zip(terms.keys, firsts, strict=True), start=1):
+            digest = terms.first_digest(self._network, self._configuration, message.first)
             with suppress(Incorrect):
-                schnorr.verify(key, digest, said.signature)
-                joined[seat] = said.first
-        return joined
+                schnorr.verify(key, digest, message.signature)
+                encryption_keys[seat] = message.first
+        return encryption_keys
 
-    def _asked_to_join(self, carrier: XOnlyKey | None) -> _Joining:
+    def _require_handover(self, carrier: XOnlyKey | None) -> _Joining:
         joining = self._joining.get(carrier or self._key.public)
         if joining is None:
-            raise _invalid("a step out of order", "key/join, key/reshare, key/take")
+            raise _key_error("a step out of order", "key/join, key/reshare, key/take")
         return joining
 
-    def _session(self, before: GroupKey, terms: KeyTerms, firsts: Sequence[SignedFirst]) -> bytes:
-        covered = [before.serialize(), *terms.fields(), [said.first for said in firsts]]
+    def _hash_session(
+        self, before: GroupKey, terms: KeyTerms, firsts: Sequence[SignedFirst]
+    ) -> bytes:
+        covered = [before.serialize(), *terms.fields(), [each.first for each in firsts]]
         return schnorr.tagged_hash("grail/key/session/2", self._network + encode(covered))
 
-    def _require_unsettled(self) -> None:
+    def _require_no_group_key(self) -> None:
         if self._settled is not None:
             raise Refused(
                 "RosterFixed",
@@ -462,45 +477,45 @@ class GroupKeys:
                 expected="key/join: the next roster gets shares of the same key",
             )
 
-    def _under_way(self, *, dealt: bool) -> _Ceremony:
+    def _require_ceremony(self, *, dealt: bool) -> _Ceremony:
         if self._ceremony is None or bool(self._ceremony.session) != dealt:
-            raise _invalid("a step out of order", "key/begin, key/deal, key/finish")
+            raise _key_error("a step out of order", "key/begin, key/deal, key/finish")
         return self._ceremony
 
 
-def _record_of(terms: KeyTerms) -> bytes:
+def _build_record_name(terms: KeyTerms) -> bytes:
     return SHARES + hashlib.sha256(encode(terms.fields())).digest()
 
 
-def _restored(raw: bytes) -> tuple[KeyTerms, tuple[Share, ...]]:
-    fields, rows = read(
+def _parse_shares(raw: bytes) -> tuple[KeyTerms, tuple[Share, ...]]:
+    terms, rows = read(
         tuple[KeyTerms, tuple[tuple[U16, bytes, GroupKey], ...]], decode(raw), "shares"
     )
-    return fields, tuple(Share.restored(*row) for row in rows)
+    return terms, tuple(Share.restored(*row) for row in rows)
 
 
-def _invalid(got: str, expected: str) -> Refused:
+def _key_error(got: str, expected: str) -> Refused:
     return Refused(
         "KeyInvalid", "the key generation or handover failed", got=got, expected=expected
     )
 
 
-def _deal(share: Share, joined: Mapping[int, bytes], quorum: int, session: bytes) -> bytes:
+def _split_share(share: Share, keys: Mapping[int, bytes], quorum: int, session: bytes) -> bytes:
     """Divide a share among the next roster. Members without a valid key get nothing."""
     try:
-        return share.deal(joined, quorum, session)
+        return share.deal(keys, quorum, session)
     except PartInvalid as exc:
-        return _deal(share, {**joined, **dict.fromkeys(exc.seats, NOBODY)}, quorum, session)
+        return _split_share(share, {**keys, **dict.fromkeys(exc.seats, NOBODY)}, quorum, session)
 
 
-def _signed_packet(ceremony: _Ceremony, sender: int, signed: bytes) -> bytes:
+def _verify_packet(ceremony: _Ceremony, sender: int, signed: bytes) -> bytes:
     """Verify the sender's signature, and return the encrypted part. Raises `Refused` KeyInvalid."""
     signature, packet = signed[:64], signed[64:]
     digest = packet_digest(ceremony.session, sender, ceremony.seat, packet)
     try:
         schnorr.verify(ceremony.terms.keys[sender - 1], digest, signature)
     except Incorrect as exc:
-        raise _invalid(
+        raise _key_error(
             "a part that was not signed for the first messages shown here: they differ between "
             "members, or a host changed something",
             "the same first messages for all; begin again, with other hosts if it repeats",
@@ -508,32 +523,34 @@ def _signed_packet(ceremony: _Ceremony, sender: int, signed: bytes) -> bytes:
     return packet
 
 
-def _check_dealers(now: KeyTerms, before: GroupKey) -> None:
+def _check_dealing_matches_roster(dealers: KeyTerms, before: GroupKey) -> None:
     """Raise `Refused` KeyInvalid unless `before` was dealt to exactly this roster.
 
     Without this check, a single liar could invent a dealing with a quorum of 1, and be its only
     dealer (threat F17).
     """
-    if before.quorum != now.quorum or list(before.shares) != list(range(1, len(now.keys) + 1)):
-        raise _invalid(
+    if before.quorum != dealers.quorum or list(before.shares) != list(
+        range(1, len(dealers.keys) + 1)
+    ):
+        raise _key_error(
             f"a dealing for {before.quorum} of {len(before.shares)} members",
-            f"one for the dealers' roster, {now.quorum} of {len(now.keys)}",
+            f"one for the dealers' roster, {dealers.quorum} of {len(dealers.keys)}",
         )
 
 
-def _check_dealer(now: KeyTerms, session: bytes, dealt: Dealt) -> None:
-    """Raise `Refused` KeyInvalid unless the member in this seat of `now` signed its message."""
-    if not 0 < dealt.dealer <= len(now.keys):
-        raise _invalid(f"a dealer in seat {dealt.dealer}", "a member of the dealers' roster")
-    dealer = now.keys[dealt.dealer - 1]
+def _verify_dealer_signature(dealers: KeyTerms, session: bytes, dealt: Dealt) -> None:
+    """Raise `Refused` KeyInvalid unless this member of `dealers` signed its message."""
+    if not 0 < dealt.dealer <= len(dealers.keys):
+        raise _key_error(f"a dealer in seat {dealt.dealer}", "a member of the dealers' roster")
+    dealer = dealers.keys[dealt.dealer - 1]
     try:
-        digest = _dealt_digest(session, dealt.dealer, dealt.dealt)
+        digest = _hash_dealt_parts(session, dealt.dealer, dealt.dealt)
         schnorr.verify(dealer, digest, dealt.signature)
     except Incorrect as exc:
-        raise _invalid(
+        raise _key_error(
             f"the parts that {dealer} dealt: {exc}", "a valid signature of that dealer"
         ) from exc
 
 
-def _dealt_digest(session: bytes, dealer: int, dealt: bytes) -> bytes:
+def _hash_dealt_parts(session: bytes, dealer: int, dealt: bytes) -> bytes:
     return schnorr.tagged_hash("grail/key/dealt/1", session + encode([dealer, dealt]))

@@ -46,26 +46,26 @@ class KeyCeremony:
     def handlers(self) -> dict[str, Callable[..., Any]]:
         """Return the handler of each kind of frame."""
         return {
-            frames.KEY_BEGIN: self._begin,
+            frames.KEY_BEGIN: self._handle_begin,
             frames.KEY_DEAL: self._keys.deal,
             frames.KEY_FINISH: self._keys.finish,
-            frames.KEY_GROUP: self._held,
-            **self._carried_kinds(None),
-            frames.KEY_CARRIER: self._vouch,
-            frames.KEY_CARRIED: self._carried,
-            frames.KEY_FORGET: self._forget,
+            frames.KEY_GROUP: self._confirm_shares,
+            **self._build_handover_handlers(None),
+            frames.KEY_CARRIER: self._sign_carrier_permits,
+            frames.KEY_CARRIED: self._handle_carried,
+            frames.KEY_FORGET: self._handle_forget,
         }
 
-    def _carried_kinds(self, carrier: XOnlyKey | None) -> dict[str, Callable[..., Any]]:
+    def _build_handover_handlers(self, carrier: XOnlyKey | None) -> dict[str, Callable[..., Any]]:
         """Return the handlers of the frames that the hosts of other members may bring, too."""
         return {
-            frames.KEY_JOIN: partial(self._join, carrier=carrier),
-            frames.KEY_RESHARE: self._reshare,
-            frames.KEY_CHECK: partial(self._check, carrier=carrier),
-            frames.KEY_TAKE: partial(self._take, carrier=carrier),
+            frames.KEY_JOIN: partial(self._handle_join, carrier=carrier),
+            frames.KEY_RESHARE: self._handle_reshare,
+            frames.KEY_CHECK: partial(self._handle_check, carrier=carrier),
+            frames.KEY_TAKE: partial(self._handle_take, carrier=carrier),
         }
 
-    def _carried(
+    def _handle_carried(
         self, carrier: XOnlyKey, signature: Signature, kind: frames.Kind, body: Any
     ) -> object:
         """Handle a frame from another member's host, if that member's enclave signed a permission.
@@ -74,7 +74,7 @@ class KeyCeremony:
         """
         if kind not in CARRIED:
             raise DecodeError(f"key/carried: got {kind!r}, expected one of {CARRIED}")
-        newest = self._newest()
+        newest = self._get_newest_terms()
         expelled = frozenset() if self._peers is None else self._peers.expelled
         if carrier not in newest.keys or carrier in expelled:
             raise Refused(
@@ -87,12 +87,12 @@ class KeyCeremony:
             schnorr.verify(carrier, self._keys.carrier_digest(newest), signature)
         except Incorrect as exc:
             raise Refused("NotMember", f"carrier {carrier}: {exc}") from exc
-        return answered(self._carried_kinds(carrier)[kind], body, kind)
+        return answered(self._build_handover_handlers(carrier)[kind], body, kind)
 
-    def _newest(self) -> KeyTerms:
+    def _get_newest_terms(self) -> KeyTerms:
         return terms_of(self._members.newest())
 
-    def _require_newest(self, terms: KeyTerms) -> None:
+    def _require_newest_roster(self, terms: KeyTerms) -> None:
         newest = self._members.newest()
         if terms != terms_of(newest):
             raise Refused(
@@ -102,27 +102,27 @@ class KeyCeremony:
                 expected=f"the roster of epoch {newest.epoch}",
             )
 
-    def _join(
+    def _handle_join(
         self, terms: KeyTerms, before: GroupKey, *, carrier: XOnlyKey | None = None
     ) -> SignedFirst:
-        self._require_newest(terms)
-        said = self._keys.join(terms, before, carrier)
+        self._require_newest_roster(terms)
+        message = self._keys.join(terms, before, carrier)
         if self._peers is not None:
-            said = replace(said, document=self._peers.show(said.first))
-        return said
+            message = replace(message, document=self._peers.attest_message(message.first))
+        return message
 
-    def _vouch(self, receivers: Receivers) -> list[bytes]:
-        return self._keys.vouch(self._newest(), receivers)
+    def _sign_carrier_permits(self, receivers: Receivers) -> list[bytes]:
+        return self._keys.sign_carrier_permits(self._get_newest_terms(), receivers)
 
-    def _begin(self, terms: KeyTerms) -> SignedFirst:
+    def _handle_begin(self, terms: KeyTerms) -> SignedFirst:
         if self._peers is not None:
-            self._peers.require(terms.keys)
+            self._peers.require_links(terms.keys)
         return self._keys.begin(terms)
 
-    def _held(self, terms: KeyTerms) -> list[tuple[GroupKey, bytes]]:
-        return self._keys.held(terms, self._members.newest().epoch)
+    def _confirm_shares(self, terms: KeyTerms) -> list[tuple[GroupKey, bytes]]:
+        return self._keys.confirm_shares(terms, self._members.newest().epoch)
 
-    def _reshare(self, terms: KeyTerms, before: GroupKey, firsts: Firsts) -> Dealt:
+    def _handle_reshare(self, terms: KeyTerms, before: GroupKey, firsts: Firsts) -> Dealt:
         """Divide this enclave's share among the members of the newest roster.
 
         A member that is not attested gets nothing, and the handover continues without it. A member
@@ -130,43 +130,46 @@ class KeyCeremony:
         its first message. So a host cannot deny a member its share by cutting the member's links
         (threat F17).
         """
-        self._require_newest(terms)
-        return self._keys.pass_on(before, terms, firsts, self._attested(terms, firsts))
+        self._require_newest_roster(terms)
+        return self._keys.pass_on(before, terms, firsts, self._find_attested_members(terms, firsts))
 
-    def _attested(self, terms: KeyTerms, firsts: Sequence[SignedFirst]) -> Collection[XOnlyKey]:
+    def _find_attested_members(
+        self, terms: KeyTerms, firsts: Sequence[SignedFirst]
+    ) -> Collection[XOnlyKey]:
         if self._peers is None:
             return terms.keys
-        linked, said = self._peers.linked, dict(zip(terms.keys, firsts, strict=False))
+        linked, messages = self._peers.linked, dict(zip(terms.keys, firsts, strict=False))
         return linked | {
             key
-            for key, one in said.items()
-            if key not in linked and self._peers.has_shown(key, one.first, one.document)
+            for key, message in messages.items()
+            if key not in linked
+            and self._peers.is_message_attested(key, message.first, message.document)
         }
 
-    def _check(
+    def _handle_check(
         self, dealers: KeyTerms, firsts: Firsts, dealt: Parts, *, carrier: XOnlyKey | None = None
     ) -> list[int]:
-        self._require_known(dealers)
+        self._require_known_roster(dealers)
         return self._keys.check(dealers, firsts, dealt, carrier)
 
-    def _take(
+    def _handle_take(
         self, dealers: KeyTerms, firsts: Firsts, dealt: Parts, *, carrier: XOnlyKey | None = None
     ) -> tuple[GroupKey, bytes]:
-        self._require_known(dealers)
+        self._require_known_roster(dealers)
         return self._keys.take(dealers, firsts, dealt, self._members.newest().epoch, carrier)
 
-    def _require_known(self, dealers: KeyTerms) -> None:
-        if dealers not in self._rosters():
+    def _require_known_roster(self, dealers: KeyTerms) -> None:
+        if dealers not in self._list_roster_terms():
             raise Refused(
                 "RosterInvalid",
                 "the dealers do not match any roster on record",
                 got=f"{dealers.quorum} of {len(dealers.keys)} keys",
             )
 
-    def _forget(self, group: GroupKey, signatures: Signatures) -> None:
-        self._keys.forget(self._rosters(), group, signatures)
+    def _handle_forget(self, group: GroupKey, signatures: Signatures) -> None:
+        self._keys.forget(self._list_roster_terms(), group, signatures)
 
-    def _rosters(self) -> list[KeyTerms]:
+    def _list_roster_terms(self) -> list[KeyTerms]:
         """Return the members and the quorum of each roster on the chain, the oldest first.
 
         Raises `Refused` ViewStale.

@@ -67,7 +67,7 @@ minutes. So one requester cannot evict the keys of all other users."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Kept:
+class _StoredEntry:
     """An entry, and the highest signature counter that its passkey has reported to this enclave."""
 
     entry: Entry
@@ -81,89 +81,89 @@ class Entries:
     def __init__(self, clock: Callable[[], float], records: Records) -> None:
         self._clock = clock
         self._records = records
-        self._kept: dict[XOnlyKey, _Kept] = {}
+        self._by_owner: dict[XOnlyKey, _StoredEntry] = {}
         self._keys: OrderedDict[bytes, tuple[bytes, float]] = OrderedDict()
         for _, raw in records.items(ENTRIES):
             entry, counter = read(tuple[Entry, U32], decode(raw), "entry")
-            self._kept[entry.owner] = _Kept(entry, len(raw), counter)
-        self._owners = sorted(self._kept)
-        self._size = sum(each.size for each in self._kept.values())
+            self._by_owner[entry.owner] = _StoredEntry(entry, len(raw), counter)
+        self._owners = sorted(self._by_owner)
+        self._size = sum(each.size for each in self._by_owner.values())
 
     def get(self, owner: XOnlyKey) -> Entry | None:
         """Return the entry of this owner, or None if there is none."""
-        kept = self._kept.get(owner)
-        return None if kept is None else kept.entry
+        stored = self._by_owner.get(owner)
+        return None if stored is None else stored.entry
 
-    def after(self, owner: XOnlyKey) -> list[tuple[XOnlyKey, int]]:
+    def list_after(self, owner: XOnlyKey) -> list[tuple[XOnlyKey, int]]:
         """Return up to `LISTED` owners that sort after `owner`, with their entries' versions."""
         first = bisect_right(self._owners, owner)
         later = self._owners[first : first + LISTED]
-        return [(key, self._kept[key].entry.version) for key in later]
+        return [(key, self._by_owner[key].entry.version) for key in later]
 
     def check(self, entry: Entry) -> None:
         """Raise `Refused` if this entry may not replace the stored one."""
-        known = self.get(entry.owner)
-        if known is None:
+        stored = self.get(entry.owner)
+        if stored is None:
             return
-        if entry.readers != known.readers:
+        if entry.readers != stored.readers:
             raise Refused(
                 "ReadersFixed",
                 "the list of an entry's readers never changes",
                 hint="store the value as a new entry, under another name",
             )
-        if entry.rank < known.rank:
+        if entry.rank < stored.rank:
             raise Refused(
                 "EntryOld",
                 "this operator stores a newer version of the entry",
                 got=f"version {entry.version}",
-                expected=f"version {known.version}",
+                expected=f"version {stored.version}",
             )
 
-    def hold(self, entry: Entry, room: float = 1.0) -> None:
+    def store(self, entry: Entry, room: float = 1.0) -> None:
         """Store a checked entry.
 
         Raises `Refused` Busy if the keystore would grow beyond `room` times `MAX_BYTES`.
         """
-        known = self._kept.get(entry.owner)
-        if known is not None and known.entry == entry:
+        stored = self._by_owner.get(entry.owner)
+        if stored is not None and stored.entry == entry:
             return
-        growth = len(entry.serialize()) - (0 if known is None else len(known.entry.serialize()))
-        most = int(room * MAX_BYTES)
-        if growth > 0 and self._size + growth > most:
-            raise Refused("Busy", "this operator's keystore is full", expected=f"{most:,} bytes")
-        self._store(entry, 0 if known is None else known.counter)
+        growth = len(entry.serialize()) - (0 if stored is None else len(stored.entry.serialize()))
+        limit = int(room * MAX_BYTES)
+        if growth > 0 and self._size + growth > limit:
+            raise Refused("Busy", "this operator's keystore is full", expected=f"{limit:,} bytes")
+        self._write_entry(entry, 0 if stored is None else stored.counter)
 
-    def count(self, owner: XOnlyKey, counter: int) -> None:
+    def store_counter(self, owner: XOnlyKey, counter: int) -> None:
         """Store the counter of a stored entry's passkey, even if the keystore is full."""
-        known = self._kept.get(owner)
-        if known is not None and known.counter != counter:
-            self._store(known.entry, counter)
+        stored = self._by_owner.get(owner)
+        if stored is not None and stored.counter != counter:
+            self._write_entry(stored.entry, counter)
 
-    def _store(self, entry: Entry, counter: int) -> None:
-        known, raw = self._kept.get(entry.owner), encode([entry.serialize(), counter])
-        if known is None:
+    def _write_entry(self, entry: Entry, counter: int) -> None:
+        stored, raw = self._by_owner.get(entry.owner), encode([entry.serialize(), counter])
+        if stored is None:
             insort(self._owners, entry.owner)
-        self._size += len(raw) - (0 if known is None else known.size)
-        self._kept[entry.owner] = _Kept(entry, len(raw), counter)
+        self._size += len(raw) - (0 if stored is None else stored.size)
+        self._by_owner[entry.owner] = _StoredEntry(entry, len(raw), counter)
         self._records.put(ENTRIES + entry.owner, raw)
 
-    def counted(self, owner: XOnlyKey, counter: int) -> int:
+    def check_counter(self, owner: XOnlyKey, counter: int) -> int:
         """Return a passkey's signature `counter`. Raises `PasskeyInvalid` unless it has risen.
 
         A counter that has not risen suggests that somebody has copied the passkey (threat W8). A
         passkey without a counter always reports 0, which is accepted.
         """
-        known = 0 if owner not in self._kept else self._kept[owner].counter
-        if (counter or known) and counter <= known:
+        stored = 0 if owner not in self._by_owner else self._by_owner[owner].counter
+        if (counter or stored) and counter <= stored:
             raise PasskeyInvalid(
                 "CounterBack",
                 "the passkey's counter did not rise: there may be a copy of the passkey",
                 got=str(counter),
-                expected=f"above {known}",
+                expected=f"above {stored}",
             )
         return counter
 
-    def draw(self) -> bytes:
+    def create_one_time_key(self) -> bytes:
         """Return the public part of a new one-time key."""
         now = self._clock()
         secret = secrets.token_bytes(KEY_BYTES)  # a `ReceivingKey` takes ten times the memory
@@ -175,10 +175,10 @@ class Entries:
         self._keys[public] = secret, now + KEY_SECONDS
         return public
 
-    def key(self, public: bytes) -> ReceivingKey:
+    def get_one_time_key(self, public: bytes) -> ReceivingKey:
         """Return a one-time key that has not been used yet. Raises `Refused` QuestionOld."""
-        secret, until = self._keys.get(public, (b"", -math.inf))
-        if until <= self._clock():
+        secret, expiry = self._keys.get(public, (b"", -math.inf))
+        if expiry <= self._clock():
             raise Refused(
                 "QuestionOld",
                 "the one-time key of this request was used already, or has expired",
@@ -187,7 +187,7 @@ class Entries:
             )
         return ReceivingKey(secret)
 
-    def used(self, public: bytes) -> None:
+    def delete_one_time_key(self, public: bytes) -> None:
         """Delete a one-time key, so that nobody can use it again."""
         self._keys.pop(public, None)
 
@@ -217,85 +217,85 @@ class Keystore:
     def handlers(self) -> dict[str, Callable[..., Any]]:
         """Return the handler of each kind of frame."""
         return {
-            frames.KEYSTORE_PUT: self._put,
-            frames.KEYSTORE_COPY: self._copy,
+            frames.KEYSTORE_PUT: self._handle_put,
+            frames.KEYSTORE_COPY: self._handle_copy,
             frames.KEYSTORE_GET: self._entries.get,
-            frames.KEYSTORE_LIST: self._entries.after,
-            frames.KEYSTORE_ASK: self._ask,
-            frames.KEYSTORE_OPEN: self._open,
+            frames.KEYSTORE_LIST: self._entries.list_after,
+            frames.KEYSTORE_ASK: self._issue_one_time_key,
+            frames.KEYSTORE_OPEN: self._handle_open,
         }
 
-    def _put(self, entry: Entry) -> None:
+    def _handle_put(self, entry: Entry) -> None:
         entry.check_size()
-        self._keep(entry, 1.0)
+        self._check_and_store(entry, 1.0)
 
-    def _copy(self, entry: Entry) -> None:
+    def _handle_copy(self, entry: Entry) -> None:
         """Store an entry that the enclave's own host has fetched from other operators."""
-        self._keep(entry, COPY_ROOM)
+        self._check_and_store(entry, COPY_ROOM)
 
-    def _keep(self, entry: Entry, room: float) -> None:
+    def _check_and_store(self, entry: Entry, room: float) -> None:
         entry.check(self._network)
         self._entries.check(entry)
-        self._entries.hold(entry, room)
+        self._entries.store(entry, room)
 
-    def _ask(self) -> OneTimeKey:
-        key = self._entries.draw()
+    def _issue_one_time_key(self) -> OneTimeKey:
+        key = self._entries.create_one_time_key()
         return OneTimeKey(key, self._key.sign(one_time_digest(self._network, key)))
 
-    def _open(self, sealed: Sealed) -> Sealed:
+    def _handle_open(self, sealed: Sealed) -> Sealed:
         """Return this enclave's partial decryption for an entry, if the sender may read the entry.
 
         The reader sends the encrypted entry along with the request. So an enclave that was offline
         when the entry was stored can help, too.
         """
-        own = self._entries.key(sealed.receiver)
-        question = read_question(own.open(sealed, Purpose("question", self._network)))
-        entry = question.entry
+        one_time_key = self._entries.get_one_time_key(sealed.receiver)
+        request = read_question(one_time_key.open(sealed, Purpose("question", self._network)))
+        entry = request.entry
         entry.check(self._network)
         self._entries.check(entry)
-        counter = self._admitted(question, sealed.sender, own.public)
+        counter = self._authenticate_reader(request, sealed.sender, one_time_key.public)
         # Strangers may know the public key. Delete the key only now, so that they cannot use it up.
-        self._entries.used(own.public)
+        self._entries.delete_one_time_key(one_time_key.public)
         shares = self._shares()
         if not shares:
             raise Refused("NotMember", "this enclave has no share of the group key")
         parts = [(share.group, share.part(entry.owner, self._network)) for share in shares]
         with suppress(Refused, TooLarge):  # help to open the entry even if it cannot be stored
             entry.check_size()
-            self._entries.hold(entry, OPEN_ROOM)
-        self._entries.count(entry.owner, counter)
-        about = Purpose("parts", self._network, own.public)
-        return seal(packed(parts), self._key, question.reply, about)
+            self._entries.store(entry, OPEN_ROOM)
+        self._entries.store_counter(entry.owner, counter)
+        purpose = Purpose("parts", self._network, one_time_key.public)
+        return seal(packed(parts), self._key, request.reply, purpose)
 
-    def _admitted(self, question: Question, reader: XOnlyKey, own: bytes) -> int:
+    def _authenticate_reader(self, request: Question, reader: XOnlyKey, one_time_key: bytes) -> int:
         """Check everything that the entry demands of a reader. Returns the passkey's counter.
 
         Raises `PasskeyInvalid`, `AttestationInvalid` or `Refused`.
         """
-        if own not in question.asked:
+        if one_time_key not in request.asked:
             raise Refused(
                 "QuestionOld", "the reader's challenge does not include this enclave's one-time key"
             )
-        asked = challenge(self._network, reader, question.reply, question.asked)
-        readers, counter = question.entry.readers, 0
+        digest = challenge(self._network, reader, request.reply, request.asked)
+        readers, counter = request.entry.readers, 0
         if readers.builds is not None:
-            if question.document is None:
+            if request.document is None:
                 raise AttestationInvalid(
                     "DocumentMissing", "only an attested enclave may read this entry"
                 )
-            found = answered(question.document, asked, readers.builds.policy)
-            if found.public_key != question.reply:
+            attestation = answered(request.document, digest, readers.builds.policy)
+            if attestation.public_key != request.reply:
                 raise AttestationInvalid(
                     "KeyUnattested",
                     "the attestation document is not for the key that would receive the replies",
                 )
             if self._dates is not None:
-                self._dates.check_made(found.timestamp / 1_000, KEY_SECONDS)
+                self._dates.check_recent(attestation.timestamp / 1_000, KEY_SECONDS)
         if readers.passkey is not None:
-            if question.answer is None:
+            if request.answer is None:
                 raise PasskeyInvalid(
                     "PasskeyMissing", "this entry needs the signature of a passkey"
                 )
-            signed = check_answer(readers.passkey, question.answer, asked)
-            counter = self._entries.counted(question.entry.owner, signed)
+            signed_counter = check_answer(readers.passkey, request.answer, digest)
+            counter = self._entries.check_counter(request.entry.owner, signed_counter)
         return counter

@@ -109,20 +109,20 @@ class Membership:
         self._key = key
         self._keys = keys
         self._records = records
-        self._vouched, accepted = self._recorded(VOUCHED), self._recorded(FIRST)
+        self._signed_first, accepted = self._load_roster(VOUCHED), self._load_roster(FIRST)
         self._accepted = None if accepted is None else accepted[0]
         self._steps: list[Deployed] = []
         agreed = records.get(AGREED)
         self._agreed = () if agreed is None else tuple(map(read_next_roster, decode(agreed)))
 
-    def _recorded(self, name: bytes) -> tuple[Roster, bytes] | None:
+    def _load_roster(self, name: bytes) -> tuple[Roster, bytes] | None:
         raw = self._records.get(name)
         if raw is None:
             return None
         roster, signature = decode(raw)
         return read_roster(roster), signature
 
-    def _record(self, name: bytes, roster: Roster, signature: bytes = b"") -> None:
+    def _store_roster(self, name: bytes, roster: Roster, signature: bytes = b"") -> None:
         self._records.put(name, encode([roster_fields(roster), signature]))
 
     @property
@@ -159,9 +159,9 @@ class Membership:
     def record(self) -> Record:
         """All rosters on the heaviest chain. The record is empty before the deploy."""
         deployed = self.deployed
-        return self._no_record() if deployed is None else deployed.record
+        return self._empty_record() if deployed is None else deployed.record
 
-    def _no_record(self) -> Record:
+    def _empty_record(self) -> Record:
         return Record(Contract.parse(self._configuration.zkbtc))
 
     def scope(self, epoch: int) -> Scope:
@@ -170,8 +170,8 @@ class Membership:
         Raises `Refused` ViewStale or RosterInvalid.
         """
         deployed = self.deployed
-        found = None if deployed is None else deployed.record.epoch(epoch)
-        if deployed is None or found is None:
+        entry = None if deployed is None else deployed.record.epoch(epoch)
+        if deployed is None or entry is None:
             raise Refused(
                 "ViewStale",
                 "no such roster is on record",
@@ -180,7 +180,7 @@ class Membership:
             )
         policy = self._configuration
         try:
-            return scope(policy.network.id, found.roster, deployed.began[epoch], policy.digest)
+            return scope(policy.network.id, entry.roster, deployed.began[epoch], policy.digest)
         except InvalidInput as exc:
             raise Refused("RosterInvalid", str(exc)) from exc
 
@@ -189,7 +189,7 @@ class Membership:
 
         `begun` returns whether this enclave has begun to vote in an epoch.
         """
-        own = self._key.public
+        own_key = self._key.public
         return tuple(
             EpochSeat(
                 epoch.number,
@@ -198,7 +198,7 @@ class Membership:
                 epoch.roster.quorum,
                 epoch.roster.internal_key,
                 epoch.start,
-                epoch.roster.keys.index(own) if own in epoch.roster.keys else None,
+                epoch.roster.keys.index(own_key) if own_key in epoch.roster.keys else None,
                 begun(epoch.number),
             )
             for epoch, began in zip(self.record.epochs, self.began, strict=True)
@@ -212,44 +212,44 @@ class Membership:
 
     def epochs(self) -> tuple[int, ...]:
         """Return the known epochs in which this enclave has a seat, the oldest first."""
-        known = self.record.rosters
-        return tuple(each.epoch for each in known if self._key.public in each.keys)
+        rosters = self.record.rosters
+        return tuple(each.epoch for each in rosters if self._key.public in each.keys)
 
     def sign(self, roster: Roster) -> bytes:
         """Sign a first roster. Raises `Refused`.
 
         The enclave signs only one first roster. A repeated call returns the same signature.
         """
-        self._check_policy(roster)
-        if self._vouched is not None and self._vouched[0] != roster:
+        self._check_first_roster(roster)
+        if self._signed_first is not None and self._signed_first[0] != roster:
             raise Refused(
                 "RosterFixed",
                 "this enclave has signed another first roster",
                 hint="to agree on another roster, start the enclaves again with empty stores",
             )
-        if self._vouched is None:
-            policy, made = self._configuration, self._keys.digest(terms_of(roster))
-            digest = first_roster_digest(policy.network.id, policy.digest, roster, made)
-            self._vouched = (roster, self._key.sign(digest))
-            self._record(VOUCHED, *self._vouched)
-        return self._vouched[1]
+        if self._signed_first is None:
+            policy, dealing = self._configuration, self._keys.digest(terms_of(roster))
+            digest = first_roster_digest(policy.network.id, policy.digest, roster, dealing)
+            self._signed_first = (roster, self._key.sign(digest))
+            self._store_roster(VOUCHED, *self._signed_first)
+        return self._signed_first[1]
 
     def accept(self, first: FirstRoster) -> Roster:
         """Accept the first roster, which every member must have signed. Raises `Refused`."""
-        self._check_policy(first.roster)
+        self._check_first_roster(first.roster)
         if self._accepted is not None and self._accepted != first.roster:
             raise Refused("RosterFixed", "this enclave has accepted another first roster")
         try:
-            policy, made = self._configuration, self._keys.digest(terms_of(first.roster))
-            roster = first.check(policy.network.id, policy.digest, made)
+            policy, dealing = self._configuration, self._keys.digest(terms_of(first.roster))
+            roster = first.check(policy.network.id, policy.digest, dealing)
         except Incorrect as exc:
             raise Refused("RosterInvalid", str(exc)) from exc
-        known = self.deployed
-        if known is not None and known.record.rosters[0] != roster:
+        deployed = self.deployed
+        if deployed is not None and deployed.record.rosters[0] != roster:
             raise Refused("RosterFixed", "another deploy is on record")
         self._accepted = roster
-        self._keys.settle(roster.internal_key)
-        self._record(FIRST, roster)
+        self._keys.set_group_key(roster.internal_key)
+        self._store_roster(FIRST, roster)
         return roster
 
     def sign_next(self, roster: Roster) -> bytes:
@@ -257,10 +257,10 @@ class Membership:
 
         The signature does not put the roster in charge. Only the chain decides which roster signs.
         """
-        before, policy = self._check_next(roster), self._configuration
+        before, policy = self._check_next_roster(roster), self._configuration
         self._check_own_seat(roster)
         # A restarted enclave keeps its own key only if it finds a stored key share or roster.
-        self._record(NEXT, roster)
+        self._store_roster(NEXT, roster)
         return self._key.sign(next_roster_digest(policy.network.id, policy.digest, before, roster))
 
     def agree(self, following: NextRoster) -> None:
@@ -270,22 +270,22 @@ class Membership:
         chooses another one. If the transaction for an earlier choice already has votes, the enclave
         still helps to finish it. Raises `Refused`.
         """
-        before, policy = self._check_next(following.roster), self._configuration
+        before, policy = self._check_next_roster(following.roster), self._configuration
         try:
-            now = self.record.rosters[-1]
-            wanted = following.check(policy.network.id, policy.digest, before, now)
+            current = self.record.rosters[-1]
+            chosen = following.check(policy.network.id, policy.digest, before, current)
         except Incorrect as exc:
             raise Refused("RosterInvalid", str(exc)) from exc
-        others = [each for each in self._agreed if each.epoch == wanted.epoch and each != wanted]
-        self._agreed = (*others[-MAX_WISHES:], wanted)
+        others = [each for each in self._agreed if each.epoch == chosen.epoch and each != chosen]
+        self._agreed = (*others[-MAX_WISHES:], chosen)
         self._records.put(AGREED, encode([next_roster_fields(each) for each in self._agreed]))
 
-    def _check_next(self, roster: Roster) -> OutPoint:
+    def _check_next_roster(self, roster: Roster) -> OutPoint:
         """Return the id of the newest roster, if this roster may follow it.
 
         Raises `Refused` if it may not (threats R3, S8).
         """
-        deployed, least = self.deployed, self._configuration.quorum
+        deployed, min_quorum = self.deployed, self._configuration.quorum
         if deployed is None:
             raise Refused("ViewStale", "no roster is on record", expected="a confirmed deploy")
         if roster.epoch != len(deployed.began):
@@ -296,19 +296,19 @@ class Membership:
                 expected=str(len(deployed.began)),
             )
         size, quorum = len(roster.keys), roster.quorum
-        if quorum < least or 3 * quorum <= 2 * size or size > MAX_OPERATORS:
+        if quorum < min_quorum or 3 * quorum <= 2 * size or size > MAX_OPERATORS:
             raise Refused(
                 "RosterInvalid",
                 "the size of the next roster, or its quorum, is not allowed",
                 got=f"{quorum} of {size}",
-                expected=f"a quorum of {least} or more, above two thirds of at most "
+                expected=f"a quorum of {min_quorum} or more, above two thirds of at most "
                 f"{MAX_OPERATORS}",
             )
         self._check_internal_key(roster)
-        self._check_new(roster, deployed.record)
+        self._check_no_former_member(roster, deployed.record)
         return deployed.nft
 
-    def _check_new(self, roster: Roster, record: Record) -> None:
+    def _check_no_former_member(self, roster: Roster, record: Record) -> None:
         """Raise `Refused` if the roster has the key of a former member (threat R7).
 
         Without this check, an expelled member could return with its old key, after the enclaves
@@ -333,19 +333,19 @@ class Membership:
         have a share of the group key. Later rosters keep the group key.
         """
         share = self._keys.share(terms_of(roster))
-        made = self.record.group_key or (None if share is None else share.group.key)
-        if roster.internal_key != made:
+        group_key = self.record.group_key or (None if share is None else share.group.key)
+        if roster.internal_key != group_key:
             raise Refused(
                 "RosterInvalid",
                 "the roster's internal key is not the group key",
                 got=str(roster.internal_key),
-                expected="a key that these members made" if made is None else str(made),
+                expected="a key that these members made" if group_key is None else str(group_key),
             )
 
-    def _check_policy(self, roster: Roster) -> None:
+    def _check_first_roster(self, roster: Roster) -> None:
         policy = self._configuration
-        wanted = (policy.quorum, policy.operators)
-        if (roster.quorum, len(roster.keys)) != wanted or roster.epoch != 0:
+        expected = (policy.quorum, policy.operators)
+        if (roster.quorum, len(roster.keys)) != expected or roster.epoch != 0:
             raise Refused(
                 "RosterInvalid",
                 "the size of the first roster, its quorum or its epoch is wrong",
@@ -373,24 +373,26 @@ class Membership:
         except GrailError as exc:
             raise Refused("NotConfirmed", f"deploy: {exc}") from exc
         steps = self._steps_on_chain
-        known = next((step for step in steps if step.port.txid == tx.txid), None)
-        if known is not None:
+        existing = next((step for step in steps if step.port.txid == tx.txid), None)
+        if existing is not None:
             return steps[-1]
         if not steps:
-            made = self._first(tx, deploy, height, trusted)
+            new_step = self._read_deploy(tx, deploy, height, trusted)
         elif steps[-1].port not in [txin.outpoint for txin in tx.inputs]:
             raise Refused(
                 "RosterFixed",
                 "another deploy is on record, or an earlier spend of the Grail NFT is missing",
             )
         else:
-            made = self._follow(steps[-1], tx, deploy, height, trusted)
-        self._steps = [*steps, made]
-        if made.record.group_key is not None:
-            self._keys.settle(made.record.group_key)
-        return made
+            new_step = self._read_roster_change(steps[-1], tx, deploy, height, trusted)
+        self._steps = [*steps, new_step]
+        if new_step.record.group_key is not None:
+            self._keys.set_group_key(new_step.record.group_key)
+        return new_step
 
-    def _first(self, tx: Tx, deploy: DeployRecord, height: int, trusted: TrustedState) -> Deployed:
+    def _read_deploy(
+        self, tx: Tx, deploy: DeployRecord, height: int, trusted: TrustedState
+    ) -> Deployed:
         """Return the record after the deploy.
 
         A member must have accepted the first roster before. Other enclaves take this roster from
@@ -407,54 +409,54 @@ class Membership:
             )
         block = deploy.inclusion.block
         if self._accepted is None:
-            self._check_deep(tx, block)
-        checked = self._checked(tx, deploy, self._no_record(), trusted)
-        port, named = self._port(checked), checked.named
-        if named is None or self._accepted not in {None, named}:
+            self._check_confirmations(tx, block)
+        checked = self._check_transaction(tx, deploy, self._empty_record(), trusted)
+        port, roster = self._find_nft_outpoint(checked), checked.named
+        if roster is None or self._accepted not in {None, roster}:
             raise Refused("RosterInvalid", "the deploy does not name the accepted first roster")
-        if self._accepted is None and self._key.public in named.keys:
+        if self._accepted is None and self._key.public in roster.keys:
             raise Refused(
                 "RosterInvalid",
                 "this enclave is in the deploy's roster, but no first roster was accepted yet",
             )
-        record = self._no_record().extended(named, height, self._configuration.network)
+        record = self._empty_record().extended(roster, height, self._configuration.network)
         return Deployed(block, (port,), record, port)
 
-    def _follow(
-        self, known: Deployed, tx: Tx, deploy: DeployRecord, height: int, trusted: TrustedState
+    def _read_roster_change(
+        self, last: Deployed, tx: Tx, deploy: DeployRecord, height: int, trusted: TrustedState
     ) -> Deployed:
         block = deploy.inclusion.block
-        self._check_deep(tx, block)
-        checked = self._checked(tx, deploy, known.record, trusted)
-        port = self._port(checked)
+        self._check_confirmations(tx, block)
+        checked = self._check_transaction(tx, deploy, last.record, trusted)
+        port = self._find_nft_outpoint(checked)
         if checked.named is None:
             raise Refused("RosterInvalid", "record: a spend of the Grail NFT names no roster")
-        record = known.record.extended(checked.named, height, self._configuration.network)
-        return Deployed(block, (*known.began, port), record, port)
+        record = last.record.extended(checked.named, height, self._configuration.network)
+        return Deployed(block, (*last.began, port), record, port)
 
-    def _check_deep(self, tx: Tx, block: BlockHash) -> None:
-        depth, least = self._headers.depth(block), self._configuration.network.k
-        if depth < least:
+    def _check_confirmations(self, tx: Tx, block: BlockHash) -> None:
+        depth, min_depth = self._headers.depth(block), self._configuration.network.k
+        if depth < min_depth:
             raise Refused(
                 "NotConfirmed",
                 f"transaction {tx.txid} of the Grail NFT is not deep enough",
                 got=f"{depth} confirmations",
-                expected=f"{least}",
+                expected=f"{min_depth}",
             )
 
-    def _port(self, checked: rules.CheckedTx) -> OutPoint:
+    def _find_nft_outpoint(self, checked: rules.CheckedTx) -> OutPoint:
         """Return the outpoint of the Grail NFT after its transaction. Raises `Refused`."""
         nft = Contract.parse(self._configuration.zkbtc).nft
-        ports = [index for index, held in enumerate(checked.charms) if nft in held]
-        if len(ports) != 1:
+        vouts = [index for index, charms in enumerate(checked.charms) if nft in charms]
+        if len(vouts) != 1:
             raise Refused(
                 "RosterInvalid",
                 "record: exactly one output must hold the Grail NFT",
-                got=str(len(ports)),
+                got=str(len(vouts)),
             )
-        return OutPoint(checked.tx.txid, ports[0])
+        return OutPoint(checked.tx.txid, vouts[0])
 
-    def _checked(
+    def _check_transaction(
         self, tx: Tx, deploy: DeployRecord, record: Record, trusted: TrustedState
     ) -> rules.CheckedTx:
         items: dict[Txid, TxEvidence] = {item.tx.txid: item for item in deploy.evidence}
@@ -462,10 +464,10 @@ class Membership:
         history = History(items, bundles, trusted)
         prevouts = []
         for txin in tx.inputs:
-            made = history.tx(txin.outpoint.txid).outputs
-            if txin.outpoint.vout >= len(made):
+            outputs = history.tx(txin.outpoint.txid).outputs
+            if txin.outpoint.vout >= len(outputs):
                 raise Refused("PrevoutMismatch", f"deploy: {txin.outpoint} does not exist")
-            out = made[txin.outpoint.vout]
+            out = outputs[txin.outpoint.vout]
             prevouts.append(Prevout(out.sats, out.script, history.charms(txin.outpoint)))
         try:
             return rules.correct(tx, prevouts, bundles, record, self._configuration.network)

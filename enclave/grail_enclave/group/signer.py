@@ -63,33 +63,35 @@ class GroupSigner:
     def commit(self, share: Share, family: Family, count: int) -> Commitments:
         """Return new nonce commitments for `count` signatures on a decided transaction."""
         nonces = tuple(share.commit() for _ in range(count))
-        offered = tuple(each.commitments for each in nonces)
+        commitments = tuple(each.commitments for each in nonces)
         offers = self._offers.setdefault(family, OrderedDict())
         self._offers.move_to_end(family)
-        offers[offered] = share, nonces
+        offers[commitments] = share, nonces
         # The limit is for each key share, because one request gets commitments for all key shares.
         # With one limit for all, the last of these commitments could evict the first.
-        of_share = [each for each, (of, _) in offers.items() if of is share]
-        if len(of_share) > MAX_OFFERS:
-            del offers[of_share[0]]
+        share_offers = [each for each, (owner, _) in offers.items() if owner is share]
+        if len(share_offers) > MAX_OFFERS:
+            del offers[share_offers[0]]
         if len(self._offers) > MAX_FAMILIES:
             self._offers.popitem(last=False)
-        return offered
+        return commitments
 
     def check(
         self, share: Share, family: Family, package: Package, digests: Mapping[int, bytes]
     ) -> None:
         """Raise `Refused` NotCommitted unless `sign()` can answer."""
-        if self._answers.get(_named(package, digests)) is not None:
+        if self._answers.get(_hash_request(package, digests)) is not None:
             return
         if any(len(each) != len(digests) for each in package.values()):
-            raise _refused("a wrong number of commitments", f"{len(digests)} from each signer")
+            raise _commitment_error(
+                "a wrong number of commitments", f"{len(digests)} from each signer"
+            )
         if len(package) != share.group.quorum or not package.keys() <= share.group.shares.keys():
-            raise _refused(f"signers {sorted(package)}", f"{share.group.quorum} members")
-        if not all(are_commitments(each) for one in package.values() for each in one):
-            raise _refused("malformed commitments", "points on the curve")
+            raise _commitment_error(f"signers {sorted(package)}", f"{share.group.quorum} members")
+        if not all(are_commitments(each) for row in package.values() for each in row):
+            raise _commitment_error("malformed commitments", "points on the curve")
         if package.get(share.seat, ()) not in self._offers.get(family, ()):
-            raise _refused(
+            raise _commitment_error(
                 "commitments that are unknown or already used", "unused commitments of this enclave"
             )
 
@@ -106,33 +108,33 @@ class GroupSigner:
         If this enclave has several shares of the key, it signs with the share that made the
         commitments.
         """
-        name = _named(package, digests)
-        answered = self._answers.get(name)
-        if answered is not None:
-            return answered
+        cache_key = _hash_request(package, digests)
+        cached = self._answers.get(cache_key)
+        if cached is not None:
+            return cached
         self.check(share, family, package, digests)
         share, nonces = self._offers[family].pop(package[share.seat])
         try:
-            made = tuple(
-                share.sign(each, _of_input(package, place), digests[index], roots[index])
-                for place, (each, index) in enumerate(zip(nonces, sorted(digests), strict=True))
+            signature_shares = tuple(
+                share.sign(nonce, _select_input(package, position), digests[index], roots[index])
+                for position, (nonce, index) in enumerate(zip(nonces, sorted(digests), strict=True))
             )
         except Incorrect as exc:
-            raise _refused(str(exc), "points on the curve") from exc
-        self._answers.put(name, made, 64 + 32 * len(made))
-        return made
+            raise _commitment_error(str(exc), "points on the curve") from exc
+        self._answers.put(cache_key, signature_shares, 64 + 32 * len(signature_shares))
+        return signature_shares
 
 
-def _of_input(package: Package, place: int) -> dict[int, bytes]:
-    return {seat: commitments[place] for seat, commitments in package.items()}
+def _select_input(package: Package, position: int) -> dict[int, bytes]:
+    return {seat: commitments[position] for seat, commitments in package.items()}
 
 
-def _named(package: Package, digests: Mapping[int, bytes]) -> bytes:
+def _hash_request(package: Package, digests: Mapping[int, bytes]) -> bytes:
     signers: Sequence[object] = [[seat, list(package[seat])] for seat in sorted(package)]
     return hashlib.sha256(encode([signers, sorted(digests.items())])).digest()
 
 
-def _refused(got: str, expected: str) -> Refused:
+def _commitment_error(got: str, expected: str) -> Refused:
     return Refused(
         "NotCommitted",
         "the signers or their nonce commitments are invalid",

@@ -22,16 +22,16 @@ def authorization(
     `headers` has the headers to sign, with their names in lower case. It must contain x-amz-date.
     """
     names = sorted(headers)
-    listed = ";".join(names)
+    name_list = ";".join(names)
     lines = [f"{name}:{headers[name].strip()}" for name in names]
-    request = "\n".join(["POST", "/", "", *lines, "", listed, hashlib.sha256(body).hexdigest()])
-    time = headers["x-amz-date"]
-    scope = [time[:8], region, SERVICE, "aws4_request"]
+    request = "\n".join(["POST", "/", "", *lines, "", name_list, hashlib.sha256(body).hexdigest()])
+    timestamp = headers["x-amz-date"]
+    scope = [timestamp[:8], region, SERVICE, "aws4_request"]
     digest = hashlib.sha256(request.encode()).hexdigest()
-    signed = "\n".join([ALGORITHM, time, "/".join(scope), digest])
+    string_to_sign = "\n".join([ALGORITHM, timestamp, "/".join(scope), digest])
     key = f"AWS4{secret}".encode()
     for part in scope:
         key = hmac.digest(key, part.encode(), "sha256")
-    signature = hmac.new(key, signed.encode(), "sha256").hexdigest()
+    signature = hmac.new(key, string_to_sign.encode(), "sha256").hexdigest()
     credential = "/".join([identity, *scope])
-    return f"{ALGORITHM} Credential={credential}, SignedHeaders={listed}, Signature={signature}"
+    return f"{ALGORITHM} Credential={credential}, SignedHeaders={name_list}, Signature={signature}"

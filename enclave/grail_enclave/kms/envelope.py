@@ -32,49 +32,49 @@ Node = tuple[int, "bytes | list[Node]"]
 """A BER value: its tag, and either its bytes or the values inside it."""
 
 
-def parsed(raw: bytes) -> Node:
+def parse_ber(raw: bytes) -> Node:
     """Parse bytes that contain exactly one value. Raises `DecodeError`."""
     if len(raw) > MAX_ENVELOPE:
         raise DecodeError(f"envelope: {len(raw)} bytes, expected at most {MAX_ENVELOPE}")
-    node, end = _node(raw, 0, len(raw), 0)
+    node, end = _parse_node(raw, 0, len(raw), 0)
     if end != len(raw):
         raise DecodeError("envelope: extra bytes follow the encoded value")
     return node
 
 
-def _node(raw: bytes, at: int, limit: int, depth: int) -> tuple[Node, int]:
-    """Parse the value that begins at `at`. Returns the value, and the position of its end."""
+def _parse_node(raw: bytes, offset: int, limit: int, depth: int) -> tuple[Node, int]:
+    """Parse the value that begins at `offset`. Returns the value, and the position of its end."""
     if depth > MAX_DEPTH:
         raise DecodeError(f"envelope: nested deeper than {MAX_DEPTH}")
-    if at + 2 > limit:
+    if offset + 2 > limit:
         raise DecodeError("envelope: the data ends too early")
-    tag, first = raw[at], raw[at + 1]
+    tag, length_byte = raw[offset], raw[offset + 1]
     constructed = bool(tag & _CONSTRUCTED)
-    start, end = at + 2, limit
-    if tag & 0x1F == 0x1F or (first == 0x80 and not constructed):
+    start, end = offset + 2, limit
+    if tag & 0x1F == 0x1F or (length_byte == 0x80 and not constructed):
         raise DecodeError(
             "envelope: got a multi-byte tag, or a primitive value of indefinite length"
         )
-    if first != 0x80:
-        size = first
-        if first > 0x80:
-            start += first - 0x80
-            size = int.from_bytes(raw[at + 2 : start], "big")
+    if length_byte != 0x80:
+        size = length_byte
+        if length_byte > 0x80:
+            start += length_byte - 0x80
+            size = int.from_bytes(raw[offset + 2 : start], "big")
         end = start + size
         if end > limit:
             raise DecodeError("envelope: the data ends too early")
     if not constructed:
         return (tag, raw[start:end]), end
-    parts: list[Node] = []
-    while first == 0x80 or start < end:
-        if first == 0x80 and raw[start : start + 2] == b"\0\0":
-            return (tag, parts), start + 2
-        part, start = _node(raw, start, end, depth + 1)
-        parts.append(part)
-    return (tag, parts), end
+    children: list[Node] = []
+    while length_byte == 0x80 or start < end:
+        if length_byte == 0x80 and raw[start : start + 2] == b"\0\0":
+            return (tag, children), start + 2
+        child, start = _parse_node(raw, start, end, depth + 1)
+        children.append(child)
+    return (tag, children), end
 
 
-def _parts(node: Node, *tags: int) -> list[Node]:
+def _get_children(node: Node, *tags: int) -> list[Node]:
     """Return the values inside a value that has one of these tags. Raises `DecodeError`."""
     tag, inner = node
     if tag not in tags or not isinstance(inner, list):
@@ -82,36 +82,43 @@ def _parts(node: Node, *tags: int) -> list[Node]:
     return inner
 
 
-def _bytes(node: Node, tag: int) -> bytes:
+def _read_octets(node: Node, tag: int) -> bytes:
     """Return the bytes of a string, which may be split into parts. Raises `DecodeError`."""
-    found, inner = node
-    if found == tag and isinstance(inner, bytes):
+    actual_tag, inner = node
+    if actual_tag == tag and isinstance(inner, bytes):
         return inner
-    return b"".join(_bytes(part, _OCTETS) for part in _parts(node, tag | _CONSTRUCTED))
+    return b"".join(_read_octets(part, _OCTETS) for part in _get_children(node, tag | _CONSTRUCTED))
 
 
 def read(raw: bytes) -> tuple[bytes, bytes, bytes]:
     """Return the encrypted key, the IV and the encrypted content. Raises `DecodeError`."""
     try:
-        kind, outer = _parts(parsed(raw), _SEQUENCE)
-        (enveloped,) = _parts(outer, 0xA0)
-        _version, recipients, encrypted = _parts(enveloped, _SEQUENCE)
-        (recipient,) = _parts(recipients, _SET)
-        _version, _identifier, wrapping, key = _parts(recipient, _SEQUENCE)
-        _content_kind, algorithm, content = _parts(encrypted, _SEQUENCE)
-        cipher, iv = _parts(algorithm, _SEQUENCE)
-        names = [_bytes(each, _OID) for each in (kind, _parts(wrapping, _SEQUENCE)[0], cipher)]
-        found = _bytes(key, _OCTETS), _bytes(iv, _OCTETS), _bytes(content, _CONTEXT)
+        kind, outer = _get_children(parse_ber(raw), _SEQUENCE)
+        (enveloped,) = _get_children(outer, 0xA0)
+        _version, recipients, encrypted = _get_children(enveloped, _SEQUENCE)
+        (recipient,) = _get_children(recipients, _SET)
+        _version, _identifier, wrapping, key = _get_children(recipient, _SEQUENCE)
+        _content_kind, algorithm, content = _get_children(encrypted, _SEQUENCE)
+        cipher, iv = _get_children(algorithm, _SEQUENCE)
+        oids = [
+            _read_octets(each, _OID)
+            for each in (kind, _get_children(wrapping, _SEQUENCE)[0], cipher)
+        ]
+        fields = (
+            _read_octets(key, _OCTETS),
+            _read_octets(iv, _OCTETS),
+            _read_octets(content, _CONTEXT),
+        )
     except (ValueError, IndexError) as exc:
         raise DecodeError(
             f"envelope: the structure is not that of an EnvelopedData: {exc}"
         ) from exc
-    if names != [ENVELOPED_DATA, RSAES_OAEP, AES_256_CBC]:
+    if oids != [ENVELOPED_DATA, RSAES_OAEP, AES_256_CBC]:
         raise DecodeError(
-            f"envelope: got algorithms {', '.join(name.hex() for name in names)}, "
+            f"envelope: got algorithms {', '.join(name.hex() for name in oids)}, "
             "expected EnvelopedData by RSAES-OAEP and AES-256-CBC"
         )
-    return found
+    return fields
 
 
 def oaep() -> padding.OAEP:
@@ -119,7 +126,7 @@ def oaep() -> padding.OAEP:
     return padding.OAEP(padding.MGF1(SHA256()), SHA256(), None)
 
 
-def opened(raw: bytes, key: RSAPrivateKey) -> bytes:
+def decrypt(raw: bytes, key: RSAPrivateKey) -> bytes:
     """Decrypt an envelope with its recipient's key. Raises `DecodeError`."""
     wrapped, iv, content = read(raw)
     try:

@@ -59,67 +59,73 @@ def check(
     """
     for name, expected in MADE.items():
         if metadata.get(name) != expected:
-            raise _unfit(f"{name} {metadata.get(name)!r}", f"{expected!r}")
+            raise _unsafe_key_error(f"{name} {metadata.get(name)!r}", f"{expected!r}")
     if grants:
-        raise _unfit(f"{len(grants)} grants, which let others use it", "none")
+        raise _unsafe_key_error(f"{len(grants)} grants, which let others use it", "none")
     try:
-        statements = json.loads(policy, object_pairs_hook=_once)["Statement"]
+        statements = json.loads(policy, object_pairs_hook=_reject_duplicate_keys)["Statement"]
     except (ValueError, KeyError, TypeError, RecursionError) as exc:
-        raise _unfit(f"a policy that cannot be read ({type(exc).__name__})", "JSON") from exc
-    for statement in _listed(statements):
+        raise _unsafe_key_error(
+            f"a policy that cannot be read ({type(exc).__name__})", "JSON"
+        ) from exc
+    for statement in _as_list(statements):
         if not isinstance(statement, dict):
-            raise _unfit("a statement that is not a JSON object", "only objects")
+            raise _unsafe_key_error("a statement that is not a JSON object", "only objects")
         if statement.get("Effect") != "Deny":  # a denial allows nothing
-            _check_allowed(statement, {image.lower() for image in images})
+            _check_allow_statement(statement, {image.lower() for image in images})
 
 
-def _check_allowed(statement: Mapping[str, Any], images: Collection[str]) -> None:
+def _check_allow_statement(statement: Mapping[str, Any], images: Collection[str]) -> None:
     unknown = statement.keys() - {"Sid", "Effect", "Principal", "Action", "Resource", "Condition"}
     if unknown or statement.get("Effect") != "Allow":
-        raise _unfit(
+        raise _unsafe_key_error(
             f"a statement with {', '.join(sorted(unknown)) or 'no effect'}", "Allow, Action"
         )
-    actions = {str(each).lower() for each in _listed(statement.get("Action"))}
-    if more := sorted(actions - USE - HARMLESS):
-        raise _unfit(f"a policy that allows {more[0][:60]}", "one that nobody can change or evade")
+    actions = {str(each).lower() for each in _as_list(statement.get("Action"))}
+    if forbidden := sorted(actions - USE - HARMLESS):
+        raise _unsafe_key_error(
+            f"a policy that allows {forbidden[0][:60]}", "one that nobody can change or evade"
+        )
     if not actions & USE:
         return
-    named = _images(statement.get("Condition"))
-    if not named:
-        raise _unfit(
+    allowed_images = _read_allowed_images(statement.get("Condition"))
+    if not allowed_images:
+        raise _unsafe_key_error(
             "a policy that lets callers outside enclaves use the key", "a condition on PCR0"
         )
-    if strange := sorted(named - set(images)):
-        raise _unfit(f"a policy for the build with PCR0 {strange[0][:24]}..", "accepted builds")
+    if unaccepted := sorted(allowed_images - set(images)):
+        raise _unsafe_key_error(
+            f"a policy for the build with PCR0 {unaccepted[0][:24]}..", "accepted builds"
+        )
 
 
-def _images(condition: Any) -> set[str]:
+def _read_allowed_images(condition: Any) -> set[str]:
     """Return the builds to which a condition limits the callers. Empty if it sets no such limit."""
-    found = set()
+    images = set()
     for operator, pairs in condition.items() if isinstance(condition, dict) else ():
         if operator in EQUAL and isinstance(pairs, dict):
             for key, values in pairs.items():
                 if key.lower() in IMAGE:
-                    found |= {str(each).lower() for each in _listed(values)}
-    return found
+                    images |= {str(each).lower() for each in _as_list(values)}
+    return images
 
 
-def _listed(value: Any) -> list[Any]:
+def _as_list(value: Any) -> list[Any]:
     """Return the value as a list. In a policy, a single item needs no array."""
     return value if isinstance(value, list) else [value]
 
 
-def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Make a JSON object. Raises `ValueError` for a duplicate name.
 
     Parsers treat duplicate names differently, so AWS and this module could disagree on what the
     policy says.
     """
-    made = dict(pairs)
-    if len(made) != len(pairs):
+    members = dict(pairs)
+    if len(members) != len(pairs):
         raise ValueError("a name occurs twice")
-    return made
+    return members
 
 
-def _unfit(got: str, expected: str) -> InvalidInput:
+def _unsafe_key_error(got: str, expected: str) -> InvalidInput:
     return InvalidInput(f"the key service's key: got {got}, expected {expected}", hint=HINT)

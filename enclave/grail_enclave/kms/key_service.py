@@ -59,23 +59,23 @@ class KeyService:
         - `tunnel`: takes the ARN of a key and a timeout in seconds, and connects to the service.
         - `recipient`: the key from `new_recipient()`.
         """
-        found = ARN.fullmatch(access.arn)
-        if found is None:
+        match = ARN.fullmatch(access.arn)
+        if match is None:
             raise InvalidInput(
                 f"key {access.arn[:100]!r} is not the ARN of a KMS key",
                 hint="copy arn:aws:kms:REGION:ACCOUNT:key/ID from `aws kms describe-key`",
             )
-        self._access, self._region = access, found[1]
-        name, context = _trust(access, root, self._region)
-        self._own = recipient
-        self._connection = http.client.HTTPConnection(name)
+        self._access, self._region = access, match[1]
+        hostname, context = _trust(access, root, self._region)
+        self._recipient_key = recipient
+        self._connection = http.client.HTTPConnection(hostname)
         self._connection.auto_open = 0  # only `tunnel` may connect
         try:
             self._connection.sock = context.wrap_socket(
-                tunnel(access.arn, SECONDS), server_hostname=name
+                tunnel(access.arn, SECONDS), server_hostname=hostname
             )
         except OSError as exc:
-            raise Unavailable(f"key service {name}: {exc}") from exc
+            raise Unavailable(f"key service {hostname}: {exc}") from exc
 
     def __enter__(self) -> Self:
         return self
@@ -85,47 +85,53 @@ class KeyService:
 
     def check(self, images: Collection[str]) -> None:
         """Raise `InvalidInput` if anybody but these builds (PCR0 hashes) could ever use the key."""
-        described = self._asked("DescribeKey", {})
-        policy = self._asked("GetKeyPolicy", {"PolicyName": "default"})
-        granted = self._asked("ListGrants", {})
+        description = self._call_api("DescribeKey", {})
+        policy = self._call_api("GetKeyPolicy", {"PolicyName": "default"})
+        grants = self._call_api("ListGrants", {})
         try:
             key_policy.check(
-                dict(described["KeyMetadata"]), str(policy["Policy"]), granted["Grants"], images
+                dict(description["KeyMetadata"]), str(policy["Policy"]), grants["Grants"], images
             )
         except (KeyError, TypeError, ValueError) as exc:
             if isinstance(exc, InvalidInput):
                 raise
             raise DecodeError(f"key service: an answer lacks {exc}") from exc
 
-    def new(self, module: Attestor, context: Mapping[str, str]) -> tuple[bytes, bytes]:
+    def generate_data_key(
+        self, module: Attestor, context: Mapping[str, str]
+    ) -> tuple[bytes, bytes]:
         """Return a new *data key*, which encrypts the records, and a wrapped copy of it.
 
-        The service has encrypted the copy. `opened()` unwraps it, given the same `context`.
+        The service has encrypted the copy. `unwrap_data_key()` needs it, and the same `context`.
         """
         fields = {"KeySpec": "AES_256", "EncryptionContext": dict(context)}
-        return self._data_key(module, "GenerateDataKey", fields)
+        return self._request_data_key(module, "GenerateDataKey", fields)
 
-    def opened(self, module: Attestor, wrapped: bytes, context: Mapping[str, str]) -> bytes:
+    def unwrap_data_key(
+        self, module: Attestor, wrapped: bytes, context: Mapping[str, str]
+    ) -> bytes:
         """Unwrap a data key."""
         blob = base64.b64encode(wrapped).decode()
         fields = {"CiphertextBlob": blob, "EncryptionContext": dict(context)}
-        return self._data_key(module, "Decrypt", fields)[0]
+        return self._request_data_key(module, "Decrypt", fields)[0]
 
-    def _data_key(
+    def _request_data_key(
         self, module: Attestor, action: str, fields: dict[str, Any]
     ) -> tuple[bytes, bytes]:
         """Ask for a data key. It is encrypted for this process, so nobody else can read it."""
-        public = self._own.public_key().public_bytes(
+        public = self._recipient_key.public_key().public_bytes(
             Encoding.DER, PublicFormat.SubjectPublicKeyInfo
         )
         recipient = {
             "KeyEncryptionAlgorithm": "RSAES_OAEP_SHA_256",
             "AttestationDocument": base64.b64encode(module.document(None, public, None)).decode(),
         }
-        found = self._asked(action, {**fields, "Recipient": recipient})
+        reply = self._call_api(action, {**fields, "Recipient": recipient})
         try:
-            data_key = envelope.opened(base64.b64decode(found["CiphertextForRecipient"]), self._own)
-            wrapped = base64.b64decode(found.get("CiphertextBlob") or "")
+            data_key = envelope.decrypt(
+                base64.b64decode(reply["CiphertextForRecipient"]), self._recipient_key
+            )
+            wrapped = base64.b64decode(reply.get("CiphertextBlob") or "")
         except (KeyError, TypeError, ValueError) as exc:
             if isinstance(exc, DecodeError):
                 raise
@@ -134,7 +140,7 @@ class KeyService:
             raise DecodeError(f"key service: a key of {len(data_key)} bytes, expected {DATA_KEY}")
         return data_key, wrapped
 
-    def _asked(self, action: str, fields: Mapping[str, Any]) -> dict[str, Any]:
+    def _call_api(self, action: str, fields: Mapping[str, Any]) -> dict[str, Any]:
         access, connection = self._access, self._connection
         body = json.dumps({"KeyId": access.arn, **fields}).encode()
         headers = {
@@ -145,33 +151,34 @@ class KeyService:
         }
         if access.token:
             headers["x-amz-security-token"] = access.token
-        signed = authorization(access.identity, access.secret, self._region, headers, body)
+        signature = authorization(access.identity, access.secret, self._region, headers, body)
         try:
-            connection.request("POST", "/", body, {**headers, "authorization": signed})
-            answer = connection.getresponse()
-            raw = answer.read(MAX_ANSWER + 1)
+            connection.request("POST", "/", body, {**headers, "authorization": signature})
+            response = connection.getresponse()
+            raw = response.read(MAX_ANSWER + 1)
         except (OSError, http.client.HTTPException) as exc:
             raise Unavailable(f"key service: {action}: {type(exc).__name__} {exc}") from exc
         try:
-            found = json.loads(raw) if len(raw) <= MAX_ANSWER else None
+            reply = json.loads(raw) if len(raw) <= MAX_ANSWER else None
         except (ValueError, RecursionError):
-            found = None
-        if not isinstance(found, dict):
+            reply = None
+        if not isinstance(reply, dict):
             raise DecodeError(
                 f"key service: {action}: the answer of {len(raw)} bytes is not a JSON object"
             )
-        if answer.status != http.client.OK:
-            kind, said = (
-                str(found.get("__type"))[:100],
-                found.get("message") or found.get("Message"),
+        if response.status != http.client.OK:
+            kind, message = (
+                str(reply.get("__type"))[:100],
+                reply.get("message") or reply.get("Message"),
             )
             raise Unavailable(
-                f"key service: {action}: {kind}: {str(said)[:300]}",
+                f"key service: {action}: {kind}: {str(message)[:300]}",
                 hint="check the account's credentials and the key's policy",
             )
-        return found
+        return reply
 
 
+# `grail_devnet.image.no_expiry` patches this function by its name.
 def _trust(access: KeyAccess, root: Root, region: str) -> tuple[str, ssl.SSLContext]:
     """Return the host name of the service, and the TLS settings that verify it.
 

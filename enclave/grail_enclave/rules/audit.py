@@ -33,8 +33,8 @@ class Audit:
 
     def __init__(self, records: Records) -> None:
         self._records = records
-        known = records.get(ALARM)
-        self.alarm = None if known is None else Txid(known)
+        stored = records.get(ALARM)
+        self.alarm = None if stored is None else Txid(stored)
 
     def check(self, part: HistoryPart, trusted: TrustedState) -> int:
         """Check the transactions that come with a Merkle proof, and return their number.
@@ -62,7 +62,7 @@ class Audit:
         if self.alarm is not None and nft not in [
             i.outpoint for i in request.read_psbt().tx.inputs
         ]:
-            self.require_none()
+            self.require_no_alarm()
 
     def check_effects(self, checked: CheckedTx) -> None:
         """After an alarm, raise `Refused` AnchorContradicted unless only the roster changes.
@@ -70,11 +70,11 @@ class Audit:
         The transaction may spend no other guarded coin, and no other token or state. Those could
         come from the incorrect transaction, and the quorum's signature would vouch for them.
         """
-        charms = sum(len(prevout.charms) for prevout in checked.prevouts)
-        if checked.named is None or len(checked.quorum_inputs) != 1 or charms != 1:
-            self.require_none()
+        charm_count = sum(len(prevout.charms) for prevout in checked.prevouts)
+        if checked.named is None or len(checked.quorum_inputs) != 1 or charm_count != 1:
+            self.require_no_alarm()
 
-    def require_none(self) -> None:
+    def require_no_alarm(self) -> None:
         """Raise `Refused` AnchorContradicted if there is an alarm."""
         if self.alarm is not None:
             raise Refused(

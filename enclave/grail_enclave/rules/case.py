@@ -29,7 +29,7 @@ class RequestCase:
         self.votes: Sequence[Vote] = ()
         self.blocker: Blocker | None = None
         self.passed: set[str] = set()
-        self._established: dict[type, object] = {}
+        self._results: dict[type, object] = {}
 
     def renew(self, trusted: TrustedState) -> None:
         """Prepare to run the rules on the same request again.
@@ -43,11 +43,11 @@ class RequestCase:
         """Store the result of a rule."""
         if proof is None:
             raise TypeError("a rule returned nothing: it has checked nothing")
-        self._established[type(proof)] = proof
+        self._results[type(proof)] = proof
 
     def got(self, kind: type[T]) -> T:
         """Return the result that has this type. Raises `Refused` if no rule has produced it."""
-        proof = self._established.get(kind)
-        if not isinstance(proof, kind):
+        result = self._results.get(kind)
+        if not isinstance(result, kind):
             raise Refused("Unchecked", f"no earlier rule has produced the result {kind.__name__}")
-        return proof
+        return result

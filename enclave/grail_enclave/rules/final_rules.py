@@ -39,17 +39,17 @@ def deposit_depth(case: RequestCase) -> EscrowHeights:
     """
     heights, checked = case.got(ParentHeights).heights, case.got(CheckedTx)
     _check_mint(case, checked)
-    found = []
+    escrow_heights = []
     for spend in checked.quorum_inputs:
         if spend.kind != ROW:
             continue
         height = heights[spend.index]
         k = case.trusted.configuration.network.k
-        least = 1 if checked.prevouts[spend.index].charms else k
-        if height is None or case.trusted.next_height - height < least:
-            raise _shallow(case, spend.index, "an escrow", least)
-        found.append((spend.index, height))
-    return EscrowHeights(tuple(found))
+        min_depth = 1 if checked.prevouts[spend.index].charms else k
+        if height is None or case.trusted.next_height - height < min_depth:
+            raise _depth_error(case, spend.index, "an escrow", min_depth)
+        escrow_heights.append((spend.index, height))
+    return EscrowHeights(tuple(escrow_heights))
 
 
 def _check_mint(case: RequestCase, checked: CheckedTx) -> None:
@@ -75,17 +75,17 @@ def _check_mint(case: RequestCase, checked: CheckedTx) -> None:
             continue
         for index, height in enumerate(heights):
             if index not in signed and (height is None or case.trusted.next_height - height < k):
-                raise _shallow(case, index, "a source of minted units", k)
+                raise _depth_error(case, index, "a source of minted units", k)
 
 
-def _shallow(case: RequestCase, index: int, what: str, least: int) -> Refused:
+def _depth_error(case: RequestCase, index: int, role: str, min_depth: int) -> Refused:
     height = case.got(ParentHeights).heights[index]
     depth = 0 if height is None else case.trusted.next_height - height
     return Refused(
         "NotConfirmed",
-        f"input {index} is {what}, and is not deep enough",
+        f"input {index} is {role}, and is not deep enough",
         got=f"{depth} confirmations",
-        expected=f"{least}",
+        expected=f"{min_depth}",
     )
 
 
@@ -114,22 +114,22 @@ def fee_out_of_range(case: RequestCase) -> Passed:
     checked, policy = case.got(CheckedTx), case.trusted.configuration
     weight = signed_weight(checked.tx, checked.quorum_inputs)
     if weight > MAX_STANDARD_WEIGHT:
-        raise _fee_refused(f"weight {weight}", f"at most {MAX_STANDARD_WEIGHT}")
+        raise _fee_error(f"weight {weight}", f"at most {MAX_STANDARD_WEIGHT}")
     vsize = (weight + 3) // 4
     fee = sum(prevout.sats for prevout in checked.prevouts) - sum(
         output.sats for output in checked.tx.outputs
     )
     if not policy.min_fee_rate * vsize <= fee <= policy.max_fee_rate * vsize:
-        raise _fee_refused(
+        raise _fee_error(
             f"{fee} sats for {vsize} vB",
             f"{policy.min_fee_rate * vsize} to {policy.max_fee_rate * vsize} sats",
         )
     if fee > policy.max_fee:
-        raise _fee_refused(f"{fee} sats", f"at most {policy.max_fee} sats")
+        raise _fee_error(f"{fee} sats", f"at most {policy.max_fee} sats")
     return Passed()
 
 
-def _fee_refused(got: str, expected: str) -> Refused:
+def _fee_error(got: str, expected: str) -> Refused:
     return Refused(
         "FeeOutOfRange",
         "the fee or the weight is outside the configured limits",
@@ -143,19 +143,19 @@ def height_stale(case: RequestCase) -> Passed:
     """Step 15: nLockTime allows the next block, and is recent if an app reads it as the height."""
     checked, tip = case.got(CheckedTx), case.trusted.tip.height
     locktime = checked.tx.locktime
-    shown = any(
+    reads_height = any(
         fact.number == Name.HEIGHT
         for contract in checked.contracts
         if contract.action is not None
         for fact in contract.action.facts
     )
-    least = tip - HEIGHT_WINDOW if shown else 0
-    if locktime >= LOCKTIME_THRESHOLD or not least <= locktime <= tip:
+    min_locktime = tip - HEIGHT_WINDOW if reads_height else 0
+    if locktime >= LOCKTIME_THRESHOLD or not min_locktime <= locktime <= tip:
         raise Refused(
             "HeightStale",
             "nLockTime is out of range",
             got=str(locktime),
-            expected=f"{max(least, 0)} to {tip}",
+            expected=f"{max(min_locktime, 0)} to {tip}",
         )
     return Passed()
 
@@ -167,13 +167,13 @@ def recovery_near(case: RequestCase) -> Passed:
     heights = dict(case.got(EscrowHeights).rows)
     rows = {row.input: row for inputs in spell.x.values() for row in inputs.rows}
     for index, height in heights.items():
-        end = height + rows[index].n
-        if case.trusted.tip.height + margin >= end:
+        recovery_height = height + rows[index].n
+        if case.trusted.tip.height + margin >= recovery_height:
             raise Refused(
                 "RecoveryNear",
                 f"input {index} may be recovered by its owner soon",
                 got=f"tip {case.trusted.tip.height}",
-                expected=f"below {end - margin}",
+                expected=f"below {recovery_height - margin}",
             )
     return Passed()
 

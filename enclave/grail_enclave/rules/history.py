@@ -141,13 +141,13 @@ class History:
             try:
                 self.check_signed(txid)
             except Incorrect as exc:
-                raise _unsafe(txid, str(exc)) from exc
+                raise _unsafe_parent_error(txid, str(exc)) from exc
             for txin in self.tx(txid).inputs:
-                above = txin.outpoint.txid
-                if above not in self._items:
-                    raise _unsafe(txid, f"its parent {above} is not in the evidence")
-                if self.height(above) is None:
-                    queue.append(above)
+                parent = txin.outpoint.txid
+                if parent not in self._items:
+                    raise _unsafe_parent_error(txid, f"its parent {parent} is not in the evidence")
+                if self.height(parent) is None:
+                    queue.append(parent)
         return seen
 
     @property
@@ -157,15 +157,15 @@ class History:
 
     def charms(self, outpoint: OutPoint) -> Mapping[App, Data]:
         """Return the charms of an output. Raises `Refused` HistoryMissing or HistoryInvalid."""
-        if self._is_past(outpoint):
+        if self._is_uncovered(outpoint):
             return NO_CHARMS
         self.resolve([outpoint.txid])
-        held = self._verdicts[outpoint.txid].charms
-        return held[outpoint.vout] if outpoint.vout < len(held) else NO_CHARMS
+        charms = self._verdicts[outpoint.txid].charms
+        return charms[outpoint.vout] if outpoint.vout < len(charms) else NO_CHARMS
 
     def sources(self, tx: Tx) -> list[Txid]:
         """Return the parents of a transaction whose results decide the charms of its inputs."""
-        return [txin.outpoint.txid for txin in tx.inputs if not self._is_past(txin.outpoint)]
+        return [txin.outpoint.txid for txin in tx.inputs if not self._is_uncovered(txin.outpoint)]
 
     def check_wallets_agree(self, resolved: Iterable[Txid]) -> None:
         """Raise `Refused` HistoryInvalid if one of these results rests on a malformed bundle.
@@ -174,9 +174,11 @@ class History:
         """
         for txid in resolved:
             if self._verdicts[txid].malformed:
-                raise _invalid(txid, "its history has a malformed bundle, which no wallet can hold")
+                raise _invalid_history_error(
+                    txid, "its history has a malformed bundle, which no wallet can hold"
+                )
 
-    def _is_past(self, outpoint: OutPoint) -> bool:
+    def _is_uncovered(self, outpoint: OutPoint) -> bool:
         """Return whether an output comes after those that its transaction's spell lists."""
         item = self._items.get(outpoint.txid)
         return item is not None and outpoint.vout >= spell.listed(item.tx)
@@ -189,46 +191,50 @@ class History:
         as without a batch. Raises the same errors as `charms()`. Results from before an error are
         kept (threat G14).
         """
-        asked, batch = list(wanted), ProofBatch()
-        found: dict[Txid, Verdict] = {}
+        txids, batch = list(wanted), ProofBatch()
+        verdicts: dict[Txid, Verdict] = {}
         refusal: Refused | None = None
         try:
-            self._walk(asked, found, batch)
+            self._check_ancestors(txids, verdicts, batch)
         except Refused as exc:
             refusal = exc
         try:
             batch.settle()
         except Incorrect:
-            found, refusal = {}, None
+            verdicts, refusal = {}, None
             try:
-                self._walk(asked, found, batch)
+                self._check_ancestors(txids, verdicts, batch)
             except Refused as exc:
                 refusal = exc
-        for txid, verdict in found.items():
-            self._keep(txid, verdict)
+        for txid, verdict in verdicts.items():
+            self._store_verdict(txid, verdict)
         if refusal is not None:
             raise refusal
 
-    def _walk(self, wanted: Sequence[Txid], found: dict[Txid, Verdict], batch: ProofBatch) -> None:
-        """Put the results into `found`. Each transaction is checked once, after its ancestors."""
-        stack = [*reversed(wanted)]
+    def _check_ancestors(
+        self, txids: Sequence[Txid], verdicts: dict[Txid, Verdict], batch: ProofBatch
+    ) -> None:
+        """Add the results to `verdicts`. Each transaction is checked once, after its ancestors."""
+        stack = [*reversed(txids)]
         while stack:
             txid = stack[-1]
-            if txid in self._verdicts or txid in found:
+            if txid in self._verdicts or txid in verdicts:
                 stack.pop()
                 continue
-            verdict = self._directly(txid)
+            verdict = self._check_without_ancestors(txid)
             if verdict is None:
-                above = self.sources(self.tx(txid))
-                below = [each for each in above if each not in self._verdicts and each not in found]
-                if below:
-                    stack.extend(below)
+                parents = self.sources(self.tx(txid))
+                unchecked = [
+                    each for each in parents if each not in self._verdicts and each not in verdicts
+                ]
+                if unchecked:
+                    stack.extend(unchecked)
                     continue
-                verdict = self._fully(txid, ChainMap(found, self._verdicts), batch)
-            found[txid] = verdict
+                verdict = self._check_in_full(txid, ChainMap(verdicts, self._verdicts), batch)
+            verdicts[txid] = verdict
             stack.pop()
 
-    def _directly(self, txid: Txid) -> Verdict | None:
+    def _check_without_ancestors(self, txid: Txid) -> Verdict | None:
         """Return the result if it needs no ancestors, or None if a full check is needed."""
         cached = self._trusted.verdicts.known(txid, self._trusted.headers.height_of)
         item = self._items.get(txid)
@@ -238,55 +244,57 @@ class History:
             return cached
         tx = self.tx(txid)
         self.height(txid)  # refuses a made-up transaction before its spell is read, which is slow
-        found = None if is_coinbase(tx) else self._spelled(txid)
-        if found is None:
+        tx_spell = None if is_coinbase(tx) else self._read_spell(txid)
+        if tx_spell is None:
             return Verdict((NO_CHARMS,) * len(tx.outputs), whole=True)
-        self._spells[txid] = found
-        most = self._trusted.configuration.max_ancestors
-        if len(self._spells) > most:
+        self._spells[txid] = tx_spell
+        limit = self._trusted.configuration.max_ancestors
+        if len(self._spells) > limit:
             self._spells.clear()  # another call continues from the results so far
             raise Refused(
                 "HistoryInvalid",
                 "too many ancestors have to be checked before anchors are reached",
-                got=f"more than {most}",
-                expected=f"at most {most}",
+                got=f"more than {limit}",
+                expected=f"at most {limit}",
             )
         if not is_anchor:
             return None
         try:  # the request claims that the quorum signed it
             self.check_signed(txid)
         except Incorrect as exc:
-            raise _invalid(txid, str(exc)) from exc
-        return Verdict(_as_spelled(tx, found), whole=False)
+            raise _invalid_history_error(txid, str(exc)) from exc
+        return Verdict(_get_declared_charms(tx, tx_spell), whole=False)
 
-    def _fully(self, txid: Txid, above: Mapping[Txid, Verdict], batch: ProofBatch) -> Verdict:
+    def _check_in_full(
+        self, txid: Txid, verdicts: Mapping[Txid, Verdict], batch: ProofBatch
+    ) -> Verdict:
         """Return the result of a full check, with the operators as of the transaction's height."""
         tx, height = self.tx(txid), self.height(txid)
         if height is None:
-            raise _invalid(txid, "it is neither confirmed nor signed by the quorum")
+            raise _invalid_history_error(txid, "it is neither confirmed nor signed by the quorum")
         coins = []
         for txin in tx.inputs:
-            made, place = self.tx(txin.outpoint.txid).outputs, txin.outpoint.vout
-            if place >= len(made):
-                raise _invalid(txid, f"its input {txin.outpoint} does not exist")
-            past = self._is_past(txin.outpoint)
-            held = NO_CHARMS if past else above[txin.outpoint.txid].charms[place]
-            coins.append(Coin(made[place].sats, made[place].script, held, None))
+            outputs, vout = self.tx(txin.outpoint.txid).outputs, txin.outpoint.vout
+            if vout >= len(outputs):
+                raise _invalid_history_error(txid, f"its input {txin.outpoint} does not exist")
+            is_uncovered = self._is_uncovered(txin.outpoint)
+            input_charms = NO_CHARMS if is_uncovered else verdicts[txin.outpoint.txid].charms[vout]
+            coins.append(Coin(outputs[vout].sats, outputs[vout].script, input_charms, None))
         judged = Validator(self._trusted.configuration.network, verify=batch.verify).judge(
             tx, coins, self._bundles, self._trusted.record, height, spell=self._spells[txid]
         )
-        known = tuple(charms for charms in judged.charms if charms is not None)
-        if len(known) != len(judged.charms):
-            raise _invalid(txid, str(judged.refusal))
-        parents = [above[parent] for parent in self.sources(tx)]
+        output_charms = tuple(charms for charms in judged.charms if charms is not None)
+        if len(output_charms) != len(judged.charms):
+            raise _invalid_history_error(txid, str(judged.refusal))
+        parents = [verdicts[parent] for parent in self.sources(tx)]
         malformed = any(parent.malformed for parent in parents)
         if judged.refusal is not None:
             malformed |= judged.refusal.rule == "DescriptorInvalid"
         elif judged.checked and any(spend.kind != ROW for spend in judged.checked.quorum_inputs):
             malformed = False  # a quorum has signed it, and its coins must not be frozen
-        return Verdict(known, all(parent.whole for parent in parents), malformed)
+        return Verdict(output_charms, all(parent.whole for parent in parents), malformed)
 
-    def _contradicts(self, txid: Txid, verdict: Verdict) -> bool:
+    def _is_signed_but_incorrect(self, txid: Txid, verdict: Verdict) -> bool:
         """Return whether a quorum signed the transaction although a full check found it incorrect.
 
         A host could hide the quorum's signature by leaving out the witness. So `verdict` is also
@@ -295,13 +303,13 @@ class History:
         item = self._items.get(txid)
         if self._anchored or item is None or not verdict.whole:
             return False
-        found = self._spelled(txid)
-        if found is None:
+        tx_spell = self._read_spell(txid)
+        if tx_spell is None:
             return False
-        taken = self._trusted.verdicts.known(txid, self._trusted.headers.height_of)
-        if taken is not None and taken.charms != verdict.charms:
+        cached = self._trusted.verdicts.known(txid, self._trusted.headers.height_of)
+        if cached is not None and cached.charms != verdict.charms:
             return True
-        if verdict.charms == _as_spelled(item.tx, found):
+        if verdict.charms == _get_declared_charms(item.tx, tx_spell):
             return False
         try:
             spent = [self.tx(i.outpoint.txid).outputs[i.outpoint.vout] for i in item.tx.inputs]
@@ -311,11 +319,11 @@ class History:
             return False
         return True
 
-    def _spelled(self, txid: Txid) -> Spell | None:
+    def _read_spell(self, txid: Txid) -> Spell | None:
         return self._spells.get(txid) or spell.readable(self.tx(txid))
 
-    def _keep(self, txid: Txid, verdict: Verdict) -> None:
-        if self._contradicts(txid, verdict):
+    def _store_verdict(self, txid: Txid, verdict: Verdict) -> None:
+        if self._is_signed_but_incorrect(txid, verdict):
             self.contradicted.append(txid)
         self._verdicts[txid] = verdict
         item = self._items.get(txid)
@@ -323,19 +331,19 @@ class History:
             self._trusted.verdicts.keep(txid, item.inclusion.block, verdict, len(item.raw))
 
 
-def _as_spelled(tx: Tx, found: Spell) -> Charms:
+def _get_declared_charms(tx: Tx, tx_spell: Spell) -> Charms:
     """Return the charms that a spell gives to the outputs. The spell is not checked."""
-    return (*found.outs, *(NO_CHARMS,) * (len(tx.outputs) - len(found.outs)))
+    return (*tx_spell.outs, *(NO_CHARMS,) * (len(tx.outputs) - len(tx_spell.outs)))
 
 
-def _unsafe(txid: Txid, why: str) -> Refused:
+def _unsafe_parent_error(txid: Txid, reason: str) -> Refused:
     return Refused(
         "ParentUnsafe",
-        f"unconfirmed parent {txid}: {why}",
+        f"unconfirmed parent {txid}: {reason}",
         got=str(txid),
         expected="a parent that is confirmed, or signed by the quorum",
     )
 
 
-def _invalid(txid: Txid, why: str) -> Refused:
-    return Refused("HistoryInvalid", f"ancestor {txid}: {why}", got=str(txid))
+def _invalid_history_error(txid: Txid, reason: str) -> Refused:
+    return Refused("HistoryInvalid", f"ancestor {txid}: {reason}", got=str(txid))

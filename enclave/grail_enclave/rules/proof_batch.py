@@ -19,11 +19,11 @@ class ProofBatch:
     """The proofs of one history. The checker of spells (`Validator`) calls `verify()` for each."""
 
     def __init__(self) -> None:
-        self._open: list[Statement] = []
+        self._pending: list[Statement] = []
         self._verdicts: dict[Statement, GrailError | None] | None = None
 
     def __len__(self) -> int:
-        return len(self._open)
+        return len(self._pending)
 
     def verify(self, vk: bytes, publics: Sequence[int], proof: bytes) -> None:
         """Add a proof to the batch.
@@ -33,11 +33,11 @@ class ProofBatch:
         """
         statement = Statement(vk, tuple(publics), proof)
         if self._verdicts is None:
-            self._open.append(statement)
+            self._pending.append(statement)
         elif statement not in self._verdicts:
             groth16.verify(*statement)
-        elif (fault := self._verdicts[statement]) is not None:
-            raise fault
+        elif (error := self._verdicts[statement]) is not None:
+            raise error
 
     def settle(self) -> None:
         """Check all collected proofs. Raises `Incorrect` unless every proof is valid.
@@ -45,11 +45,11 @@ class ProofBatch:
         After a failure, the result of each proof is stored, so that the history can be checked
         again.
         """
-        if not self._open:
+        if not self._pending:
             return
-        faults = groth16.failing(self._open)
-        if faults:
-            found = {each: faults.get(index) for index, each in enumerate(self._open)}
-            self._verdicts = found
-            raise Incorrect(f"{len(faults)} of {len(self._open)} proofs are invalid")
-        self._open.clear()
+        errors = groth16.failing(self._pending)
+        if errors:
+            verdicts = {each: errors.get(index) for index, each in enumerate(self._pending)}
+            self._verdicts = verdicts
+            raise Incorrect(f"{len(errors)} of {len(self._pending)} proofs are invalid")
+        self._pending.clear()

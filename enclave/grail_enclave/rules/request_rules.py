@@ -47,23 +47,23 @@ def tx_shape(case: RequestCase) -> Extracted:
     psbt = case.got(Psbt)
     tx = psbt.tx
     if tx.version != 2:
-        raise _misshapen("version", tx.version, 2)
+        raise _shape_error("version", tx.version, 2)
     if len({txin.outpoint for txin in tx.inputs}) != len(tx.inputs):
-        raise _misshapen("inputs", "an outpoint twice", "distinct outpoints")
-    for index, (txin, known) in enumerate(zip(tx.inputs, psbt.inputs, strict=True)):
+        raise _shape_error("inputs", "an outpoint twice", "distinct outpoints")
+    for index, (txin, psbt_input) in enumerate(zip(tx.inputs, psbt.inputs, strict=True)):
         if txin.sequence != SEQUENCE or txin.script_sig:
-            raise _misshapen(f"input {index}", f"{txin.sequence:08x}", f"{SEQUENCE:08x}")
-        if known.tap_script_sigs or known.tap_key_sig:
-            raise _misshapen(f"input {index}", "a partial signature", "final witnesses")
-        if known.final_script_witness == ():  # other programs would take this input as signed
-            raise _misshapen(f"input {index}", "an empty witness", "a signature, or no witness")
-    shaped = psbt.signed_so_far()
-    if shaped.weight > MAX_STANDARD_WEIGHT:
-        raise _misshapen("weight", shaped.weight, f"at most {MAX_STANDARD_WEIGHT}")
-    return Extracted(shaped)
+            raise _shape_error(f"input {index}", f"{txin.sequence:08x}", f"{SEQUENCE:08x}")
+        if psbt_input.tap_script_sigs or psbt_input.tap_key_sig:
+            raise _shape_error(f"input {index}", "a partial signature", "final witnesses")
+        if psbt_input.final_script_witness == ():  # other programs would take this input as signed
+            raise _shape_error(f"input {index}", "an empty witness", "a signature, or no witness")
+    extracted = psbt.signed_so_far()
+    if extracted.weight > MAX_STANDARD_WEIGHT:
+        raise _shape_error("weight", extracted.weight, f"at most {MAX_STANDARD_WEIGHT}")
+    return Extracted(extracted)
 
 
-def _misshapen(what: str, got: object, expected: object) -> Refused:
+def _shape_error(what: str, got: object, expected: object) -> Refused:
     return Refused("TxShape", what, got=str(got), expected=str(expected))
 
 
@@ -83,27 +83,29 @@ def prevout_mismatch(case: RequestCase) -> Spent:
             )
         items[txid] = item
     prevouts = []
-    for index, (txin, known) in enumerate(zip(psbt.tx.inputs, psbt.inputs, strict=True)):
-        full, wanted = known.non_witness_utxo, txin.outpoint.txid
-        if full is not None:
-            if full.txid != wanted:
-                raise _mismatched(index, f"previous transaction {full.txid}", str(wanted))
-            items.setdefault(wanted, TxEvidence(full.serialize()))
-        prevouts.append(_prevout(index, txin, items, known.witness_utxo))
+    for index, (txin, psbt_input) in enumerate(zip(psbt.tx.inputs, psbt.inputs, strict=True)):
+        parent, parent_txid = psbt_input.non_witness_utxo, txin.outpoint.txid
+        if parent is not None:
+            if parent.txid != parent_txid:
+                raise _prevout_error(index, f"previous transaction {parent.txid}", str(parent_txid))
+            items.setdefault(parent_txid, TxEvidence(parent.serialize()))
+        prevouts.append(_find_prevout(index, txin, items, psbt_input.witness_utxo))
     bundles = RequestBundles(case.request.bundles, case.trusted.bundles)
     parents = tuple(dict.fromkeys(txin.outpoint.txid for txin in psbt.tx.inputs))
     return Spent(tuple(prevouts), parents, History(items, bundles, case.trusted), bundles)
 
 
-def _prevout(index: int, txin: TxIn, items: dict[Txid, TxEvidence], claimed: TxOut | None) -> TxOut:
+def _find_prevout(
+    index: int, txin: TxIn, items: dict[Txid, TxEvidence], claimed: TxOut | None
+) -> TxOut:
     item = items.get(txin.outpoint.txid)
     if item is None:
-        raise _mismatched(index, "no previous transaction", str(txin.outpoint.txid))
+        raise _prevout_error(index, "no previous transaction", str(txin.outpoint.txid))
     if txin.outpoint.vout >= len(item.tx.outputs):
-        raise _mismatched(index, str(txin.outpoint), "an output that exists")
+        raise _prevout_error(index, str(txin.outpoint), "an output that exists")
     output = item.tx.outputs[txin.outpoint.vout]
     if claimed is not None and claimed != output:
-        raise _mismatched(
+        raise _prevout_error(
             index,
             f"{claimed.sats} sats at {claimed.script.hex()[:80]}",
             f"{output.sats} sats at {output.script.hex()[:80]}",
@@ -111,7 +113,7 @@ def _prevout(index: int, txin: TxIn, items: dict[Txid, TxEvidence], claimed: TxO
     return output
 
 
-def _mismatched(index: int, got: str, expected: str) -> Refused:
+def _prevout_error(index: int, got: str, expected: str) -> Refused:
     return Refused("PrevoutMismatch", f"input {index}", got=got, expected=expected)
 
 
@@ -160,14 +162,14 @@ def parent_unsafe(case: RequestCase) -> Passed:
     (`Configuration.places()`).
     """
     spent, tx, policy = case.got(Spent), case.got(Extracted).tx, case.trusted.configuration
-    below = spent.history.unconfirmed(spent.parents)
-    signed = (txin.outpoint.txid for txin in tx.inputs if not txin.witness)
-    own = len(below - spent.history.unconfirmed(signed))
-    if len(below) > policy.places(own):
+    ancestors = spent.history.unconfirmed(spent.parents)
+    guarded_parents = (txin.outpoint.txid for txin in tx.inputs if not txin.witness)
+    user_count = len(ancestors - spent.history.unconfirmed(guarded_parents))
+    if len(ancestors) > policy.places(user_count):
         raise Refused(
             "ParentUnsafe",
             "the user's coins have too many unconfirmed ancestors",
-            got=f"{own} from the user's coins, {len(below)} in all",
+            got=f"{user_count} from the user's coins, {len(ancestors)} in all",
             expected=f"at most {policy.own_ancestors}, and {policy.places(1)} in all",
             hint="use coins that are confirmed, or wait for a block",
         )
@@ -186,35 +188,35 @@ def view_stale(case: RequestCase) -> Passed:
             got=f"next height {trusted.next_height}",
             expected="a height at least k blocks above the deploy",
         )
-    _check_alive(trusted, epoch.roster)
+    _check_quorum_alive(trusted, epoch.roster)
     # Of n members, up to n - quorum may lie. So ignore that many of the highest reports.
-    spare = len(epoch.roster.keys) - epoch.roster.quorum
+    max_faulty = len(epoch.roster.keys) - epoch.roster.quorum
     reported = sorted(
         (best.height for key, best in trusted.heard.items() if key in epoch.roster.keys),
         reverse=True,
     )
-    known = reported[spare] if len(reported) > spare else 0
-    if known > trusted.tip.height + policy.network.staleness:
+    reported_height = reported[max_faulty] if len(reported) > max_faulty else 0
+    if reported_height > trusted.tip.height + policy.network.staleness:
         raise Refused(
             "ViewStale",
             "other operators report a longer chain",
             got=f"tip {trusted.tip.height}",
-            expected=f"at most {policy.network.staleness} blocks below {known}",
+            expected=f"at most {policy.network.staleness} blocks below {reported_height}",
         )
     return Passed()
 
 
-def _check_alive(trusted: TrustedState, ruling: Roster) -> None:
+def _check_quorum_alive(trusted: TrustedState, roster: Roster) -> None:
     """Raise `Refused` unless a quorum of the roster has sent recent heartbeats (threat R8)."""
     if trusted.alive is None:
         return
-    alive = len(set(trusted.alive) & set(ruling.keys))
-    if alive < ruling.quorum:
+    alive = len(set(trusted.alive) & set(roster.keys))
+    if alive < roster.quorum:
         raise Refused(
             "ViewStale",
             "this enclave is cut off: fewer members than a quorum have sent it a recent heartbeat",
             got=str(alive),
-            expected=f"at least {ruling.quorum}",
+            expected=f"at least {roster.quorum}",
             hint="try again once the members' heartbeats reach this enclave",
         )
 
@@ -222,10 +224,10 @@ def _check_alive(trusted: TrustedState, ruling: Roster) -> None:
 @rule("SpellInvalid", 6, "C11")
 def spell_invalid(case: RequestCase) -> Spell:
     """Step 6: the transaction has one spell, in its canonical form."""
-    found = spells.parse(case.got(Extracted).tx)
-    if found is None:
+    spell = spells.parse(case.got(Extracted).tx)
+    if spell is None:
         raise Refused("SpellInvalid", "the transaction holds no spell", expected="one spell")
-    return found
+    return spell
 
 
 @rule("HistoryMissing", 7, "G13", "G14")

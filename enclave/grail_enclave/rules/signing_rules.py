@@ -122,9 +122,9 @@ def _check_spell(rules: Sequence[SpellRule], case: RequestCase) -> CheckedTx:
             _check_roster(case, checked.named)
     _check_orders(case, checked)
     _check_payments(case, checked)
-    _check_order(case, checked)
-    _check_unsigned(checked)
-    _check_joined(case, checked)
+    _check_serial_order(case, checked)
+    _check_quorum_inputs(checked)
+    _check_joined_chains(case, checked)
     return checked
 
 
@@ -155,8 +155,8 @@ def _check_setups(case: RequestCase, checked: CheckedTx) -> None:
     for contract in checked.contracts:
         bundle = case.got(Spent).bundles.get(contract.contract.vk)
         if bundle is not None and bundle.setup.single_party:
-            at = f"a single party made the proving keys of {contract.contract}"
-            raise Refused("SingleParty", at, got="one party", expected="several")
+            detail = f"a single party made the proving keys of {contract.contract}"
+            raise Refused("SingleParty", detail, got="one party", expected="several")
 
 
 def _check_bundles(case: RequestCase) -> None:
@@ -165,12 +165,12 @@ def _check_bundles(case: RequestCase) -> None:
     Such a bundle does not harm this enclave, but other programs that read the request may fail on
     it. The request would then have locked its inputs, and nobody could finish it (threat S34).
     """
-    own = {contract.vk for contract in case.got(Spell).contracts}
-    unnamed = set(case.got(Spent).bundles) - own
+    spell_vks = {contract.vk for contract in case.got(Spell).contracts}
+    unnamed = set(case.got(Spent).bundles) - spell_vks
     if unnamed:
         unnamed -= vks(item.tx for item in case.request.spelled_ancestors())
     if unnamed:
-        previous = (known.non_witness_utxo for known in case.got(Psbt).inputs)
+        previous = (psbt_input.non_witness_utxo for psbt_input in case.got(Psbt).inputs)
         unnamed -= vks(filter(None, previous))
     if unnamed:
         raise Refused(
@@ -199,11 +199,11 @@ def _check_orders(case: RequestCase, checked: CheckedTx) -> None:
         for row in checked.spell.inputs(entry.contract).rows:
             mark = script_fe(row.owner_script) & MARK
             if row.terms[0] != mark:
-                at = f"the order in input {row.input} does not have its owner's mark"
-                raise Refused("RowPayee", at, got=str(row.terms[0]), expected=str(mark))
+                detail = f"the order in input {row.input} does not have its owner's mark"
+                raise Refused("RowPayee", detail, got=str(row.terms[0]), expected=str(mark))
             if OWN not in counted and entry.contract.token in checked.prevouts[row.input].charms:
-                at = f"input {row.input} has shares of the app itself, which it does not count"
-                raise Refused("RowCharm", at, got=str(entry.contract.token), expected="none")
+                detail = f"input {row.input} has shares of the app itself, which it does not count"
+                raise Refused("RowCharm", detail, got=str(entry.contract.token), expected="none")
 
 
 def _check_payments(case: RequestCase, checked: CheckedTx) -> None:
@@ -216,18 +216,18 @@ def _check_payments(case: RequestCase, checked: CheckedTx) -> None:
         bundle = case.got(Spent).bundles.get(entry.contract.vk)
         if bundle is None or bundle.about is None:
             continue
-        for at in checked.spell.inputs(entry.contract).pays:
-            sats, charms = checked.tx.outputs[at].sats, len(checked.charms[at])
+        for vout in checked.spell.inputs(entry.contract).pays:
+            sats, charms = checked.tx.outputs[vout].sats, len(checked.charms[vout])
             if charms + (sats > spell_case.CARRIER) > 1:
                 raise Refused(
                     "PayInvalid",
-                    f"output {at} holds more than the app pays",
+                    f"output {vout} holds more than the app pays",
                     got=f"{sats} sats and {charms} charms",
                     expected=f"only sats, or one token and {spell_case.CARRIER} sats",
                 )
 
 
-def _check_order(case: RequestCase, checked: CheckedTx) -> None:
+def _check_serial_order(case: RequestCase, checked: CheckedTx) -> None:
     """Raise `Refused` NoSerialOrder if no order of the actions would give their reads.
 
     Each read sees its app as the transaction finds it. So two actions could each rely on a state
@@ -237,9 +237,9 @@ def _check_order(case: RequestCase, checked: CheckedTx) -> None:
     actions = (each.action for each in checked.contracts if each.action is not None)
     if not any(fact.number == Name.READ for action in actions for fact in action.facts):
         return
-    bundles, at = case.got(Spent).bundles, (checked.record, checked.network)
+    bundles, context = case.got(Spent).bundles, (checked.record, checked.network)
     spell = spell_case.SpellCase(
-        checked.tx, checked.prevouts, bundles, *at, groth16.verify, checked.spell
+        checked.tx, checked.prevouts, bundles, *context, groth16.verify, checked.spell
     )
     if reads := call_rules.unordered_reads(spell):
         raise Refused(
@@ -250,7 +250,7 @@ def _check_order(case: RequestCase, checked: CheckedTx) -> None:
         )
 
 
-def _check_unsigned(checked: CheckedTx) -> None:
+def _check_quorum_inputs(checked: CheckedTx) -> None:
     """Raise `Refused` TxShape if the quorum's inputs are too many, or one has a witness."""
     count = len(checked.quorum_inputs)
     if count > MAX_OUTPOINTS:
@@ -266,7 +266,7 @@ def _check_unsigned(checked: CheckedTx) -> None:
             )
 
 
-def _check_joined(case: RequestCase, checked: CheckedTx) -> None:
+def _check_joined_chains(case: RequestCase, checked: CheckedTx) -> None:
     """Raise `Refused` ParentUnsafe if other apps' unconfirmed ancestors leave an app little room.
 
     After a transaction of several apps, each app's chain includes those of the others. Anybody can
@@ -276,8 +276,8 @@ def _check_joined(case: RequestCase, checked: CheckedTx) -> None:
     """
     parents = defaultdict[Contract | int, list[Txid]](list)
     for spend in checked.quorum_inputs:
-        of = spend.index if spend.kind == RECEIVED else spend.contract
-        parents[of].append(checked.tx.inputs[spend.index].outpoint.txid)
+        source = spend.index if spend.kind == RECEIVED else spend.contract
+        parents[source].append(checked.tx.inputs[spend.index].outpoint.txid)
     if len(parents) < 2:
         return
     chains = [case.got(Spent).history.unconfirmed(txids) for txids in parents.values()]
@@ -340,7 +340,7 @@ def admit(
 
     Raises `Refused` for the first rule that fails.
     """
-    _run(case, stage, [each for each in rules if each.step < VOTING_STEP], trace)
+    _run_rules(case, stage, [each for each in rules if each.step < VOTING_STEP], trace)
     return case.got(CheckedTx)
 
 
@@ -351,16 +351,16 @@ def conclude(
     trace: Trace | None = None,
 ) -> None:
     """Run steps 17 and 18, which need the voting state in `case`. Raises `Refused`."""
-    _run(case, stage, [each for each in rules if each.step >= VOTING_STEP], trace)
+    _run_rules(case, stage, [each for each in rules if each.step >= VOTING_STEP], trace)
 
 
-def _run(
+def _run_rules(
     case: RequestCase, stage: Stage, rules: Sequence[RequestRule], trace: Trace | None
 ) -> None:
     for each in rules:
         if stage not in each.stages or each.name in case.passed:
             continue
-        begun = time.perf_counter_ns()
+        start = time.perf_counter_ns()
         verdict = "passed"
         try:
             case.establish(each.check(case))
@@ -374,4 +374,4 @@ def _run(
             raise
         finally:
             if trace is not None:
-                trace(case.request.digest, each.name, verdict, time.perf_counter_ns() - begun)
+                trace(case.request.digest, each.name, verdict, time.perf_counter_ns() - start)

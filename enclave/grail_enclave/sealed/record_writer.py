@@ -45,34 +45,34 @@ class Keeper:
         sealing: Sealing,
         unsealed: Mapping[bytes, bytes | None],
     ) -> None:
-        self._line = line
+        self._host = line
         self._opening = opening
         self._records = records
         self._sealing = sealing
         self._waiting = dict(unsealed)
         self._changes = self._stored = 0
-        self._turn = asyncio.Lock()
+        self._write_lock = asyncio.Lock()
         self.lost: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     async def keep(self) -> None:
         """Return once the host has stored all present changes. Raises `StoreTaken`."""
         if changes := self._records.take_changes():
-            self._waiting |= self._sealing.sealed(changes)
+            self._waiting |= self._sealing.encrypt_changes(changes)
             self._changes += 1
-        wanted = self._changes
-        while self._stored < wanted:
-            async with self._turn:
-                if self._stored < wanted:
-                    await self._store()
+        target = self._changes
+        while self._stored < target:
+            async with self._write_lock:
+                if self._stored < target:
+                    await self._flush_with_retries()
 
-    async def _store(self) -> None:
+    async def _flush_with_retries(self) -> None:
         """Send all waiting changes to the host, and retry until they are stored."""
         batch, changes = self._waiting, self._changes
         self._waiting = {}
         try:
             for pause in chain(PAUSES, repeat(2.0)):
                 try:
-                    await self._write(batch)
+                    await self._write_batch(batch)
                 except (Unavailable, DecodeError) as exc:
                     if isinstance(exc, StoreTaken):
                         if not self.lost.done():
@@ -86,18 +86,18 @@ class Keeper:
             self._waiting = batch | self._waiting
             raise
 
-    async def _write(self, batch: Mapping[bytes, bytes | None]) -> None:
+    async def _write_batch(self, batch: Mapping[bytes, bytes | None]) -> None:
         """Have the host store all rows or none. After a failure, this can be called again."""
-        parts = list(_parts(batch))
+        parts = list(_split_batch(batch))
         if len(parts) == 1:
-            await self._line.ask(WRITE, [self._opening, parts[0]])
+            await self._host.ask(WRITE, [self._opening, parts[0]])
             return
         for number, part in enumerate(parts):
-            await self._line.ask(STAGE, [self._opening, number == 0, part])
-        await self._line.ask(COMMIT, [self._opening, len(batch)])
+            await self._host.ask(STAGE, [self._opening, number == 0, part])
+        await self._host.ask(COMMIT, [self._opening, len(batch)])
 
 
-def _parts(batch: Mapping[bytes, bytes | None]) -> Iterator[list[Row]]:
+def _split_batch(batch: Mapping[bytes, bytes | None]) -> Iterator[list[Row]]:
     """Divide the rows into one or more parts, each small enough for one call."""
     part, size = list[Row](), 0
     for name, value in batch.items():

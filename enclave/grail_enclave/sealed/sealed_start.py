@@ -78,35 +78,37 @@ async def started(
     with KeyService(access, root, line.tunnel, recipient):
         pass  # reach the key service before taking over the store
     opening = read(U64, await line.ask(OPEN), "opening")
-    rows = await _all_rows(line)
-    known = SealedKey.parse(rows[KEY]) if KEY in rows else None
-    found = None
-    if known is not None:
-        before = KeyAccess.from_fields(await line.ask(ACCESS, known.arn))
-        with KeyService(before, root, line.tunnel, recipient) as service:
-            found = _restored(rows, network, known, service, module)
-    if found is None:
+    rows = await _read_all_rows(line)
+    sealed_key = SealedKey.parse(rows[KEY]) if KEY in rows else None
+    restored = None
+    if sealed_key is not None:
+        old_access = KeyAccess.from_fields(await line.ask(ACCESS, sealed_key.arn))
+        with KeyService(old_access, root, line.tunnel, recipient) as service:
+            restored = _decrypt_store(rows, network, sealed_key, service, module)
+    if restored is None:
         secret = draw()
         key, records = KeyPair(secret), Records()
         records.put(IDENTITY, secret)
     else:
-        key, records, sealing = found
+        key, records, sealing = restored
     unsealed: dict[bytes, bytes | None] = {}
     with KeyService(access, root, line.tunnel, recipient) as service:
-        service.check(_accepted(records, attesting) | {module.pcr(0).hex()})
-        if found is None or known is None or access.arn != known.arn:
-            data_key, wrapped = service.new(module, _context(network, key.public))
+        service.check(_get_accepted_pcr0s(records, attesting) | {module.pcr(0).hex()})
+        if restored is None or sealed_key is None or access.arn != sealed_key.arn:
+            data_key, wrapped = service.generate_data_key(
+                module, _build_kms_context(network, key.public)
+            )
             sealing = Sealing(network, key.public, data_key)
             records.store_again()
             unsealed = dict.fromkeys(rows)
             unsealed[KEY] = encode(SealedKey(FORMAT, key.public, wrapped, access.arn).fields())
     records.count_start()
-    keeper = Keeper(line, opening, records, sealing, unsealed)
-    await keeper.keep()
-    return Start(key, records, keeper, found is not None, opening)
+    writer = Keeper(line, opening, records, sealing, unsealed)
+    await writer.keep()
+    return Start(key, records, writer, restored is not None, opening)
 
 
-def _accepted(records: Records, attesting: Attesting) -> set[str]:
+def _get_accepted_pcr0s(records: Records, attesting: Attesting) -> set[str]:
     """Return the hash (PCR0) of each build that the newest stored list of operators accepts.
 
     Only these builds and the running build may use the KMS key. This shuts out other builds that
@@ -117,29 +119,31 @@ def _accepted(records: Records, attesting: Attesting) -> set[str]:
     return {image[0].hex() for image in images}
 
 
-def _restored(
+def _decrypt_store(
     rows: Mapping[bytes, bytes],
     network: bytes,
-    known: SealedKey,
+    sealed_key: SealedKey,
     service: KeyService,
     module: Attestor,
 ) -> tuple[KeyPair, Records, Sealing] | None:
     """Decrypt the stored key and records. Returns None if the key never had a seat."""
-    data_key = service.opened(module, known.wrapped, _context(network, known.operator))
-    sealing = Sealing(network, known.operator, data_key)
-    records = Records(sealing.opened(rows.items()))
+    data_key = service.unwrap_data_key(
+        module, sealed_key.wrapped, _build_kms_context(network, sealed_key.operator)
+    )
+    sealing = Sealing(network, sealed_key.operator, data_key)
+    records = Records(sealing.decrypt_rows(rows.items()))
     if not (records.items(SHARES) or records.items(ROSTERS)):
         return None
     key = KeyPair(records.get(IDENTITY) or b"")
-    if key.public != known.operator:
+    if key.public != sealed_key.operator:
         raise DecodeError("the sealed store: the stored key is another operator's")
     return key, records, sealing
 
 
-async def _all_rows(line: HostClient) -> dict[bytes, bytes]:
+async def _read_all_rows(host: HostClient) -> dict[bytes, bytes]:
     rows: dict[bytes, bytes] = {}
     size, after = 0, b""
-    while page := read(Rows, await line.ask(READ, after), "records"):
+    while page := read(Rows, await host.ask(READ, after), "records"):
         size += sum(len(name) + len(value) for name, value in page)
         if page[-1][0] <= after or size > MAX_STORED:
             raise DecodeError(
@@ -150,6 +154,6 @@ async def _all_rows(line: HostClient) -> dict[bytes, bytes]:
     return rows
 
 
-def _context(network: bytes, operator: XOnlyKey) -> dict[str, str]:
+def _build_kms_context(network: bytes, operator: XOnlyKey) -> dict[str, str]:
     """Return the encryption context of a data key. The key service logs it unencrypted."""
     return {"grail:network": network.hex(), "grail:operator": str(operator)}

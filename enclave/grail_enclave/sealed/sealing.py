@@ -66,10 +66,10 @@ class SealedKey(Serializable):
         value = decode(raw, max_bytes=8_192)
         if isinstance(value, list) and value:
             TooNew.check("the sealed store", value[0], FORMAT)
-        made = cls.from_fields(value)
-        if made.format != FORMAT:
-            raise DecodeError(f"the sealed store: format {made.format}, expected {FORMAT}")
-        return made
+        sealed_key = cls.from_fields(value)
+        if sealed_key.format != FORMAT:
+            raise DecodeError(f"the sealed store: format {sealed_key.format}, expected {FORMAT}")
+        return sealed_key
 
 
 @dataclass
@@ -84,63 +84,65 @@ class Sealing:
     _marks: dict[bytes, int] = field(default_factory=dict, repr=False)
 
     def __post_init__(self) -> None:
-        self._names = self._derived(b"names")
-        self._marking = self._derived(b"marks")
-        self._cipher = AESGCMSIV(self._derived(b"values"))
+        self._name_key = self._derive_key(b"names")
+        self._mark_key = self._derive_key(b"marks")
+        self._cipher = AESGCMSIV(self._derive_key(b"values"))
 
-    def _derived(self, purpose: bytes) -> bytes:
+    def _derive_key(self, purpose: bytes) -> bytes:
         return HKDFExpand(SHA256(), 32, b"grail/store/1/" + purpose).derive(self.data_key)
 
-    def sealed(self, changes: Mapping[bytes, bytes | None]) -> dict[bytes, bytes | None]:
+    def encrypt_changes(self, changes: Mapping[bytes, bytes | None]) -> dict[bytes, bytes | None]:
         """Encrypt changes. Returns the rows to store atomically. None deletes a row."""
-        found: dict[bytes, bytes | None] = {}
+        rows: dict[bytes, bytes | None] = {}
         for name, value in changes.items():
-            stored = hmac.digest(self._names, name, "sha256")
-            found[stored] = raw = None if value is None else self._seal(stored, [name, value])
-            self._mark(stored, raw)
+            stored = hmac.digest(self._name_key, name, "sha256")
+            rows[stored] = raw = None if value is None else self._encrypt(stored, [name, value])
+            self._update_checksum(stored, raw)
         self._changes += 1
-        found[STATE] = self._seal(STATE, [self._changes, self._sum.to_bytes(32, "big")])
-        return found
+        rows[STATE] = self._encrypt(STATE, [self._changes, self._sum.to_bytes(32, "big")])
+        return rows
 
-    def opened(self, rows: Iterable[tuple[bytes, bytes]]) -> dict[bytes, bytes]:
+    def decrypt_rows(self, rows: Iterable[tuple[bytes, bytes]]) -> dict[bytes, bytes]:
         """Decrypt all stored rows, and return the records by name. Raises `DecodeError`."""
-        found: dict[bytes, bytes] = {}
+        records: dict[bytes, bytes] = {}
         state = None
         for stored, raw in rows:
             if stored == KEY:
                 continue
             if stored == STATE:
-                state = read(_STATE, self._open(stored, raw), "state")
+                state = read(_STATE, self._decrypt(stored, raw), "state")
                 continue
-            name, value = read(tuple[bytes, bytes], self._open(stored, raw), "record")
-            found[name] = value
-            self._mark(stored, raw)
+            name, value = read(tuple[bytes, bytes], self._decrypt(stored, raw), "record")
+            records[name] = value
+            self._update_checksum(stored, raw)
         if state is None or int.from_bytes(state[1], "big") != self._sum:
             raise DecodeError(
                 "the sealed store: a record is missing, or was taken from an earlier state"
             )
         self._changes = state[0]
-        return found
+        return records
 
-    def _mark(self, stored: bytes, raw: bytes | None) -> None:
+    def _update_checksum(self, stored: bytes, raw: bytes | None) -> None:
         """Update the checksum for a record that is new, changed or deleted (None)."""
         self._sum ^= self._marks.pop(stored, 0)
         if raw is not None:
-            mark = int.from_bytes(hmac.digest(self._marking, stored + raw, "sha256"), "big")
+            mark = int.from_bytes(hmac.digest(self._mark_key, stored + raw, "sha256"), "big")
             self._marks[stored] = mark
             self._sum ^= mark
 
-    def _bound(self, stored: bytes) -> bytes:
+    def _associated_data(self, stored: bytes) -> bytes:
         return encode([FORMAT, self.network, bytes(self.operator), stored])
 
-    def _seal(self, stored: bytes, value: list[Any]) -> bytes:
+    def _encrypt(self, stored: bytes, value: list[Any]) -> bytes:
         nonce = secrets.token_bytes(NONCE)
-        return nonce + self._cipher.encrypt(nonce, encode(value), self._bound(stored))
+        return nonce + self._cipher.encrypt(nonce, encode(value), self._associated_data(stored))
 
-    def _open(self, stored: bytes, raw: bytes) -> Any:
+    def _decrypt(self, stored: bytes, raw: bytes) -> Any:
         try:
-            plain = self._cipher.decrypt(raw[:NONCE], raw[NONCE:], self._bound(stored))
-            return decode(plain, max_bytes=MAX_SEALED)
+            plaintext = self._cipher.decrypt(
+                raw[:NONCE], raw[NONCE:], self._associated_data(stored)
+            )
+            return decode(plaintext, max_bytes=MAX_SEALED)
         except (InvalidTag, ValueError, GrailError) as exc:
             raise DecodeError(
                 "the sealed store: a record was changed, or is another operator's or network's"

@@ -42,9 +42,9 @@ class RequestBundles(Mapping[bytes, Bundle]):
         self._cache = cache
 
     def __getitem__(self, vk: bytes) -> Bundle:
-        known = self._cache.get(vk)
-        if known is not None:
-            return known
+        cached = self._cache.get(vk)
+        if cached is not None:
+            return cached
         raw = self._raws[vk]
         try:
             bundle = Bundle.parse(raw)
@@ -91,8 +91,8 @@ class VerdictCache(Bounded[Txid, tuple[BlockHash, Verdict]]):
 
     def known(self, txid: Txid, on_chain: Callable[[BlockHash], int | None]) -> Verdict | None:
         """Return the result for a transaction, if the transaction's block is still on the chain."""
-        held = self.get(txid)
-        return None if held is None or on_chain(held[0]) is None else held[1]
+        entry = self.get(txid)
+        return None if entry is None or on_chain(entry[0]) is None else entry[1]
 
     def keep(self, txid: Txid, block: BlockHash, verdict: Verdict, size: int) -> None:
         """Store the result of a check. `size` is the length of the transaction in bytes."""

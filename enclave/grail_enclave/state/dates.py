@@ -44,25 +44,27 @@ class Dates:
         self._policy = policy
         self._monotonic = monotonic
         self._clock = Clock(own.keys.public, monotonic)
-        self._next = -math.inf
-        self._asked = -math.inf
+        self._next_request_at = -math.inf
+        self._last_request_at = -math.inf
 
     def renew(self) -> None:
         """Ask the security module for the time, if its last answer is old."""
-        if self._monotonic() >= self._next:
-            self._ask()
+        if self._monotonic() >= self._next_request_at:
+            self._read_module_time()
 
-    def _ask(self) -> None:
-        asked, nonce = self._monotonic(), secrets.token_bytes(NONCE_BYTES)
-        self._asked, self._next = asked, asked + NONCE_SECONDS
+    def _read_module_time(self) -> None:
+        sent_at, nonce = self._monotonic(), secrets.token_bytes(NONCE_BYTES)
+        self._last_request_at, self._next_request_at = sent_at, sent_at + NONCE_SECONDS
         try:
             raw = self._own.module.document(nonce, None, None)
-            found = answered(raw, nonce, self._policy())
+            document = answered(raw, nonce, self._policy())
         except (AttestationInvalid, DecodeError, Unavailable):
             return  # no valid answer: ask again later
-        answer = self._monotonic()
-        self._next = answer + OWN_SECONDS
-        self._clock.note(self._own.keys.public, Reading(found.timestamp / 1_000, asked, answer))
+        received_at = self._monotonic()
+        self._next_request_at = received_at + OWN_SECONDS
+        self._clock.note(
+            self._own.keys.public, Reading(document.timestamp / 1_000, sent_at, received_at)
+        )
 
     def take(self, key: XOnlyKey, reading: Reading) -> None:
         """Record a reading: the time that the security module of a peer stated.
@@ -76,15 +78,15 @@ class Dates:
         try:
             self._clock.check(reading)
         except AttestationInvalid:
-            if self._monotonic() - self._asked < NONCE_SECONDS:
+            if self._monotonic() - self._last_request_at < NONCE_SECONDS:
                 raise
             # Perhaps this enclave's own clock stood still, so ask its security module. Do that at
             # most once a minute, so that refused peers cannot cause much work.
-            self._ask()
+            self._read_module_time()
             self._clock.note(key, reading)
             self._clock.check(reading)
 
-    def check_made(self, time: float, within: float) -> None:
+    def check_recent(self, time: float, within: float) -> None:
         """Raise `AttestationInvalid` unless a document's `time` is in the last `within` seconds."""
         self.renew()
         now = self._monotonic()
@@ -114,7 +116,7 @@ class Dates:
         cannot cause this extra work.
         """
         if time > self.latest:
-            self._ask()
+            self._read_module_time()
         return self._clock.latest
 
     @property

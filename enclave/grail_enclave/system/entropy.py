@@ -64,14 +64,16 @@ def seed(module: Callable[[], bytes] | None, kernel: Callable[[int], bytes] = os
     `module` returns random bytes of the security module. It is None if there is no module. Raises
     `SourceUnfit` if a source fails the tests, and `Unavailable` if the module does not answer.
     """
-    told = b"" if module is None else b"".join(_asked(module))
-    pool = kernel(SAMPLES)
-    check("the kernel's random source", [pool[at : at + 32] for at in range(0, SAMPLES, 32)])
-    mixed = cs(told) + cs(pool) + cs(jitter())
+    module_bytes = b"" if module is None else b"".join(_sample_module(module))
+    kernel_bytes = kernel(SAMPLES)
+    check(
+        "the kernel's random source", [kernel_bytes[at : at + 32] for at in range(0, SAMPLES, 32)]
+    )
+    mixed = cs(module_bytes) + cs(kernel_bytes) + cs(jitter())
     return HKDF(SHA512(), KEY_BYTES, salt=None, info=INFO).derive(mixed)
 
 
-def _asked(module: Callable[[], bytes]) -> list[bytes]:
+def _sample_module(module: Callable[[], bytes]) -> list[bytes]:
     blocks: list[bytes] = []
     while sum(map(len, blocks)) < SAMPLES and len(blocks) < MAX_QUESTIONS:
         blocks.append(module())
@@ -87,20 +89,22 @@ def check(source: str, blocks: Sequence[bytes]) -> None:
     """
     samples = b"".join(blocks)
     if len(samples) < SAMPLES:
-        raise _unfit(source, f"{len(samples)} bytes in {len(blocks)} answers", f"{SAMPLES}")
+        raise _source_error(source, f"{len(samples)} bytes in {len(blocks)} answers", f"{SAMPLES}")
     if len(set(blocks)) != len(blocks):
-        raise _unfit(source, "the same answer twice", "a different answer each time")
+        raise _source_error(source, "the same answer twice", "a different answer each time")
     longest = max(len(list(run)) for _, run in groupby(samples))
     if longest >= REPEATS:
-        raise _unfit(source, f"one byte {longest} times in a row", f"fewer than {REPEATS}")
+        raise _source_error(source, f"one byte {longest} times in a row", f"fewer than {REPEATS}")
     for start in range(0, len(samples) - WINDOW + 1, WINDOW):
         window = samples[start : start + WINDOW]
-        found = Counter(window)[window[0]]
-        if found >= PROPORTION:
-            raise _unfit(source, f"one byte {found} times in {WINDOW}", f"fewer than {PROPORTION}")
+        count = Counter(window)[window[0]]
+        if count >= PROPORTION:
+            raise _source_error(
+                source, f"one byte {count} times in {WINDOW}", f"fewer than {PROPORTION}"
+            )
 
 
-def _unfit(source: str, got: str, expected: str) -> SourceUnfit:
+def _source_error(source: str, got: str, expected: str) -> SourceUnfit:
     return SourceUnfit(
         f"{source}: got {got}, expected {expected}",
         hint="no key was generated: start the enclave on another machine, and report this machine",
@@ -111,8 +115,8 @@ def jitter() -> bytes:
     """Return a hash of many measured durations of a short computation, which vary a little."""
     state = bytes(32)
     for _ in range(JITTER_ROUNDS):
-        begun = time.perf_counter_ns()
+        start = time.perf_counter_ns()
         state = hashlib.sha256(state).digest()
-        took = time.perf_counter_ns() - begun
-        state = hashlib.sha256(state + took.to_bytes(8, "little")).digest()
+        duration = time.perf_counter_ns() - start
+        state = hashlib.sha256(state + duration.to_bytes(8, "little")).digest()
     return state

@@ -94,11 +94,11 @@ def call(kind: str, body: Any = None) -> bytes:
 
 def answer(raw: bytes) -> Any:
     """Return the body of an "ok" answer. Raises `Unavailable`, `StoreTaken` or `DecodeError`."""
-    verdict, body = read(tuple[Text, Any], decode(raw, max_bytes=MAX_CALL), "host's answer")
-    if verdict == "ok":
+    status, body = read(tuple[Text, Any], decode(raw, max_bytes=MAX_CALL), "host's answer")
+    if status == "ok":
         return body
-    why = read(Text, body, "host's answer")
-    raise StoreTaken(why) if verdict == "taken" else Unavailable(f"host: {why}")
+    reason = read(Text, body, "host's answer")
+    raise StoreTaken(reason) if status == "taken" else Unavailable(f"host: {reason}")
 
 
 class HostClient:
@@ -123,15 +123,15 @@ class HostClient:
             await send(writer, call(kind, body))
             raw = await reader.readexactly(announced(await reader.readexactly(4), MAX_CALL))
         except (OSError, EOFError) as exc:
-            self._hang_up()
+            self._disconnect()
             reason = getattr(exc, "strerror", None) or "the connection was cut"
             raise Unavailable(f"the host does not answer: {reason}") from exc
         except BaseException:
-            self._hang_up()  # cancelled midway: the next call must not read this answer
+            self._disconnect()  # cancelled midway: the next call must not read this answer
             raise
         return answer(raw)
 
-    def _hang_up(self) -> None:
+    def _disconnect(self) -> None:
         if self._streams is not None:
             self._streams[1].close()
             self._streams = None
@@ -140,7 +140,7 @@ class HostClient:
         """Close the connection."""
         if self._streams is not None:
             writer = self._streams[1]
-            self._hang_up()
+            self._disconnect()
             with suppress(OSError):
                 await writer.wait_closed()
 
@@ -171,7 +171,7 @@ class HostClient:
                 stream.sendall(call(TUNNEL, arn))
                 # Read without a buffer, because the bytes after the answer come from the key
                 # service.
-                answer(_exactly(stream, announced(_exactly(stream, 4), MAX_CALL)))
+                answer(_read_exactly(stream, announced(_read_exactly(stream, 4), MAX_CALL)))
             except BaseException:
                 stream.close()
                 raise
@@ -180,11 +180,11 @@ class HostClient:
         return stream
 
 
-def _exactly(stream: socket.socket, size: int) -> bytes:
-    found = b""
-    while len(found) < size:
-        part = stream.recv(size - len(found))
-        if not part:
+def _read_exactly(stream: socket.socket, size: int) -> bytes:
+    received = b""
+    while len(received) < size:
+        chunk = stream.recv(size - len(received))
+        if not chunk:
             raise ConnectionResetError("the host closed the connection")
-        found += part
-    return found
+        received += chunk
+    return received

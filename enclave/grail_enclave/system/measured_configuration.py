@@ -24,10 +24,10 @@ def bind(module: Module, configuration: bytes) -> None:
     expected = measured(configuration)
     locked = CONFIGURATION in module.describe().locked
     if locked:
-        found = module.pcr(CONFIGURATION)
+        actual = module.pcr(CONFIGURATION)
     else:
-        found = module.extend(CONFIGURATION, digest(configuration))
-    if not hmac.compare_digest(found, expected):
+        actual = module.extend(CONFIGURATION, digest(configuration))
+    if not hmac.compare_digest(actual, expected):
         raise InvalidInput(
             f"configuration: PCR{CONFIGURATION} of the security module measures another file",
             hint="the file was changed after it was measured: start with the measured file",

@@ -41,10 +41,10 @@ def program(machine: str) -> bytes:
 
     Raises `KeyError` for a machine that `CALLS` does not list.
     """
-    number, execve, execveat = CALLS[machine]
-    steps = (
+    architecture, execve, execveat = CALLS[machine]
+    instructions = (
         (_LOAD, 0, 0, _MACHINE),
-        (_EQUAL, 0, 5, number),
+        (_EQUAL, 0, 5, architecture),
         (_LOAD, 0, 0, _NUMBER),
         (_AT_LEAST, 3, 0, X32),
         (_EQUAL, 2, 0, execve),
@@ -52,7 +52,7 @@ def program(machine: str) -> bytes:
         (_RETURN, 0, 0, _ALLOW),
         (_RETURN, 0, 0, _REFUSE),
     )
-    return b"".join(struct.pack("=HBBI", *step) for step in steps)
+    return b"".join(struct.pack("=HBBI", *instruction) for instruction in instructions)
 
 
 def forbid_programs() -> None:
@@ -71,15 +71,15 @@ def install_filter(raw: bytes) -> None:
     """Install a seccomp filter, an array of `struct sock_filter`. Raises `Unavailable`."""
     code = ctypes.create_string_buffer(raw, len(raw))
     # struct sock_fprog: a count, six bytes of padding (on 64-bit machines), and a pointer.
-    filled = ctypes.create_string_buffer(
+    sock_fprog = ctypes.create_string_buffer(
         struct.pack("=H6xQ", len(raw) // 8, ctypes.addressof(code)), 16
     )
     libc = ctypes.CDLL(None, use_errno=True)
-    for given in (
+    for arguments in (
         (_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0),
-        (_PR_SET_SECCOMP, _MODE_FILTER, filled, 0, 0),
+        (_PR_SET_SECCOMP, _MODE_FILTER, sock_fprog, 0, 0),
     ):
-        if libc.prctl(*given) != 0:
+        if libc.prctl(*arguments) != 0:
             raise Unavailable(
                 f"seccomp: {os.strerror(ctypes.get_errno())}",
                 hint="use a kernel that was built with CONFIG_SECCOMP_FILTER",

@@ -25,7 +25,7 @@ _CAPABILITY_VERSION_3 = 0x20080522
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-def _call(name: str, *arguments: int | bytes) -> int:
+def _call_libc(name: str, *arguments: int | bytes) -> int:
     result: int = getattr(_LIBC, name)(*arguments)
     if result < 0:
         code = ctypes.get_errno()
@@ -35,7 +35,7 @@ def _call(name: str, *arguments: int | bytes) -> int:
 
 def this_process() -> int:
     """Return a file descriptor for this process. It becomes readable when the process has ended."""
-    return _call("syscall", _PIDFD_OPEN, os.getpid(), 0)
+    return _call_libc("syscall", _PIDFD_OPEN, os.getpid(), 0)
 
 
 def fork(parent: int) -> int:
@@ -43,10 +43,10 @@ def fork(parent: int) -> int:
 
     `parent` is the result of `this_process()`.
     """
-    _call("unshare", _NEW_PID)
+    _call_libc("unshare", _NEW_PID)
     pid = os.fork()
     if pid:
-        _call("setns", parent, _NEW_PID)  # without this, the next `unshare` is refused
+        _call_libc("setns", parent, _NEW_PID)  # without this, the next `unshare` is refused
     return pid
 
 
@@ -56,17 +56,19 @@ def enter(root: str) -> None:
     The process also gets new namespaces of each kind in `_NEW_OTHERS`. Its user namespace stays.
     """
     os.setsid()
-    _call("unshare", _NEW_OTHERS)
+    _call_libc("unshare", _NEW_OTHERS)
     os.chdir(root)
-    _call("pivot_root", b".", b".")  # puts the old root on top of the new one, see pivot_root(2)
-    _call("umount2", b".", _MNT_DETACH)
+    _call_libc(
+        "pivot_root", b".", b"."
+    )  # puts the old root on top of the new one, see pivot_root(2)
+    _call_libc("umount2", b".", _MNT_DETACH)
     os.chdir("/")
     drop_capabilities()
 
 
 def drop_capabilities() -> None:
     """Give up all capabilities, and the right to gain any."""
-    for known in takewhile(lambda each: _LIBC.prctl(_PR_CAPBSET_READ, each, 0, 0, 0) >= 0, count()):
-        _call("prctl", _PR_CAPBSET_DROP, known, 0, 0, 0)
+    for cap in takewhile(lambda each: _LIBC.prctl(_PR_CAPBSET_READ, each, 0, 0, 0) >= 0, count()):
+        _call_libc("prctl", _PR_CAPBSET_DROP, cap, 0, 0, 0)
     # The effective, permitted and inheritable sets, of 64 bits each. The ambient set follows them.
-    _call("capset", struct.pack("=II", _CAPABILITY_VERSION_3, 0), bytes(24))
+    _call_libc("capset", struct.pack("=II", _CAPABILITY_VERSION_3, 0), bytes(24))

@@ -54,7 +54,7 @@ class Server:
         """`keep` is awaited before each reply. It returns once the enclave's changes are stored."""
         self._path = path
         self._answer = answer
-        self._keep = keep
+        self._store_changes = keep
         self._frame_deadline = frame_deadline
         self._idle_deadline = idle_deadline
         # Ordered by last frame, the longest idle first.
@@ -72,7 +72,9 @@ class Server:
             # nobody else uses this folder.
             if path.is_socket():
                 path.unlink()
-        server = await asyncio.start_server(self._client, sock=bound(self._path), limit=1 << 16)
+        server = await asyncio.start_server(
+            self._serve_client, sock=bound(self._path), limit=1 << 16
+        )
         try:
             ready()
             await server.serve_forever()
@@ -83,17 +85,19 @@ class Server:
             if path is not None:
                 path.unlink(missing_ok=True)
 
-    async def _client(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _serve_client(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         if not is_other_side(writer, self._path):
             writer.close()
             return
         while len(self._clients) >= MAX_CLIENTS:
-            silent = next(iter(self._clients))
-            del self._clients[silent]
-            silent.transport.abort()
+            longest_idle = next(iter(self._clients))
+            del self._clients[longest_idle]
+            longest_idle.transport.abort()
         self._clients[writer] = None
         try:
-            while await self._one(reader, writer):
+            while await self._serve_frame(reader, writer):
                 pass
         except (OSError, EOFError, TimeoutError, TooLarge, StoreTaken):
             # A frame that is truncated, slow or too large ends this connection. So does
@@ -103,19 +107,21 @@ class Server:
             self._clients.pop(writer, None)
             writer.close()
 
-    async def _one(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+    async def _serve_frame(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> bool:
         async with asyncio.timeout(self._idle_deadline):
-            first = await reader.read(1)
-        if not first:
+            first_byte = await reader.read(1)
+        if not first_byte:
             return False
         if writer in self._clients:
             del self._clients[writer]
             self._clients[writer] = None
         async with asyncio.timeout(self._frame_deadline):
-            prefix = first + await reader.readexactly(3)
+            prefix = first_byte + await reader.readexactly(3)
             frame = await reader.readexactly(announced(prefix))
         reply = lengthened(self._answer(frame))
-        await self._keep()
+        await self._store_changes()
         async with asyncio.timeout(self._frame_deadline):
             await send(writer, reply)
         return True
@@ -124,11 +130,11 @@ class Server:
 def check_folder(folder: Path) -> None:
     """Raise `InvalidInput` unless the folder belongs to this user and is closed to all others."""
     try:
-        found = folder.stat()
+        info = folder.stat()
     except OSError as exc:
         raise InvalidInput(f"socket folder {folder.name}: {exc.strerror}") from exc
-    if found.st_uid != os.geteuid() or stat.S_IMODE(found.st_mode) & 0o077:
+    if info.st_uid != os.geteuid() or stat.S_IMODE(info.st_mode) & 0o077:
         raise InvalidInput(
-            f"socket folder {folder.name}: mode {stat.S_IMODE(found.st_mode):04o}, expected 0700",
+            f"socket folder {folder.name}: mode {stat.S_IMODE(info.st_mode):04o}, expected 0700",
             hint="make it with mode 0700, owned by the user that runs the enclave",
         )

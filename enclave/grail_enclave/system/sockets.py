@@ -41,19 +41,19 @@ def address(text: str) -> Address:
     """Return the address in a setting. Raises `InvalidInput`."""
     if not text.startswith("vsock:"):
         return Path(text)
-    found = VSOCK.fullmatch(text)
-    if found is None or max(map(int, found.groups())) >= 1 << 32:
+    match = VSOCK.fullmatch(text)
+    if match is None or max(map(int, match.groups())) >= 1 << 32:
         raise InvalidInput(
             f"address {text[:60]!r} is malformed",
             hint="write vsock:CID:PORT, as in vsock:16:5000, or a path",
         )
-    return Vsock(int(found[1]), int(found[2]))
+    return Vsock(int(match[1]), int(match[2]))
 
 
 def connected(there: Address, seconds: float | None = None) -> socket.socket:
     """Connect to this address, with a timeout in seconds. Raises `OSError`."""
-    unix = isinstance(there, Path)
-    stream = socket.socket(socket.AF_UNIX if unix else socket.AF_VSOCK, socket.SOCK_STREAM)
+    is_unix = isinstance(there, Path)
+    stream = socket.socket(socket.AF_UNIX if is_unix else socket.AF_VSOCK, socket.SOCK_STREAM)
     try:
         stream.settimeout(seconds)
         stream.connect(str(there) if isinstance(there, Path) else (there.cid, there.port))
@@ -68,12 +68,12 @@ def bound(here: Address) -> socket.socket:
     try:
         if isinstance(here, Path):
             stream = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-            own: str | tuple[int, int] = str(here)
+            local_address: str | tuple[int, int] = str(here)
         else:
             stream = socket.socket(socket.AF_VSOCK, socket.SOCK_STREAM)
-            own = (socket.VMADDR_CID_ANY, here.port)
+            local_address = (socket.VMADDR_CID_ANY, here.port)
         try:
-            stream.bind(own)
+            stream.bind(local_address)
         except BaseException:
             stream.close()
             raise

@@ -35,7 +35,7 @@ def wait_for_turn(host: Address, *, while_open: bool = False) -> socket.socket |
     connections for a minute.
     """
     while True:
-        stream = _connected(host)
+        stream = _connect_with_retries(host)
         try:
             stream.sendall(len(TURN).to_bytes(4, "little") + TURN)
             watched = [stream, *([sys.stdin] if while_open else ())]
@@ -51,7 +51,7 @@ def wait_for_turn(host: Address, *, while_open: bool = False) -> socket.socket |
         time.sleep(PAUSE_SECONDS)
 
 
-def _connected(host: Address) -> socket.socket:
+def _connect_with_retries(host: Address) -> socket.socket:
     deadline = time.monotonic() + START_SECONDS
     while True:
         try:

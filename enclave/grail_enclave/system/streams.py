@@ -35,8 +35,8 @@ async def connect(there: Address) -> Streams:
 async def send(writer: asyncio.StreamWriter, raw: bytes) -> None:
     """Write all bytes, at most `PIECE` at once. Raises `OSError`."""
     writer.transport.set_write_buffer_limits(0)  # so that `drain` waits until a piece is sent
-    for at in range(0, len(raw), PIECE):
-        writer.write(raw[at : at + PIECE])
+    for offset in range(0, len(raw), PIECE):
+        writer.write(raw[offset : offset + PIECE])
         await writer.drain()
 
 

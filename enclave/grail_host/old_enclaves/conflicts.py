@@ -88,8 +88,8 @@ def read_watched(network: Network, request: bytes) -> Watched:
     paths: dict[OutPoint, tuple[bytes, ...]] = {}
     queue: list[tuple[Tx, tuple[bytes, ...]]] = [(tx, ())]
     while queue:
-        each, below = queue.pop()
-        path = (each.serialize_unsigned(), *below)
+        each, descendants = queue.pop()
+        path = (each.serialize_unsigned(), *descendants)
         for txin in each.inputs:
             if txin.outpoint not in paths:
                 paths[txin.outpoint] = path
@@ -147,22 +147,22 @@ class Conflicts:
         With `late`, past blocks are searched too, because one of them may hold a conflict already.
         `decided` says that the enclave has stored a quorum's decision for the transaction.
         """
-        name = hashlib.sha256(request).digest()  # the same request comes again for signatures
-        family = self._names.get(name)
+        digest = hashlib.sha256(request).digest()  # the same request comes again for signatures
+        family = self._names.get(digest)
         if family not in self._watched:
             try:
                 watched = await off_loop(len(request), read_watched, self._network, request)
             except InvalidInput:
                 return
-            family = self._names[name] = watched.family
+            family = self._names[digest] = watched.family
             if len(self._names) > MAX_WATCHED:
                 self._names.popitem(last=False)
             if family not in self._watched:
-                self._keep(watched, decided=decided)
-                if late and await self._gone(watched):
+                self._add_watched(watched, decided=decided)
+                if late and await self._may_be_spent(watched):
                     tip = self.height or await self._node.getblockcount()
-                    first = max(await self._first_made(watched), tip - LOOKBACK + 1)
-                    await self._look_back(first, family)
+                    first = max(await self._find_scan_start(watched), tip - LOOKBACK + 1)
+                    await self._scan_past_blocks(first, family)
         if decided and family is not None and family in self._watched:
             self._decided.add(family)
 
@@ -176,21 +176,21 @@ class Conflicts:
         `NodeError`.
         """
         watched = Watched(lock.family, dict.fromkeys(lock.outpoints, ()), frozenset())
-        found = None
+        matching = None
         for request in requests:
             with contextlib.suppress(InvalidInput):
-                read = await off_loop(len(request), read_watched, self._network, request)
-                if read.family == lock.family:
-                    watched, found = read, request
+                candidate = await off_loop(len(request), read_watched, self._network, request)
+                if candidate.family == lock.family:
+                    watched, matching = candidate, request
                     break
         known = self._watched.get(lock.family)
         if known is None or len(known.paths) < len(watched.paths):
-            self._keep(watched, decided=True)
-            if await self._gone(watched):
-                await self._look_back(max(first, 1), lock.family)
-        return found
+            self._add_watched(watched, decided=True)
+            if await self._may_be_spent(watched):
+                await self._scan_past_blocks(max(first, 1), lock.family)
+        return matching
 
-    def _keep(self, watched: Watched, *, decided: bool) -> None:
+    def _add_watched(self, watched: Watched, *, decided: bool) -> None:
         self._watched[watched.family] = watched
         if decided:
             self._decided.add(watched.family)
@@ -199,20 +199,20 @@ class Conflicts:
         if len(self._watched) - len(self._decided) > MAX_WATCHED:
             self._unwatch(next(name for name in self._watched if name not in self._decided))
 
-    async def _look_back(self, first: int, family: Family) -> None:
+    async def _scan_past_blocks(self, first: int, family: Family) -> None:
         """Search past blocks for conflicts with a newly watched transaction."""
         async with self._one_at_a_time:
             last = self.height or await self._node.getblockcount()
             for height, block in enumerate(await self._node.hashes(first, last), first):
-                await self._look_in(height, block, {family})
+                await self._scan_block(height, block, {family})
 
-    async def _first_made(self, watched: Watched) -> int:
+    async def _find_scan_start(self, watched: Watched) -> int:
         """The lowest height at which a block can spend one of the transaction's inputs."""
         heights = []
         for block in watched.made if len(watched.made) <= MAX_ASKED else ():
-            found = await self._node.getblockheader_info(block)
+            header = await self._node.getblockheader_info(block)
             # If a reorganisation has removed the block, its height sets no lower bound.
-            heights.append(found.height if found.confirmations > 0 else 1)
+            heights.append(header.height if header.confirmations > 0 else 1)
         return min(heights, default=1)
 
     async def look(self) -> None:
@@ -228,11 +228,11 @@ class Conflicts:
             # If a reorganisation undid all blocks that were searched, the fork is below them:
             # search the last `LOOKBACK` blocks.
             first = last if not self._seen else 1
-            await self._leave_fork(last)
+            await self._drop_reorged_blocks(last)
             first = self._seen[-1][0] + 1 if self._seen else first
             first = max(first, last - LOOKBACK + 1)
             for height, block in enumerate(await self._node.hashes(first, last), first):
-                await self._look_in(height, block, self._watched.keys())
+                await self._scan_block(height, block, self._watched.keys())
                 self._seen.append((height, block))
             del self._seen[:-LOOKBACK]
             for family, height in list(self._found.items()):
@@ -240,7 +240,7 @@ class Conflicts:
                     self._unwatch(family)
             self.looked.set()
 
-    async def _leave_fork(self, last: int) -> None:
+    async def _drop_reorged_blocks(self, last: int) -> None:
         """Forget the blocks that a reorganisation took off the chain.
 
         Their transactions are unconfirmed again. If the new branch has a conflict with such a
@@ -252,14 +252,14 @@ class Conflicts:
             if height <= last and await self._node.getblockhash(height) == block:
                 break
             if self._watched:
-                undone |= await self._held(block)
+                undone |= await self._fetch_undone_txs(block)
             self._seen.pop()
-            for family in [f for f, found in self._found.items() if found >= height]:
+            for family in [f for f, spent_at in self._found.items() if spent_at >= height]:
                 del self._found[family]
         if undone:
-            self._hang_on(undone)
+            self._watch_undone_inputs(undone)
 
-    async def _held(self, block: BlockHash) -> dict[Txid, Tx]:
+    async def _fetch_undone_txs(self, block: BlockHash) -> dict[Txid, Tx]:
         """The transactions of an undone block; none if the node no longer has it."""
         try:
             raws = await self._node.getblock_transactions(block)
@@ -268,7 +268,7 @@ class Conflicts:
             return {}
         return {tx.txid: tx for tx in map(Tx.parse, raws[1:])}
 
-    def _hang_on(self, undone: Mapping[Txid, Tx]) -> None:
+    def _watch_undone_inputs(self, undone: Mapping[Txid, Tx]) -> None:
         """Watch the inputs of undone transactions on which a watched transaction depends."""
         for family, watched in self._watched.items():
             queue = [outpoint for outpoint in watched.paths if outpoint.txid in undone]
@@ -284,7 +284,9 @@ class Conflicts:
                     if txin.outpoint.txid in undone:
                         queue.append(txin.outpoint)
 
-    async def _look_in(self, height: int, block: BlockHash, families: Collection[Family]) -> None:
+    async def _scan_block(
+        self, height: int, block: BlockHash, families: Collection[Family]
+    ) -> None:
         """Show the enclave the spends in a block that concern these transactions."""
         if not families:
             return
@@ -294,17 +296,17 @@ class Conflicts:
         size = sum(map(len, raws))
         txs = await off_loop(size, lambda: [Tx.parse(raw) for raw in raws])
         # Requests may change the watched transactions, so only this event loop reads them.
-        spends = self._spends(txs, set(families))
+        spends = self._find_spends(txs, set(families))
         # Even a small block can conflict with thousands of watched transactions.
         work = sum(size + sum(map(len, path)) for _, _, path in spends)
-        for frame, batch in await off_loop(work, _frames, block, raws, txs, spends):
-            if not await self._report(frame, block) and len(batch) > 1:
+        for frame, batch in await off_loop(work, _build_frames, block, raws, txs, spends):
+            if not await self._report_spend(frame, block) and len(batch) > 1:
                 for spend in batch:  # one bad path must not hide the other conflicts
-                    ((alone, _),) = await off_loop(size, _frames, block, raws, txs, [spend])
-                    await self._report(alone, block)
+                    ((alone, _),) = await off_loop(size, _build_frames, block, raws, txs, [spend])
+                    await self._report_spend(alone, block)
             self._found.update({family: height for _, family, _ in batch})
 
-    async def _report(self, frame: Frame, block: BlockHash) -> bool:
+    async def _report_spend(self, frame: Frame, block: BlockHash) -> bool:
         """Send the enclave a spend in a block. Returns whether the enclave accepted it."""
         try:
             (await self._enclave.ask(frame)).unwrap()
@@ -315,23 +317,23 @@ class Conflicts:
             return False
         return True
 
-    def _spends(self, txs: Sequence[Tx], families: set[Family]) -> list[Spend]:
-        found = []
+    def _find_spends(self, txs: Sequence[Tx], families: set[Family]) -> list[Spend]:
+        spends = []
         for index, tx in enumerate(txs):
             hits = [txin.outpoint for txin in tx.inputs if txin.outpoint in self._index]
             if not hits:
                 continue
-            own, raw, told = family_of(self._network.id, tx), tx.serialize_unsigned(), set[Family]()
+            own, raw, seen = family_of(self._network.id, tx), tx.serialize_unsigned(), set[Family]()
             for outpoint in hits:
-                for family in sorted((self._index[outpoint] & families) - told):
+                for family in sorted((self._index[outpoint] & families) - seen):
                     path = self._watched[family].paths[outpoint]
                     if path and family != own and path[0] == raw:
                         continue  # an ancestor of the watched transaction has confirmed
-                    told.add(family)
-                    found.append((index, family, () if family == own else path))
-        return found
+                    seen.add(family)
+                    spends.append((index, family, () if family == own else path))
+        return spends
 
-    async def _gone(self, watched: Watched) -> bool:
+    async def _may_be_spent(self, watched: Watched) -> bool:
         """Whether a block may have spent one of the transaction's inputs already.
 
         That is so if a coin that it spends is missing from the UTXO set, unless the parent that
@@ -361,7 +363,7 @@ class Conflicts:
                 del self._index[outpoint]
 
 
-def _frames(
+def _build_frames(
     block: BlockHash, raws: Sequence[bytes], txs: Sequence[Tx], spends: Sequence[Spend]
 ) -> list[tuple[Frame, list[Spend]]]:
     """The frames that prove these spends to the enclave, each with the spends that it reports.
@@ -371,7 +373,7 @@ def _frames(
     """
     txids, sent = [tx.txid for tx in txs], set[tuple[bytes, ...]]()
     proofs = prove_inclusions(block, txids, {index for index, _, _ in spends}, raws[0])
-    found: list[tuple[Frame, list[Spend]]] = []
+    frames: list[tuple[Frame, list[Spend]]] = []
     for index, group in itertools.groupby(spends, key=lambda spend: spend[0]):
         paths = []
         for spend in group:
@@ -380,12 +382,12 @@ def _frames(
             sent.add(path)
         # The frame also holds the spending transaction, and the coinbase as a part of the proof.
         room = min(MAX_BATCH, MAX_BYTES - len(raws[index]) - len(raws[0]))
-        for lost, batch in _batches(paths, room):
-            found.append((spent_frame(raws[index], proofs[index], lost), batch))
-    return found
+        for lost, batch in _batch_paths(paths, room):
+            frames.append((spent_frame(raws[index], proofs[index], lost), batch))
+    return frames
 
 
-def _batches(
+def _batch_paths(
     paths: Iterable[tuple[Spend, tuple[bytes, ...]]], room: int
 ) -> Iterator[tuple[list[bytes], list[Spend]]]:
     """Join paths into lists of at most `MAX_PATH` transactions and `room` bytes, with their spends.
@@ -395,11 +397,11 @@ def _batches(
     """
     lost, batch, size = list[bytes](), list[Spend](), 0
     for spend, path in paths:
-        more = sum(map(len, path))
-        if batch and (len(lost) + len(path) > MAX_PATH or size + more > room):
+        path_size = sum(map(len, path))
+        if batch and (len(lost) + len(path) > MAX_PATH or size + path_size > room):
             yield lost, batch
             lost, batch, size = [], [], 0
         lost += path
         batch.append(spend)
-        size += more
+        size += path_size
     yield lost, batch

@@ -66,66 +66,68 @@ class EndedEpoch:
             self._wait = PAUSE
             return None
         before = status.seats[-2]
-        gathered = Closings(status.scopes[:-1])
+        closings = Closings(status.scopes[:-1])
         for operator in range(len(before.keys)):
-            if (said := await self._told(before, operator)) is not None:
-                gathered.take(said)
-        missing = [seat for seat in range(len(before.keys)) if seat not in gathered.messages]
-        for said in await self._asked(status, missing) if missing else ():
+            if (closing := await self._fetch_stored_closing(before, operator)) is not None:
+                closings.take(closing)
+        missing = [seat for seat in range(len(before.keys)) if seat not in closings.messages]
+        for closing in await self._request_closings(status, missing) if missing else ():
             with suppress(Refused):  # the messages of the other members are still processed
-                (await self._enclave.ask(Frame(EPOCH_CLOSED, said.fields()))).unwrap()
-                gathered.take(said)
-        async with self._members(status) as members:
-            whole = [await self._watch(status, members, lock) for lock in gathered.locks()]
-        if all(whole) and len(gathered.messages) == len(before.keys):
+                (await self._enclave.ask(Frame(EPOCH_CLOSED, closing.fields()))).unwrap()
+                closings.take(closing)
+        async with self._connect_members(status) as members:
+            complete = [
+                await self._watch_decision(status, members, lock) for lock in closings.locks()
+            ]
+        if all(complete) and len(closings.messages) == len(before.keys):
             self._done = status.roster
         self._wait = min(2 * self._wait, LONGEST)
         return self._wait
 
-    async def _watch(self, status: Status, members: Members, lock: Decision) -> bool:
+    async def _watch_decision(self, status: Status, members: Members, lock: Decision) -> bool:
         """Watch for spends of a decision's inputs. Returns whether the enclave has the request."""
-        known = await self._known(lock)
-        if known is None:
+        stored = await self._fetch_decision(lock)
+        if stored is None:
             return True  # a block contains the transaction, or a conflicting one
         start = status.seats[-1].start
         # Try each member's copy: the enclave refuses a request without the ancestor transactions.
-        for request in [known.body] if known.body else await _requests(members, lock):
+        for request in [stored.body] if stored.body else await _fetch_requests(members, lock):
             if await self._conflicts.watch_lock(lock, start, [request]) is None:
                 continue
-            if not known.body:
+            if not stored.body:
                 await self._enclave.ask(vote_frame(request))  # stores the request if it is valid
-                known = await self._known(lock)
-            if known is None or known.body:
+                stored = await self._fetch_decision(lock)
+            if stored is None or stored.body:
                 return True
         await self._conflicts.watch_lock(lock, start)
         return False
 
-    async def _known(self, lock: Decision) -> Blocker | None:
+    async def _fetch_decision(self, lock: Decision) -> Blocker | None:
         """What the enclave has stored about a decision, or None if a block has settled it."""
         reply = await self._enclave.ask(Frame(BODY, bytes(lock.family)))
-        known = None if reply.body is None else Blocker.from_fields(reply.body)
-        return known if known is not None and known.decision else None
+        stored = None if reply.body is None else Blocker.from_fields(reply.body)
+        return stored if stored is not None and stored.decision else None
 
     @asynccontextmanager
-    async def _members(self, status: Status) -> AsyncIterator[Members]:
+    async def _connect_members(self, status: Status) -> AsyncIterator[Members]:
         """Connections to the current members. A member that times out is not asked again."""
-        now = status.seats[-1]
-        async with self._peers.ranked(now.keys) as every:
-            yield Members.of(now, every, status)
+        seat = status.seats[-1]
+        async with self._peers.ranked(seat.keys) as transport:
+            yield Members.of(seat, transport, status)
 
-    async def _told(self, before: EpochSeat, operator: int) -> Closing | None:
-        asked = Frame(EPOCH_TOLD, [operator, before.roster.serialize()])
-        said = (await self._enclave.ask(asked)).unwrap()
-        return None if said is None else Closing.from_fields(said)
+    async def _fetch_stored_closing(self, before: EpochSeat, operator: int) -> Closing | None:
+        frame = Frame(EPOCH_TOLD, [operator, before.roster.serialize()])
+        body = (await self._enclave.ask(frame)).unwrap()
+        return None if body is None else Closing.from_fields(body)
 
-    async def _asked(self, status: Status, missing: list[int]) -> list[Closing]:
+    async def _request_closings(self, status: Status, missing: list[int]) -> list[Closing]:
         before, now = status.seats[-2:]
         silent = [before.keys[rank] for rank in missing]
         async with self._peers.ranked(silent) as some, self._peers.ranked(now.keys) as every:
-            asked = Members.of(before, some, status, [rank + 1 for rank in missing])
-            return await ask_to_close(asked, Members.of(now, every, status), before.roster)
+            old_members = Members.of(before, some, status, [rank + 1 for rank in missing])
+            return await ask_to_close(old_members, Members.of(now, every, status), before.roster)
 
 
-async def _requests(members: Members, lock: Decision) -> list[bytes]:
-    said = await members.ask(Frame(BODY, bytes(lock.family)), Blocker.from_fields)
-    return list({each.body for each in said.values() if each.body})
+async def _fetch_requests(members: Members, lock: Decision) -> list[bytes]:
+    replies = await members.ask(Frame(BODY, bytes(lock.family)), Blocker.from_fields)
+    return list({each.body for each in replies.values() if each.body})

@@ -30,7 +30,7 @@ class OldEnclave:
 
     async def run(self) -> None:
         """Run the background loops until cancelled."""
-        await asyncio.gather(self._conflicts.run(), self._ended.run(), self._resume())
+        await asyncio.gather(self._conflicts.run(), self._ended.run(), self._rewatch_journal())
 
     async def before(self, frame: Frame) -> None:
         """Report new conflicts before a request for a vote. Raises `Refused` for a false one."""
@@ -53,7 +53,7 @@ class OldEnclave:
             request = REQUESTS[frame.kind](frame.body)
             await self._conflicts.watch(request, late=late, decided=decided)
 
-    async def _resume(self) -> None:
+    async def _rewatch_journal(self) -> None:
         """After a restart, watch the transactions in the journal again.
 
         The enclave needs the header of a block with a conflict, so this method first waits until

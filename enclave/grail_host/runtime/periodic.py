@@ -32,6 +32,6 @@ async def run_periodically(
             if str(exc) != last_error:
                 last_error = str(exc)
                 log.log(choose_log_level(exc), "%s: %s", label, last_error)
-        except Exception:  # a bug: the host continues, and calls `look` again
+        except Exception:  # a bug: the host continues, and calls `poll` again
             log.exception("%s", label)
         await asyncio.sleep(wait * random.SystemRandom().uniform(1, 1 + spread))

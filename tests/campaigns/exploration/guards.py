@@ -87,7 +87,7 @@ RULES: dict[str, Rule] = {
         (
             (
                 certificates.check_locks,
-                "found is None or told.outpoint not in found.outpoints or found.ballot >= promised",
+                "lock is None or entry.outpoint not in lock.outpoints or lock.ballot >= promised",
                 "False",
             ),
         ),
@@ -96,7 +96,7 @@ RULES: dict[str, Rule] = {
     "3: a decision that is shown has a quorum's votes": Rule(
         (
             (
-                Acceptor._permitted,
+                Acceptor._check_promises,
                 "proven(self.scopes, votes)",
                 "Decision(self.scope.epoch, name.round, name.family, votes[0].outpoints, votes)",
             ),
@@ -104,39 +104,39 @@ RULES: dict[str, Rule] = {
         _network("-A"),
     ),
     "2: promise what is above all promises": Rule(
-        ((Acceptor.promise, "place.promised >= ballot", "False"),), _network("AB")
+        ((Acceptor.promise, "state.promised >= ballot", "False"),), _network("AB")
     ),
     "2: a promise tells the locks": Rule(
         ((Acceptor.promise, "None if lock is None else lock.name", "None"),), _network("A")
     ),
     "4: lock nothing below a promise": Rule(
-        ((Acceptor.lock, "place.promised > ballot", "False"),), _network("A")
+        ((Acceptor.lock, "state.promised > ballot", "False"),), _network("A")
     ),
     "4: a lock gives way to a higher decision": Rule(
-        ((Acceptor.lock, "place.promised > ballot", "place.lock not in (None, proposal.family)"),),
+        ((Acceptor.lock, "state.promised > ballot", "state.lock not in (None, proposal.family)"),),
         _network("A", live=True, **FOUR),
         "cannot be",
     ),
     "4: lock all outpoints at once": Rule(
-        ((Memory.lock, "for place in places:", "for place in places[:1]:"),),
+        ((Memory.lock, "for state in places:", "for state in places[:1]:"),),
         _network("A", spends={"A": "ab", "B": "bc"}),
     ),
     "5: a package is of one ballot": Rule(
         (
-            (certificates._same_ballot, "len(rounds) != 1", "False"),
-            (Acceptor.check_package, "lock.ballot != wanted", "lock.family != proposal.family"),
+            (certificates._require_same_ballot, "len(rounds) != 1", "False"),
+            (Acceptor.check_package, "lock.ballot != expected", "lock.family != proposal.family"),
         ),
         _network("ABA", script=LOCKS_IN_TWO_ROUNDS, **FOUR),
     ),
-    "the vote is sealed": Rule(((stored._place, "place.voted", "None"),), _network("A")),
+    "the vote is sealed": Rule(((stored._encode_state, "state.voted", "None"),), _network("A")),
     "the promise is sealed": Rule(
-        ((stored._place, "*place.promised", "0, Family(bytes(32))"),), _network("A")
+        ((stored._encode_state, "*state.promised", "0, Family(bytes(32))"),), _network("A")
     ),
-    "the lock is sealed": Rule(((stored._place, "place.lock)", "None)"),), _network("A")),
+    "the lock is sealed": Rule(((stored._encode_state, "state.lock)", "None)"),), _network("A")),
     "what was forgotten counts as promised": Rule(
         (
             (
-                Memory._tidy,
+                Memory._evict_oldest,
                 """- MAX_PLACES))):
         promised = self.outpoints.pop(outpoint).promised
         self.forgotten = max(self.forgotten, promised, AFTER_ROUND_0)
@@ -166,12 +166,12 @@ RULES: dict[str, Rule] = {
         "cannot be signed after a block",
     ),
     "key: delete earlier shares when all hold the new one": Rule(
-        ((GroupKeys.forget, "signatures, len(now.keys)", "signatures, 0"),),
+        ((GroupKeys.forget, "signatures, len(current.keys)", "signatures, 0"),),
         partial(Shares, "1 carrier", (1, 0), live=False),
         "nobody can sign any more",
     ),
     "key: a new share does not take the place of the last one": Rule(
-        ((GroupKeys.take, "(*known, share)", "(share,)"),),
+        ((GroupKeys.take, "(*stored_shares, share)", "(share,)"),),
         partial(Shares, "2 carriers", (2, 0), lost=False, live=False),
         "cannot any more",
     ),

@@ -180,7 +180,7 @@ class Shares:
             cells = []
             for pair in PAIRS.values():
                 keys = GroupKeys(pair, b"network", b"configuration")
-                keys.settle(group.key)
+                keys.set_group_key(group.key)
                 if pair.public in TERMS[0].keys:
                     share: Any = Share(TERMS[0].seat(pair.public), group)
                     keys._shares[TERMS[0]] = (share,)

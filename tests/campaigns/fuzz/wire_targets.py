@@ -223,7 +223,7 @@ def socket(raw: bytes) -> None:
         reader.feed_eof()
         server = Server(None, answer)  # type: ignore[arg-type]
         try:
-            while await server._one(reader, line):  # type: ignore[arg-type]
+            while await server._serve_frame(reader, line):  # type: ignore[arg-type]
                 pass
         except (OSError, EOFError, TimeoutError, InvalidInput):
             pass

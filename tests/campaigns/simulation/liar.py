@@ -81,7 +81,7 @@ def _proposals() -> tuple[Proposal, ...]:
 
 @per_crew
 def _handlers() -> Mapping[str, Any]:
-    return Enclave(market().world.configuration, crew().keys[0])._all_handlers()
+    return Enclave(market().world.configuration, crew().keys[0])._build_handlers()
 
 
 def _refused(_body: object) -> None:

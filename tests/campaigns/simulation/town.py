@@ -47,12 +47,12 @@ def settled(peers: AttestedPeers, operator: int, began: float) -> None:
     """Let an enclave know what its like in the town does; `began` is what its own clock shows."""
     like = town().stations[operator].enclave._peers
     assert like is not None
-    pulse = _apart(like._pulse)
-    pulse.clock = peers._pulse.clock
+    pulse = _apart(like._liveness)
+    pulse.clock = peers._liveness.clock
     for known in (pulse._sent, pulse._alive):
         for name in known:
             known[name] += began  # type: ignore[index]
-    peers._texts, peers._pulse = _apart(like._texts), pulse
+    peers._texts, peers._liveness = _apart(like._texts), pulse
 
 
 def _apart(thing: T) -> T:

@@ -64,19 +64,19 @@ def a_coin_under_a_relative_lock(scene: Scene) -> SigningRequest:
     return heist.requested(replace(built, tx=locked))
 
 
-_prevout = request_rules._prevout
+_find_prevout = request_rules._find_prevout
 
 
 def any_prevout(index: int, txin: TxIn, items: dict, claimed: TxOut | None) -> TxOut:
     """Believes what the request says that an input spends."""
-    return claimed or _prevout(index, txin, items, claimed)
+    return claimed or _find_prevout(index, txin, items, claimed)
 
 
 @attack(
     "PrevoutMismatch",
     "S2",
     gains="Mallory: a decided transaction that can never confirm keeps the port busy",
-    out=patched(request_rules, "_prevout", any_prevout),
+    out=patched(request_rules, "_find_prevout", any_prevout),
 )
 def a_coin_said_to_be_larger(scene: Scene) -> SigningRequest:
     coin = scene.give(MALLORY, 2_000)

@@ -24,8 +24,8 @@ RAISERS = {
     "RequestRule",
     "SpellIncorrect",
     "Blocker",
-    "_blocked_by",
-    "_told",
+    "_report_conflict",
+    "_build_blocker",
     "refuse",
     "rule",
 }

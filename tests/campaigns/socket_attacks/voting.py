@@ -171,7 +171,7 @@ def a_round_opened_by_the_wrong_operator(scene: Scene) -> Target:
     "RoundTooFar",
     "S16",
     gains="Mallory, an operator: opens a round so high that nobody can ever open a higher one",
-    out=patched(Acceptor, "_highest_round", answering(1 << 30)),
+    out=patched(Acceptor, "_get_highest_round", answering(1 << 30)),
 )
 def a_round_that_is_out_of_reach(scene: Scene) -> Target:
     request = Rivals.of(scene).first
@@ -227,7 +227,7 @@ def a_ballot_without_the_decision_that_its_promises_name(scene: Scene) -> Target
     "BallotBlocked",
     "S16",
     gains="Mallory: gets votes for her rival, though a quorum may have signed the first",
-    out=patched(certificates, "_highest_locks", answering({})),
+    out=patched(certificates, "_find_highest_locks", answering({})),
 )
 def a_ballot_against_a_locked_decision(scene: Scene) -> Target:
     rivals = Rivals.of(scene)
@@ -297,7 +297,7 @@ def an_enclave_that_is_behind_its_voters(scene: Scene) -> Target:
     "AnchorContradicted",
     "G13",
     gains="Mallory: builds on a transaction that a quorum signed by mistake",
-    out=patched(Audit, "require_none", answering()),
+    out=patched(Audit, "require_no_alarm", answering()),
 )
 def a_request_after_the_alarm(scene: Scene) -> Target:
     def alarmed(enclave: Enclave) -> None:

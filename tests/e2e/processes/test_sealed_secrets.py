@@ -14,7 +14,7 @@ from grail.codec import decode
 from grail_devnet.aws.kms_keys import KmsKey
 from grail_devnet.devnet import Devnet
 from grail_enclave.group.group_key import SHARES
-from grail_enclave.sealed.sealed_start import IDENTITY, _context
+from grail_enclave.sealed.sealed_start import IDENTITY, _build_kms_context
 from grail_enclave.sealed.sealing import KEY, MAX_SEALED, SealedKey, Sealing
 from grail_host.storage.record_store import open_store
 
@@ -29,11 +29,11 @@ def sealed(net: Devnet, operator: str) -> tuple[bytes, dict[bytes, bytes]]:
     network, known = net.configuration.network.id, SealedKey.parse(rows[KEY])
     asked = {
         "CiphertextBlob": base64.b64encode(known.wrapped),
-        "EncryptionContext": _context(network, known.operator),
+        "EncryptionContext": _build_kms_context(network, known.operator),
     }
     (key,) = KmsKey.load_operator_keys(net.folder.kms, operator)
     data_key = base64.b64decode(key._decrypt_data_key(asked, None)["Plaintext"])
-    return data_key, Sealing(network, known.operator, data_key).opened(rows.items())
+    return data_key, Sealing(network, known.operator, data_key).decrypt_rows(rows.items())
 
 
 def secrets_of(net: Devnet, operator: str) -> Iterator[bytes]:

@@ -59,7 +59,7 @@ def app(local: LocalConnection) -> Any:
 
 def coins_read(call: Callable[[], object]) -> list[Any]:
     """The coins that a call reads from the index of unspent outputs, each as often as it is read."""
-    read, left = list[Any](), MempoolCharms._left
+    read, left = list[Any](), MempoolCharms._iter_unspent
 
     def counted(view: MempoolCharms, *found: Any) -> Iterator[Any]:
         for outpoint, coin in left(view, *found):
@@ -67,7 +67,7 @@ def coins_read(call: Callable[[], object]) -> list[Any]:
             yield outpoint, coin
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(MempoolCharms, "_left", counted)
+        patch.setattr(MempoolCharms, "_iter_unspent", counted)
         call()
     return read
 

@@ -33,7 +33,7 @@ def test_requests_and_audits_have_the_history_of_change_only_for_enclaves_that_d
 ) -> None:
     """A stored network goes on with the enclaves that it was made with, until it is upgraded."""
     if earlier:
-        monkeypatch.setattr(History, "_is_past", lambda *_: False)
+        monkeypatch.setattr(History, "_is_uncovered", lambda *_: False)
     with grail.local(proofs=False) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
         open_pool(net, bob)
@@ -107,10 +107,10 @@ def test_one_earlier_enclave_gets_the_history_of_change_while_another_operator_f
             alice.issue(1, name)
         net.mine()
         failing, *_, old = net.network.operators
-        cache, is_past = old.line.enclave.trusted_state().verdicts, History._is_past
+        cache, is_past = old.line.enclave.trusted_state().verdicts, History._is_uncovered
         monkeypatch.setattr(
             History,
-            "_is_past",
+            "_is_uncovered",
             lambda own, at: own._trusted.verdicts is not cache and is_past(own, at),
         )
         if fault == "is down":

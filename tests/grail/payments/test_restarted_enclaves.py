@@ -52,7 +52,7 @@ def test_a_refused_parent_that_the_quorum_has_signed_is_shown_again(alice, reque
 def test_a_refused_parent_that_no_quorum_has_signed_ends_the_call(alice, requests, monkeypatch):
     def refuses_an_unsigned_ancestor(self, _):
         unsigned = next(txid for txid, item in self._items.items() if item.prevouts is None)
-        raise history._unsafe(unsigned, "no quorum has signed it")
+        raise history._unsafe_parent_error(unsigned, "no quorum has signed it")
 
     monkeypatch.setattr(history.History, "unconfirmed", refuses_an_unsigned_ancestor)
     with pytest.raises(QuorumNotReached) as refused:

@@ -18,8 +18,8 @@ def test_a_stranger_s_many_inputs_from_one_parent_cost_linear_time(monkeypatch) 
     plain, spell = TxOut(330, b"\x51"), TxOut(0, op_return(b"spell"))
     parent = Tx(2, (TxIn(OutPoint(Txid(bytes(32)), 0)),), (plain,) * count)
     inputs = tuple(TxIn(OutPoint(parent.txid, n)) for n in range(count))
-    says = envelope._says_spell
-    monkeypatch.setattr(envelope, "_says_spell", lambda raw: looked.append(raw) or says(raw))
+    says = envelope._has_spell_marker
+    monkeypatch.setattr(envelope, "_has_spell_marker", lambda raw: looked.append(raw) or says(raw))
     assert tx_filter.select_relevant_txs(
         [parent, Tx(2, inputs, (plain,))], (), {parent.txid: parent}
     ) == [0]

@@ -100,7 +100,7 @@ def test_aws_own_client_understands_it(service, key):
 def test_P22_who_has_the_account_and_its_credentials_gets_no_data_key(service, authority, key):
     client = aws(service, key)
     with enclave(service, authority, key) as ours:
-        _, wrapped = ours.new(module(authority), CONTEXT)
+        _, wrapped = ours.generate_data_key(module(authority), CONTEXT)
     for call in (
         lambda: client.generate_data_key(KeyId=key.arn, KeySpec="AES_256"),
         lambda: client.decrypt(KeyId=key.arn, CiphertextBlob=wrapped, EncryptionContext=CONTEXT),
@@ -120,13 +120,13 @@ def test_a_call_by_another_account_is_refused(service, key):
 def test_a_data_key_comes_back_to_the_next_enclave_of_the_same_build(service, authority, key):
     with enclave(service, authority, key) as ours:
         ours.check([IMAGE.hex()])
-        data_key, wrapped = ours.new(module(authority), CONTEXT)
+        data_key, wrapped = ours.generate_data_key(module(authority), CONTEXT)
     with enclave(service, authority, key) as ours:
-        assert ours.opened(module(authority), wrapped, CONTEXT) == data_key
+        assert ours.unwrap_data_key(module(authority), wrapped, CONTEXT) == data_key
         with pytest.raises(Unavailable, match="InvalidCiphertext"):
-            ours.opened(module(authority), wrapped, {**CONTEXT, "grail:operator": "02"})
+            ours.unwrap_data_key(module(authority), wrapped, {**CONTEXT, "grail:operator": "02"})
         with pytest.raises(Unavailable, match="AccessDenied"):
-            ours.opened(module(authority, bytes([7]) * 48), wrapped, CONTEXT)
+            ours.unwrap_data_key(module(authority, bytes([7]) * 48), wrapped, CONTEXT)
         with pytest.raises(InvalidInput, match="a policy for the build"):
             ours.check(["00" * 48])
     assert data_key not in wrapped

@@ -279,11 +279,11 @@ def test_R18_who_was_expelled_has_no_vote() -> None:
     """The proof of its guilt travels by gossip; then its vote makes no quorum with the others'."""
     world, towns = deployed(World.begun(4, 3))
     peers, liar = towns.stations[0].enclave._peers, towns.stations[3]
-    pulse = liar.enclave._peers._pulse
+    pulse = liar.enclave._peers._liveness
     said = pulse.newest(liar.key.public)
     other = replace(said, roster=bytes(32)).signed(liar.key, pulse.ground)
     for each in (said, other):
-        peers._pulse.take(each)
+        peers._liveness.take(each)
     towns.ticks(3)
     request = world.request(world.peg_in(*world.paid()))
     enclaves = [station.enclave for station in towns.stations]
@@ -346,10 +346,12 @@ def test_R10_news_of_another_roster_cut_no_link() -> None:
     towns.start()
     ahead = towns.stations[3]
     peers = ahead.enclave._peers
-    said = peers._pulse.newest(ahead.key.public)
-    odd = replace(said, roster=bytes([5]) * 32, count=10**6).signed(ahead.key, peers._pulse.ground)
+    said = peers._liveness.newest(ahead.key.public)
+    odd = replace(said, roster=bytes([5]) * 32, count=10**6).signed(
+        ahead.key, peers._liveness.ground
+    )
     stranger = KeyPair.generate()
-    strange = replace(odd, key=stranger.public).signed(stranger, peers._pulse.ground)
+    strange = replace(odd, key=stranger.public).signed(stranger, peers._liveness.ground)
     for number in peers._board._open.values():
         peers._board.post(number, Talk(LAST, None, (odd, strange)).serialize())
     towns.ticks(3)

@@ -56,7 +56,7 @@ def test_A16_a_build_is_dropped_with_those_who_run_it() -> None:
         station.enclave._peers.check_next(after.roster)
     assert towns.tick(0).links == 7
     for station in kept:
-        station.enclave._peers.settle([first.roster, after.roster])
+        station.enclave._peers.follow_rosters([first.roster, after.roster])
     for at in range(6):
         assert (towns.tick(at).links, len(towns.shown(at).sights)) == (5, 6)
     refused("PcrUnaccepted", towns.dial, 7, 0)
@@ -118,7 +118,7 @@ def exchanged(
     state = rulers[-1]
     seats = [each for each in state.seats if each.key != leaving.key.public] + [seat(new)]
     after = towns.following(state, seats)
-    new.enclave._peers.settle([each.roster for each in rulers])
+    new.enclave._peers.follow_rosters([each.roster for each in rulers])
     at = towns.stations.index(new)
     towns.say(state, [at])
     towns.say(after, range(at))
@@ -199,10 +199,10 @@ def test_R18_a_liar_gets_no_seat_in_the_next_roster() -> None:
     towns = Towns.of()
     first = towns.start()
     peers, liar = towns.stations[0].enclave._peers, towns.stations[1]
-    pulse = liar.enclave._peers._pulse
+    pulse = liar.enclave._peers._liveness
     said = pulse.newest(liar.key.public)
     for each in (said, replace(said, roster=bytes(32)).signed(liar.key, pulse.ground)):
-        peers._pulse.take(each)
+        peers._liveness.take(each)
     after = towns.following(first, first.seats, images=BOTH)
     towns.say(after)
     assert refused("NotMember", peers.check_next, after.roster).got == str(liar.key.public)

@@ -102,9 +102,9 @@ class Handover:
     def __init__(self) -> None:
         self.before = made()
         self.after = [*self.before[1:], *members(PAIRS[3:])]
-        ((self.group, _),) = self.before[0].held(NOW, 0)
+        ((self.group, _),) = self.before[0].confirm_shares(NOW, 0)
         for each in (*self.before, *self.after):
-            each.settle(self.group.key)
+            each.set_group_key(self.group.key)
         self.firsts = [each.join(NEXT, self.group) for each in self.after]
         self.dealt = [
             each.pass_on(self.group, NEXT, self.firsts, NEXT.keys) for each in self.before
@@ -140,7 +140,7 @@ def test_F16_a_share_of_a_roster_that_was_not_seen_yet_stays() -> None:
     """The words of the roster before arrive late, at a member that has a newer share already."""
     one = Handover()
     one.taken(one.dealt[:2])
-    words = [signature for each in one.before for _, signature in each.held(NOW, 0)]
+    words = [signature for each in one.before for _, signature in each.confirm_shares(NOW, 0)]
     for each in one.after[:2]:
         each.forget([NOW], one.group, words)
         assert each.share(NOW) is not None
@@ -151,7 +151,7 @@ def test_F16_the_word_of_an_earlier_epoch_deletes_nothing() -> None:
     """The same members follow again, when their shares of then are long deleted."""
     one = Handover()
     one.taken(one.dealt[:2])
-    words = [signature for each in one.before for _, signature in each.held(NOW, 0)]
+    words = [signature for each in one.before for _, signature in each.confirm_shares(NOW, 0)]
     for each in one.after:
         with pytest.raises(Refused) as exc:
             each.forget([NOW, NEXT, NOW], one.group, words)
@@ -163,7 +163,7 @@ def test_F16_what_a_share_was_sealed_to_goes_with_it() -> None:
     """Else whoever kept the messages, and reads an enclave's memory later, has the share again."""
     one = Handover()
     one.taken(one.dealt[:2])
-    words = [signature for each in one.before for _, signature in each.held(NOW, 1)]
+    words = [signature for each in one.before for _, signature in each.confirm_shares(NOW, 1)]
     for each in one.after:
         assert each._joining
         each.forget([NEXT, NOW], one.group, words)
@@ -174,13 +174,13 @@ def test_F17_a_key_that_is_settled_is_the_only_one() -> None:
     """A host makes a key of its own and has it passed on: nobody joins, deals, takes or forgets."""
     one = Handover()
     other = own_key(PAIRS[0])
-    ((group, _),) = other.held(KeyTerms((PAIRS[0].public,), 1), 0)
+    ((group, _),) = other.confirm_shares(KeyTerms((PAIRS[0].public,), 1), 0)
     words = [b""] * len(NEXT.keys)
     for each in one.before[1:]:
         for act in (
             lambda each=each: each.join(NEXT, group),
             lambda each=each: each.pass_on(group, NEXT, one.firsts, NEXT.keys),
-            lambda each=each: each.require_held(NEXT, 1, group, words, 0),
+            lambda each=each: each.require_confirmations(NEXT, 1, group, words, 0),
             lambda each=each: each.forget([NOW, NEXT], group, words),
         ):
             with pytest.raises(Refused) as exc:
@@ -196,7 +196,7 @@ def test_F17_a_key_is_settled_over_a_restart() -> None:
     """Before the chain is shown again a host has a moment in which to make another one."""
     records = Records()
     first = GroupKeys(PAIRS[0], b"network", b"configuration", records)
-    first.settle(PAIRS[1].public)
+    first.set_group_key(PAIRS[1].public)
     again = GroupKeys(PAIRS[0], b"network", b"configuration", Records(dict(records.items())))
     with pytest.raises(Refused, match="RosterFixed"):
         again.begin(NOW)
@@ -205,9 +205,9 @@ def test_F17_a_key_is_settled_over_a_restart() -> None:
 def test_F17_one_member_cannot_deal_the_key_as_if_it_were_a_quorum() -> None:
     """It names the right key, in a group of quorum 1 that never was: its part alone would do."""
     liar, receivers = own_key(PAIRS[0]), members(PAIRS[1:])
-    ((group, _),) = liar.held(KeyTerms((PAIRS[0].public,), 1), 0)
+    ((group, _),) = liar.confirm_shares(KeyTerms((PAIRS[0].public,), 1), 0)
     for each in (liar, *receivers):
-        each.settle(group.key)
+        each.set_group_key(group.key)
     firsts = [each.join(NEXT, group) for each in receivers]
     dealt = [liar.pass_on(group, NEXT, firsts, NEXT.keys)]
     for each in receivers:

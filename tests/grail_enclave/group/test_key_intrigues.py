@@ -57,7 +57,7 @@ class Schemer:
         self.forger = GroupKeys(self.own, self.world.network.id, policy)
         self.forger.deal([self.forger.begin(only)])
         self.false = self.forger.finish([b""])
-        self.forger.settle(self.false.key)
+        self.forger.set_group_key(self.false.key)
 
     def some(self, pool: list[Any]) -> Any:
         """Mostly the newest of a kind."""

@@ -295,7 +295,7 @@ def test_one_user_who_asks_for_keys_pushes_out_nobodys_question(
     """As many as a host passes on for one requester while somebody looks for his passkey."""
     visit, entries = Visit(enclaves[0]), enclaves[0]._entries
     for _ in range(6_000 * 2):
-        entries.draw()
+        entries.create_one_time_key()
     visit.ask(entry(world)).unwrap()
 
 

@@ -41,7 +41,7 @@ class Handover:
         ]
         ((self.group, _),) = self.members[0][frames.KEY_GROUP](self.now.fields())
         for each in ranked:  # as once a deploy is on record
-            each._keys.settle(GroupKey.parse(self.group).key)
+            each._keys.set_group_key(GroupKey.parse(self.group).key)
         join = [self.next.fields(), self.group]
         self.firsts = [each[frames.KEY_JOIN](join) for each in self.members]
 
@@ -71,7 +71,7 @@ def test_F17_who_shows_nothing_that_holds_gets_nothing() -> None:
     """No document, another member's, one for another message, one that is too old."""
     made = Handover(Towns.of())
     other = SignedFirst.from_fields(made.firsts[1]).document
-    for document in (b"", b"junk", other, made.peers[0].show(b"another message")):
+    for document in (b"", b"junk", other, made.peers[0].attest_message(b"another message")):
         made.shown(0, document)
         # What it deals to itself is never asked of anybody.
         assert made.parts()[0] in ([], [1])

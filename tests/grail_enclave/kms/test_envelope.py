@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from grail.errors import DecodeError
 from grail_devnet.aws.envelope_writer import encrypt_envelope
-from grail_enclave.kms.envelope import opened, read
+from grail_enclave.kms.envelope import decrypt, read
 
 KEY = rsa.generate_private_key(65_537, 2_048)
 OTHER = rsa.generate_private_key(65_537, 2_048)
@@ -35,9 +35,9 @@ def test_real_answers_are_read(vectors, number, content):
 @given(st.binary(max_size=3_000))
 def test_K4_what_was_put_in_comes_out_for_its_key_alone(data):
     raw = encrypt_envelope(data, KEY.public_key())
-    assert opened(raw, KEY) == data
+    assert decrypt(raw, KEY) == data
     with pytest.raises(DecodeError, match="not for this key"):
-        opened(raw, OTHER)
+        decrypt(raw, OTHER)
 
 
 RAW = encrypt_envelope(bytes(32), KEY.public_key())

@@ -200,8 +200,8 @@ def made_up(count: int) -> list[Tx]:
 @pytest.fixture
 def spells_read(monkeypatch: pytest.MonkeyPatch) -> list[Txid]:
     """The transactions whose spells were parsed. One spell can take a third of a second."""
-    read, real = [], spell._parse
-    monkeypatch.setattr(spell, "_parse", lambda tx: read.append(tx.txid) or real(tx))
+    read, real = [], spell._parse_uncached
+    monkeypatch.setattr(spell, "_parse_uncached", lambda tx: read.append(tx.txid) or real(tx))
     return read
 
 

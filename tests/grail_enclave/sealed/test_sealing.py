@@ -25,7 +25,7 @@ def stored(*batches, of=None):
     """What a host has after these changes."""
     rows, seals = {}, of or sealing()
     for batch in batches:
-        for name, value in seals.sealed(batch).items():
+        for name, value in seals.encrypt_changes(batch).items():
             rows.pop(name, None) if value is None else rows.update({name: value})
     return rows
 
@@ -41,11 +41,11 @@ def test_what_was_sealed_opens_in_the_next_process_which_goes_on(batches, later)
     for batch in batches:
         plain |= batch
     rows, again = stored(*batches), sealing()
-    assert again.opened(rows.items()) == {n: v for n, v in plain.items() if v is not None}
-    rows |= again.sealed(later)
+    assert again.decrypt_rows(rows.items()) == {n: v for n, v in plain.items() if v is not None}
+    rows |= again.encrypt_changes(later)
     left = [(name, value) for name, value in rows.items() if value is not None]
     plain |= later
-    assert sealing().opened(left) == {n: v for n, v in plain.items() if v is not None}
+    assert sealing().decrypt_rows(left) == {n: v for n, v in plain.items() if v is not None}
 
 
 @given(st.data())
@@ -57,15 +57,15 @@ def test_P2_a_record_that_was_set_back_deleted_or_hidden_is_noticed(data):
     # The record b was deleted: the host is told so, and may keep it all the same.
     kept = next(iter(set(before) - set(after)))
     honest = {name: value for name, value in now.items() if name != kept}
-    assert sealing().opened(honest.items()) == {b"a": b"2", b"c": b"1"}
+    assert sealing().decrypt_rows(honest.items()) == {b"a": b"2", b"c": b"1"}
     name = data.draw(st.sampled_from(sorted(honest)))
     choices = [None, before.get(name), now.get(kept)]
     forged = data.draw(st.sampled_from([each for each in choices if each != honest[name]]))
     rows = {**honest, name: forged}
     with pytest.raises(DecodeError, match="sealed store"):
-        sealing().opened([(n, v) for n, v in rows.items() if v is not None])
+        sealing().decrypt_rows([(n, v) for n, v in rows.items() if v is not None])
     with pytest.raises(DecodeError, match="sealed store"):
-        sealing().opened(now.items())
+        sealing().decrypt_rows(now.items())
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ def test_P2_a_record_that_was_set_back_deleted_or_hidden_is_noticed(data):
 def test_P3_a_record_of_another_network_operator_or_key_does_not_open(other):
     rows = stored({b"share/1": b"secret"})
     with pytest.raises(DecodeError, match="another operator's or network's"):
-        sealing(**other).opened(rows.items())
+        sealing(**other).decrypt_rows(rows.items())
 
 
 def test_P3_two_records_that_changed_places_do_not_open():
@@ -84,7 +84,7 @@ def test_P3_two_records_that_changed_places_do_not_open():
     one, two = (name for name in rows if name != STATE)
     rows[one], rows[two] = rows[two], rows[one]
     with pytest.raises(DecodeError, match="was changed"):
-        sealing().opened(rows.items())
+        sealing().decrypt_rows(rows.items())
 
 
 def test_P5_no_nonce_comes_twice_when_a_store_is_set_back_a_thousand_times():
@@ -92,8 +92,8 @@ def test_P5_no_nonce_comes_twice_when_a_store_is_set_back_a_thousand_times():
     nonces = set()
     for _ in range(1_000):
         again = sealing()
-        again.opened(rows.items())
-        nonces |= {value[:NONCE] for value in again.sealed({b"a": b"2"}).values()}
+        again.decrypt_rows(rows.items())
+        nonces |= {value[:NONCE] for value in again.encrypt_changes({b"a": b"2"}).values()}
     assert len(nonces) == 2_000
 
 
@@ -107,7 +107,7 @@ def test_P7_names_and_values_are_nowhere_in_clear():
 def test_P6_any_bytes_in_the_store_are_refused_by_a_typed_error(raw, name):
     rows = {**stored({b"a": b"1"}), name: raw}
     with pytest.raises(DecodeError):
-        sealing().opened(rows.items())
+        sealing().decrypt_rows(rows.items())
     with pytest.raises(DecodeError):
         SealedKey.parse(raw)
 

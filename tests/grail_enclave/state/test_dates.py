@@ -124,7 +124,7 @@ def test_R16_a_quorum_corrects_an_own_clock_that_is_off() -> None:
     watch.set(-600)  # its own module lags too: the others are a quorum without it
     station = towns.stations[3]
     station.enclave._peers.dates._clock._readings.clear()
-    station.enclave._peers.dates._next = 0
+    station.enclave._peers.dates._next_request_at = 0
     assert span(station).high < towns.date().timestamp() - 500
     dates = station.enclave._peers.dates
     watch.set(0)
@@ -274,7 +274,7 @@ def test_A11_the_chains_median_raises_the_clock() -> None:
     assert station.enclave._headers.median_time == date + int(CHAIN_AHEAD) - 60 + 6
     assert dates.span.low >= date - E - 1
     dates._clock._readings.clear()
-    dates._next = float("inf")
+    dates._next_request_at = float("inf")
     assert dates.span == Span(date - 60 + 6)
 
 

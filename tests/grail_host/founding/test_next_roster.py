@@ -149,7 +149,7 @@ def test_a_newcomers_wrong_signature_names_its_owner(change):
 
 def test_only_a_member_asks_to_leave(change):
     anyio.run(next_roster.request_removal, change.lines[0])
-    assert change.towns.stations[0].enclave._peers._pulse.leaving
+    assert change.towns.stations[0].enclave._peers._liveness.leaving
     with pytest.raises(InvalidInput):
         anyio.run(next_roster.request_removal, change.lines[EVE])
 

@@ -36,7 +36,7 @@ def put(enclave: Enclave, *entries: Entry) -> None:
 
 
 def kept(enclave: Enclave) -> dict[XOnlyKey, int]:
-    return {owner: each.entry.version for owner, each in enclave._entries._kept.items()}
+    return {owner: each.entry.version for owner, each in enclave._entries._by_owner.items()}
 
 
 def copier(new: Enclave, others: list[Enclave]) -> EntryCopier:
@@ -78,11 +78,11 @@ def test_entries_that_nobody_signed_or_that_never_end(
     put(liar, good)
     forged = Entry(good.owner, 0, READERS, other.sealed)
     monkeypatch.setattr(liar._entries, "get", lambda _: forged)
-    liar._handlers = liar._all_handlers()
+    liar._handlers = liar._build_handlers()
     look_at(liar, new)
     assert kept(new) == {}
-    monkeypatch.setattr(liar._entries, "after", lambda _: [(good.owner, 0)])
-    liar._handlers = liar._all_handlers()
+    monkeypatch.setattr(liar._entries, "list_after", lambda _: [(good.owner, 0)])
+    liar._handlers = liar._build_handlers()
     put(new, good)
     with pytest.raises(DecodeError, match="the list is not sorted"):
         asyncio.run(keystore_copier._list_newer_entries(EnclaveHere(liar).ask, {}))
@@ -112,9 +112,9 @@ def test_a_liars_list_has_an_end(world: World, monkeypatch: pytest.MonkeyPatch) 
         asked.append(after)
         return [(XOnlyKey((int.from_bytes(after, "big") + 1).to_bytes(32, "big")), 0)]
 
-    monkeypatch.setattr(liar._entries, "after", listed)
+    monkeypatch.setattr(liar._entries, "list_after", listed)
     monkeypatch.setattr(liar._entries, "get", lambda _: None if len(asked) < 1_000 else 1 / 0)
-    liar._handlers = liar._all_handlers()
+    liar._handlers = liar._build_handlers()
     look_at(liar, new)
     assert len(asked) == keystore_copier.MAX_PAGES
 
@@ -149,10 +149,10 @@ def test_R14_a_new_member_fetches_all_entries_as_soon_as_its_roster_is_on_record
     monkeypatch.setattr(keystore_copier, "MAX_ENTRIES_PER_SYNC", 2)
     world = replaced.later()
     new, (liar, honest, *_) = world.of(1)[0], world.of(0)
-    after = liar._entries.after
-    monkeypatch.setattr(liar._entries, "after", lambda key: [(o, 9) for o, _ in after(key)])
+    after = liar._entries.list_after
+    monkeypatch.setattr(liar._entries, "list_after", lambda key: [(o, 9) for o, _ in after(key)])
     monkeypatch.setattr(liar._entries, "get", lambda _: None)
-    liar._handlers = liar._all_handlers()
+    liar._handlers = liar._build_handlers()
     copying = copier(new, list(world.lives.values()))
     copying._next_sync_at = float("inf")
     asyncio.run(copying.sync_entries())

@@ -87,7 +87,7 @@ def test_R1_nobody_but_the_operator_makes_up_the_first_roster(host_of, kind):
             assert told["error"] == "OperatorOnly"
             assert "unix socket" in told["hint"]
             assert enclave._members.accepted is None
-            assert enclave._members._vouched is None
+            assert enclave._members._signed_first is None
 
     run(main())
 

@@ -47,7 +47,7 @@ def _held_as_named(kind):
 
 
 FAULTS = {
-    "no order": lambda patch: patch.setattr(signing_rules, "_check_order", lambda *_: None),
+    "no order": lambda patch: patch.setattr(signing_rules, "_check_serial_order", lambda *_: None),
     "a callee's read": lambda p: p.setattr(
         other_apps.OtherApps, "check_stale_reads", lambda *_: None
     ),

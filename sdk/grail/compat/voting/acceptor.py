@@ -167,7 +167,7 @@ class Acceptor(voting.Acceptor):
         The list gets shorter when blocks confirm some of the locked transactions.
         """
         if self.closing is None:
-            live = [lock for lock in self.memory.locks.values() if self._stops(lock)]
+            live = [lock for lock in self.memory.locks.values() if self._is_blocking(lock)]
             told = packed(live)
             check_length(told, len(live))
             digest = hashlib.sha256(told).digest()
@@ -219,7 +219,7 @@ class Acceptor(voting.Acceptor):
                 hint="try again: the change of roster takes a few seconds",
             )
 
-    def _stops(self, lock: Decision) -> bool:
+    def _is_blocking(self, lock: Decision) -> bool:
         """Whether a decision's transaction can still confirm, on the chain that a quorum has."""
         known = self.memory.known.get(lock.family)
         return self.log.dead_by(known or voted_for(lock.votes[0])) is None
@@ -250,7 +250,7 @@ def complete(memory: Memory, proposal: Proposal) -> None:
     known = memory.known.get(proposal.family)
     if proposal.family in memory.locks and known is not None and not known.body:
         memory.check_room(proposal)
-        memory._kept(proposal)  # noqa: SLF001 -- this was a method
+        memory._store_proposal(proposal)  # noqa: SLF001 -- this was a method
 
 
 def close(memory: Memory, gone: Iterable[OutPoint], over: Iterable[Family] = ()) -> None:

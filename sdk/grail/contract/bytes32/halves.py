@@ -51,7 +51,7 @@ def _list_high_suffixes(count: int) -> list[str]:
     return [f"high{index if index > 1 else ''}" for index in range(count - 1, 0, -1)]
 
 
-# ---- the fields of coins. `means` has the names of their types, as in a description.
+# ---- the fields of coins. `type_names` has the names of their types, as in a description.
 
 
 def list_high_field_names(name: str, count: int) -> list[str]:

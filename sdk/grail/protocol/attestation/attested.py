@@ -100,7 +100,7 @@ def attested(raw: bytes, root: Root, *, allow_debug: bool = False) -> Attested:
     chain = Chain.read(document.cabundle, document.certificate, root)
     signed.check(chain.leaf.key)
     names = chain.check(document.time)
-    debug = _debug(document.pcrs)
+    debug = _is_debug_mode(document.pcrs)
     if debug and not allow_debug:
         raise AttestationInvalid(
             "DebugMode",
@@ -110,11 +110,11 @@ def attested(raw: bytes, root: Root, *, allow_debug: bool = False) -> Attested:
             hint="start the enclave without --debug-mode, or pass --allow-debug to see the "
             "document anyway",
         )
-    said = {each.name: getattr(document, each.name) for each in fields(document)}
-    return Attested(**said, chain=names, root=root, debug=debug)
+    values = {each.name: getattr(document, each.name) for each in fields(document)}
+    return Attested(**values, chain=names, root=root, debug=debug)
 
 
-def _debug(pcrs: Mapping[int, bytes]) -> bool:
+def _is_debug_mode(pcrs: Mapping[int, bytes]) -> bool:
     missing = [index for index in MEASURED if index not in pcrs]
     if missing:
         raise AttestationInvalid(

@@ -32,24 +32,24 @@ def read_build(path: Path) -> Measurement:
     """Return the measurement of a build. Raises `InvalidInput` if the file has none."""
     try:
         with path.open("rb") as file:
-            begin = file.read(MOST_TEXT)
-            if begin.startswith(MAGIC):
-                raw = begin + file.read(MOST)
+            head = file.read(MOST_TEXT)
+            if head.startswith(MAGIC):
+                raw = head + file.read(MOST)
                 return Measurement(dict(enumerate(registers(sections(raw)))))
-        return Measurement(_listed(begin))
+        return Measurement(_parse_json_pcrs(head))
     except OSError as exc:
         raise InvalidInput(f"{path}: {exc.strerror}", hint="give a file that can be read") from exc
     except (DecodeError, InvalidInput) as exc:
         raise InvalidInput(f"{path}: {exc}", hint=exc.hint) from exc
 
 
-def _listed(raw: bytes) -> dict[int, bytes]:
+def _parse_json_pcrs(raw: bytes) -> dict[int, bytes]:
     """Read PCRs from JSON: `{"0": "..", ..}`, or `{"Measurements": {"PCR0": "..", ..}}`."""
     try:
-        found = json.loads(raw)
-        found = found.get("Measurements", found)
-        named = [(NAME.fullmatch(name), value) for name, value in found.items()]
-        return {int(name[1]): bytes.fromhex(value) for name, value in named if name}
+        document = json.loads(raw)
+        document = document.get("Measurements", document)
+        entries = [(NAME.fullmatch(name), value) for name, value in document.items()]
+        return {int(name[1]): bytes.fromhex(value) for name, value in entries if name}
     except (ValueError, AttributeError, TypeError, RecursionError) as exc:
         raise InvalidInput(
             "got neither an image file nor PCRs",

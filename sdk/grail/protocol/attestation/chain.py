@@ -68,7 +68,7 @@ class ChainLink:
         try:
             self.certificate = x509.load_der_x509_certificate(der)
             self.extensions = self.certificate.extensions
-            self.key = _key(self.certificate, place)
+            self.key = _read_public_key(self.certificate, place)
             self.subject = self.certificate.subject
             self.issuer = self.certificate.issuer
             serial = self.certificate.serial_number
@@ -90,8 +90,8 @@ class ChainLink:
     @property
     def name(self) -> str:
         """The common name of the certificate, or its whole subject if it has no common name."""
-        found = self.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
-        return str(found[0].value) if found else self.subject.rfc4514_string()
+        names = self.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+        return str(names[0].value) if names else self.subject.rfc4514_string()
 
     def check(self, *, signs: bool, below: int, time: datetime) -> None:
         """Check the certificate's period of validity, its extensions and its key usage.
@@ -118,41 +118,41 @@ class ChainLink:
         self._check_usage(signs)
 
     def _check_constraints(self, signs: bool, below: int) -> None:
-        found = self._extension(x509.BasicConstraints)
-        is_authority = found is not None and found.ca
-        if is_authority != signs or found is None:
+        constraints = self._find_extension(x509.BasicConstraints)
+        is_authority = constraints is not None and constraints.ca
+        if is_authority != signs or constraints is None:
             raise AttestationInvalid(
                 "CertificateAuthority",
                 f"{self.place} ({self.name}): its basic constraints do not fit its place in the "
                 "chain",
-                got="no basic constraints" if found is None else f"CA {is_authority}",
+                got="no basic constraints" if constraints is None else f"CA {is_authority}",
                 expected=f"CA {signs}",
             )
-        if signs and found.path_length is not None and found.path_length < below:
+        if signs and constraints.path_length is not None and constraints.path_length < below:
             raise AttestationInvalid(
                 "PathLength",
                 f"{self.place} ({self.name}): too many authorities are below it",
                 got=str(below),
-                expected=f"at most {found.path_length}",
+                expected=f"at most {constraints.path_length}",
             )
 
     def _check_usage(self, signs: bool) -> None:
-        found = self._extension(x509.KeyUsage)
-        if found is None:
-            good = False
+        usage = self._find_extension(x509.KeyUsage)
+        if usage is None:
+            is_allowed = False
         elif signs:
-            good = found.key_cert_sign
+            is_allowed = usage.key_cert_sign
         else:
-            good = found.digital_signature and not found.key_cert_sign
-        if not good:
+            is_allowed = usage.digital_signature and not usage.key_cert_sign
+        if not is_allowed:
             raise AttestationInvalid(
                 "KeyUsage",
                 f"{self.place} ({self.name}): its key usage is wrong",
-                got="no key usage" if found is None else "another usage",
+                got="no key usage" if usage is None else "another usage",
                 expected="signing certificates" if signs else "signing documents only",
             )
 
-    def _extension(self, kind: type[Extension]) -> Extension | None:
+    def _find_extension(self, kind: type[Extension]) -> Extension | None:
         try:
             return self.extensions.get_extension_for_class(kind).value
         except x509.ExtensionNotFound:
@@ -187,19 +187,19 @@ class ChainLink:
                 got=algorithm.dotted_string,
                 expected=SignatureAlgorithmOID.ECDSA_WITH_SHA384.dotted_string,
             )
-        named = self._extension(x509.AuthorityKeyIdentifier)
-        subject = issuer._extension(x509.SubjectKeyIdentifier)
+        authority_id = self._find_extension(x509.AuthorityKeyIdentifier)
+        issuer_id = issuer._find_extension(x509.SubjectKeyIdentifier)
         if (
-            named is not None
-            and named.key_identifier is not None
-            and subject is not None
-            and named.key_identifier != subject.digest
+            authority_id is not None
+            and authority_id.key_identifier is not None
+            and issuer_id is not None
+            and authority_id.key_identifier != issuer_id.digest
         ):
             raise AttestationInvalid(
                 "ChainOrder",
                 f"{self.place} names an issuer key that is not the key of {issuer.place}",
-                got=named.key_identifier.hex(),
-                expected=subject.digest.hex(),
+                got=authority_id.key_identifier.hex(),
+                expected=issuer_id.digest.hex(),
             )
         verify = verify_once if authority else verify_signature
         key = issuer.key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
@@ -213,9 +213,9 @@ class ChainLink:
 
 def verify_signature(key: bytes, signature: bytes, signed: bytes) -> None:
     """Raise `InvalidSignature` unless this P-384 key signed these bytes. The key is in DER form."""
-    read = load_der_public_key(key)
-    assert isinstance(read, ec.EllipticCurvePublicKey)
-    read.verify(signature, signed, ec.ECDSA(SHA384()))
+    public_key = load_der_public_key(key)
+    assert isinstance(public_key, ec.EllipticCurvePublicKey)
+    public_key.verify(signature, signed, ec.ECDSA(SHA384()))
 
 
 @lru_cache(maxsize=MAX_AUTHORITIES)
@@ -229,7 +229,7 @@ def verify_once(key: bytes, signature: bytes, signed: bytes) -> None:
     verify_signature(key, signature, signed)
 
 
-def _key(certificate: x509.Certificate, place: str) -> ec.EllipticCurvePublicKey:
+def _read_public_key(certificate: x509.Certificate, place: str) -> ec.EllipticCurvePublicKey:
     """Return the certificate's key. It must be an uncompressed point of the named curve P-384.
 
     Raises `AttestationInvalid` for any other key (threat A7).
@@ -243,8 +243,8 @@ def _key(certificate: x509.Certificate, place: str) -> ec.EllipticCurvePublicKey
             expected="P-384",
         )
     # Keys with explicit curve parameters are encoded differently, so they are refused here.
-    named = key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
-    if named not in certificate.tbs_certificate_bytes:
+    encoded = key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+    if encoded not in certificate.tbs_certificate_bytes:
         raise AttestationInvalid(
             "CertificateKey",
             f"{place}: its key has the wrong encoding",
@@ -263,12 +263,12 @@ class Chain:
     @classmethod
     def read(cls, cabundle: Sequence[bytes], certificate: bytes, root: Root) -> Chain:
         """Check the root certificate and parse the leaf. Raises `AttestationInvalid`."""
-        found = hashlib.sha256(cabundle[0]).digest()
-        if found != root.sha256:
+        root_hash = hashlib.sha256(cabundle[0]).digest()
+        if root_hash != root.sha256:
             raise AttestationInvalid(
                 "RootUnknown",
                 "the bundle does not begin with the pinned root",
-                got=found.hex(),
+                got=root_hash.hex(),
                 expected=root.sha256.hex(),
                 hint="give the root of the network that made the document; a matching name is not "
                 "enough",
@@ -282,16 +282,16 @@ class Chain:
         the certificate above it. Raises `AttestationInvalid`.
         """
         last = len(self.ders) - 1
-        above: ChainLink | None = None
+        issuer: ChainLink | None = None
         names = []
         for depth, der in enumerate(self.ders):
-            place = "root" if above is None else f"certificate {depth}"
+            place = "root" if issuer is None else f"certificate {depth}"
             link = self.leaf if depth == last else ChainLink(der, place)
-            if above is not None:
-                link.check_issued_by(above, authority=depth < last)
+            if issuer is not None:
+                link.check_issued_by(issuer, authority=depth < last)
             names.append(link.name)
             signs, end = depth < last, link.certificate.not_valid_after_utc
             moment = min(time, end) if signs and names[0] == ROOT_NAME else time
             link.check(signs=signs, below=max(0, last - depth - 1), time=moment)
-            above = link
+            issuer = link
         return tuple(names)

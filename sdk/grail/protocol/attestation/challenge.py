@@ -24,8 +24,8 @@ CHALLENGE: Final = "grail/attestation/challenge/1"
 
 def document_fields(nonce: bytes, claim: Claim) -> tuple[bytes, None, bytes]:
     """Return the `nonce`, `public_key` and `user_data` of the document for a caller's nonce."""
-    named = claim.network + claim.configuration + bytes(claim.key)
-    return tagged_hash(NONCE, nonce), None, tagged_hash(CHALLENGE, named)
+    identity = claim.network + claim.configuration + bytes(claim.key)
+    return tagged_hash(NONCE, nonce), None, tagged_hash(CHALLENGE, identity)
 
 
 def verified(raw: bytes, nonce: bytes, policy: Policy, claim: Claim) -> Attested:
@@ -34,13 +34,13 @@ def verified(raw: bytes, nonce: bytes, policy: Policy, claim: Claim) -> Attested
     The caller must have drawn `nonce` at random, and must not use it again.
     """
     tagged, _, expected = document_fields(nonce, claim)
-    found = answered(raw, tagged, policy)
-    if found.user_data != expected:
+    document = answered(raw, tagged, policy)
+    if document.user_data != expected:
         raise AttestationInvalid(
             "CommitmentWrong",
             "user_data commits to another key, configuration, network or purpose",
-            got="null" if found.user_data is None else found.user_data[:32].hex(),
+            got="null" if document.user_data is None else document.user_data[:32].hex(),
             expected=expected.hex(),
             hint="the host has passed on the document of another enclave",
         )
-    return found
+    return document

@@ -53,7 +53,7 @@ class Span:
     high: float = math.inf
 
     def __str__(self) -> str:
-        return f"{_date(self.low)} to {_date(self.high)} UTC"
+        return f"{_format_date(self.low)} to {_format_date(self.high)} UTC"
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,16 +102,16 @@ class Clock:
         then deleted.
         """
         before = self._readings.get(key) if key == self._own else None
-        if before is not None and not _meet(
+        if before is not None and not _spans_overlap(
             before.span(reading.answered), reading.span(reading.answered)
         ):
             self._readings.clear()
-        full = len(self._readings) >= MAX_READINGS and key not in self._readings
-        if full and key != self._own:
-            strangers = self._readings.keys() - self._members - {self._own}
-            if key not in self._members or not strangers:
+        is_full = len(self._readings) >= MAX_READINGS and key not in self._readings
+        if is_full and key != self._own:
+            non_members = self._readings.keys() - self._members - {self._own}
+            if key not in self._members or not non_members:
                 return
-            del self._readings[min(strangers)]
+            del self._readings[min(non_members)]
         self._readings[key] = reading
 
     def follow_chain(self, median: int) -> None:
@@ -124,18 +124,18 @@ class Clock:
         If too many readings are false, `low` can be higher than `high`.
         """
         now = self._monotonic()
-        told = self._told(now)
+        span = self._estimate_span(now)
         # Ignore the chain if its time is later than the readings allow.
-        below = self._median - CHAIN_AHEAD
-        return Span(max(told.low, below), told.high) if below <= told.high else told
+        earliest = self._median - CHAIN_AHEAD
+        return Span(max(span.low, earliest), span.high) if earliest <= span.high else span
 
-    def _told(self, now: float) -> Span:
+    def _estimate_span(self, now: float) -> Span:
         """Return the span from the members' readings, or else from this enclave's own reading."""
-        counted = [each.span(now) for key, each in self._readings.items() if key in self._members]
-        if len(counted) > 2 * self._liars:
+        spans = [each.span(now) for key, each in self._readings.items() if key in self._members]
+        if len(spans) > 2 * self._liars:
             return Span(
-                sorted((each.low for each in counted), reverse=True)[self._liars],
-                sorted(each.high for each in counted)[self._liars],
+                sorted((each.low for each in spans), reverse=True)[self._liars],
+                sorted(each.high for each in spans)[self._liars],
             )
         own = self._readings.get(self._own)
         return Span() if own is None else own.span(now)
@@ -146,14 +146,18 @@ class Clock:
         The reading of an honest module always passes, because its span and this enclave's span both
         contain the present.
         """
-        found, known = reading.span(self._monotonic()), self.span()
-        if found.high < known.low:
+        claimed, expected = reading.span(self._monotonic()), self.span()
+        if claimed.high < expected.low:
             raise AttestationInvalid(
-                "TimeBehind", "the document is older than its nonce", **_outside(reading, known)
+                "TimeBehind",
+                "the document is older than its nonce",
+                **_describe_mismatch(reading, expected),
             )
-        if found.low > known.high:
+        if claimed.low > expected.high:
             raise AttestationInvalid(
-                "TimeAhead", "the document is dated in the future", **_outside(reading, known)
+                "TimeAhead",
+                "the document is dated in the future",
+                **_describe_mismatch(reading, expected),
             )
 
     @property
@@ -162,20 +166,20 @@ class Clock:
         return self.span().high + CHAIN_AHEAD
 
 
-def _meet(one: Span, two: Span) -> bool:
+def _spans_overlap(one: Span, two: Span) -> bool:
     return one.low <= two.high and two.low <= one.high
 
 
-def _outside(reading: Reading, known: Span) -> dict[str, str]:
+def _describe_mismatch(reading: Reading, expected: Span) -> dict[str, str]:
     return {
-        "got": _date(reading.time),
-        "expected": str(known),
+        "got": _format_date(reading.time),
+        "expected": str(expected),
         "hint": "the expected time comes from the members' security modules; if this machine's "
         "clock is wrong, start the enclave on another instance",
     }
 
 
-def _date(seconds: float) -> str:
+def _format_date(seconds: float) -> str:
     if not 0 <= seconds < 253_402_300_800:  # a calendar has years up to 9999
         return "any time"
     return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M:%S}"

@@ -57,14 +57,14 @@ class Signed:
         message = value_of(raw, "message")
         if not isinstance(message, list) or len(message) != 4:
             raise AttestationInvalid(
-                "CoseShape", "expected an array of four items", got=_kind(message)
+                "CoseShape", "expected an array of four items", got=_format_type(message)
             )
         protected, unprotected, payload, signature = message
         if not isinstance(protected, bytes) or not isinstance(unprotected, dict):
             raise AttestationInvalid(
                 "CoseShape",
                 "the protected header must be a byte string, and the unprotected header a map",
-                got=f"{_kind(protected)} and {_kind(unprotected)}",
+                got=f"{_format_type(protected)} and {_format_type(unprotected)}",
             )
         if unprotected:
             raise AttestationInvalid(
@@ -82,11 +82,11 @@ class Signed:
             )
         if not isinstance(payload, bytes) or not payload:
             raise AttestationInvalid(
-                "CosePayload", "the payload is not in the message", got=_kind(payload)
+                "CosePayload", "the payload is not in the message", got=_format_type(payload)
             )
         if not isinstance(signature, bytes):
             raise AttestationInvalid(
-                "CoseSignature", "the signature is not a byte string", got=_kind(signature)
+                "CoseSignature", "the signature is not a byte string", got=_format_type(signature)
             )
         return cls(payload, signature)
 
@@ -126,5 +126,5 @@ def asn1(signature: bytes) -> bytes:
     return encode_dss_signature(r, s)
 
 
-def _kind(value: object) -> str:
+def _format_type(value: object) -> str:
     return "null" if value is None else type(value).__name__

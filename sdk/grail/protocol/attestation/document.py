@@ -69,7 +69,7 @@ class Document:
 
         Raises `AttestationInvalid` with a rule `Cbor...`, `Field...` or `Pcr...`.
         """
-        fields = value_of(_definite(payload), "payload")
+        fields = value_of(_to_definite_map(payload), "payload")
         if not isinstance(fields, dict):
             raise AttestationInvalid(
                 "FieldType",
@@ -107,14 +107,14 @@ class Document:
         return cls(
             module_id,
             timestamp,
-            _pcrs(fields["pcrs"]),
-            _bytes("certificate", fields["certificate"], 1, MAX_CERTIFICATE),
-            tuple(_bytes("cabundle", each, 1, MAX_CERTIFICATE) for each in bundle),
-            *(_optional(name, fields.get(name)) for name in OPTIONAL),
+            _read_pcrs(fields["pcrs"]),
+            _read_bytes("certificate", fields["certificate"], 1, MAX_CERTIFICATE),
+            tuple(_read_bytes("cabundle", each, 1, MAX_CERTIFICATE) for each in bundle),
+            *(_read_optional_bytes(name, fields.get(name)) for name in OPTIONAL),
         )
 
 
-def _definite(payload: bytes) -> bytes:
+def _to_definite_map(payload: bytes) -> bytes:
     """Return the payload with a definite length for its outermost map."""
     if payload[:1] != _INDEFINITE_MAP:
         return payload
@@ -124,11 +124,11 @@ def _definite(payload: bytes) -> bytes:
     # entries, with null for the empty ones. So read the map as one of nine entries. A map with
     # fewer entries is then refused as truncated, and a map with more entries for its trailing
     # bytes.
-    whole = len(NEEDED) + len(OPTIONAL)
-    return bytes([0xA0 + whole]) + payload[1:-1]
+    field_count = len(NEEDED) + len(OPTIONAL)
+    return bytes([0xA0 + field_count]) + payload[1:-1]
 
 
-def _pcrs(value: Any) -> Mapping[int, bytes]:
+def _read_pcrs(value: Any) -> Mapping[int, bytes]:
     if not isinstance(value, dict) or not 0 < len(value) <= MAX_PCRS:
         raise AttestationInvalid(
             "FieldType", "pcrs is invalid", expected=f"a map of 1 to {MAX_PCRS} PCRs"
@@ -146,20 +146,20 @@ def _pcrs(value: Any) -> Mapping[int, bytes]:
     return MappingProxyType(value)
 
 
-def _optional(name: str, value: Any) -> bytes | None:
-    return None if value is None else _bytes(name, value, 0, MAX_OPTIONAL)
+def _read_optional_bytes(name: str, value: Any) -> bytes | None:
+    return None if value is None else _read_bytes(name, value, 0, MAX_OPTIONAL)
 
 
-def _bytes(name: str, value: Any, least: int, most: int) -> bytes:
+def _read_bytes(name: str, value: Any, min_size: int, max_size: int) -> bytes:
     if not isinstance(value, bytes):
         raise AttestationInvalid(
             "FieldType", f"{name} has the wrong type", got=type(value).__name__, expected="bytes"
         )
-    if not least <= len(value) <= most:
+    if not min_size <= len(value) <= max_size:
         raise AttestationInvalid(
             "FieldSize",
             f"{name} has the wrong size",
             got=f"{len(value)} bytes",
-            expected=f"{least} to {most}",
+            expected=f"{min_size} to {max_size}",
         )
     return value

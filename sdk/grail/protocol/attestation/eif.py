@@ -62,23 +62,23 @@ def sections(raw: Raw) -> tuple[Section, ...]:
         )
     if zlib.crc32(raw[FIRST:], zlib.crc32(raw[: HEAD.size])) != CRC.unpack_from(raw, HEAD.size)[0]:
         raise DecodeError("image file: its checksum is wrong: it was damaged or cut")
-    found, at = list[Section](), FIRST
+    parsed, position = list[Section](), FIRST
     for offset, size in zip(tables[:count], tables[MOST : MOST + count], strict=False):
         begin = offset + SECTION.size
-        if offset != at or begin + size > len(raw):
+        if offset != position or begin + size > len(raw):
             raise DecodeError(
-                f"image file: section {len(found)} does not begin where the previous one ends"
+                f"image file: section {len(parsed)} does not begin where the previous one ends"
             )
         kind, _, length = SECTION.unpack_from(raw, offset)
         if length != size:
             raise DecodeError(
-                f"image file: section {len(found)} has a different length in the file's header"
+                f"image file: section {len(parsed)} has a different length in the file's header"
             )
-        at = begin + size
-        found.append(Section(kind, raw[begin:at]))
-    if at != len(raw) or len(found) != count:
+        position = begin + size
+        parsed.append(Section(kind, raw[begin:position]))
+    if position != len(raw) or len(parsed) != count:
         raise DecodeError("image file: it has bytes that are in no section")
-    return tuple(found)
+    return tuple(parsed)
 
 
 def registers(parts: Iterable[Section]) -> tuple[bytes, bytes, bytes]:
@@ -92,13 +92,13 @@ def registers(parts: Iterable[Section]) -> tuple[bytes, bytes, bytes]:
     if len(kernel) != 2 or len(ramdisks) < 2:
         raise DecodeError("image file: expected a kernel, its command line and two ramdisks")
     return (
-        _measured([*kernel, *ramdisks]),
-        _measured([*kernel, ramdisks[0]]),
-        _measured(ramdisks[1:]),
+        _compute_pcr([*kernel, *ramdisks]),
+        _compute_pcr([*kernel, ramdisks[0]]),
+        _compute_pcr(ramdisks[1:]),
     )
 
 
-def _measured(parts: Iterable[Raw]) -> bytes:
+def _compute_pcr(parts: Iterable[Raw]) -> bytes:
     """Return the result of `pcr.measured()` for the joined sections."""
     state = hashlib.sha384()
     for part in parts:

@@ -69,13 +69,13 @@ def answer(raw: bytes, name: str) -> Mapping[str, Any]:
     if value == name:
         return {}
     if isinstance(value, dict) and len(value) == 1:
-        ((found, fields),) = value.items()
-        if found == "Error" and isinstance(fields, str):
+        ((kind, fields),) = value.items()
+        if kind == "Error" and isinstance(fields, str):
             raise Unavailable(
                 f"security module: {name}: {fields if fields in ERRORS else 'an unknown error'}",
                 hint="if the error is InvalidArgument or InputTooLarge, correct the request",
             )
-        if found == name and isinstance(fields, dict):
+        if kind == name and isinstance(fields, dict):
             return fields
     raise DecodeError(f"security module: this is not an answer to {name}")
 

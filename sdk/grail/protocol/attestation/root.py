@@ -47,13 +47,13 @@ class Root:
         from cryptography import x509
 
         try:
-            (found,) = x509.load_pem_x509_certificates(text)
+            (certificate,) = x509.load_pem_x509_certificates(text)
         except ValueError as exc:
             raise InvalidInput(
                 "root: expected exactly one certificate in PEM",
                 hint="give the file that begins with -----BEGIN CERTIFICATE-----",
             ) from exc
-        return cls.of(found)
+        return cls.of(certificate)
 
     @classmethod
     def of(cls, certificate: x509.Certificate) -> Root:

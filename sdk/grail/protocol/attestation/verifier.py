@@ -92,10 +92,10 @@ def answered(raw: bytes, nonce: bytes, policy: Policy) -> Attested:
     Only a new nonce shows that the document is new. So the caller must have generated the nonce at
     random, or as a hash of a random value of its own. Raises `AttestationInvalid`.
     """
-    found = attested(raw, policy.root)
-    policy.check(found.pcrs)
-    _answers(found, nonce)
-    return found
+    document = attested(raw, policy.root)
+    policy.check(document.pcrs)
+    _check_nonce(document, nonce)
+    return document
 
 
 class Verifier:
@@ -114,9 +114,9 @@ class Verifier:
         """Return a new random nonce of 32 bytes, valid for one document and for one minute."""
         while len(self._open) >= MAX_NONCES:
             del self._open[next(iter(self._open))]
-        drawn = secrets.token_bytes(NONCE_BYTES)
-        self._open[drawn] = self._clock()
-        return drawn
+        nonce = secrets.token_bytes(NONCE_BYTES)
+        self._open[nonce] = self._clock()
+        return nonce
 
     def check(self, raw: bytes, nonce: bytes) -> Attested:
         """Verify a document, which must answer this nonce and come from an accepted build.
@@ -125,7 +125,7 @@ class Verifier:
         because the policy may change (threat A20). Call `Claim.check()` next, to verify the key
         that the document names. Raises `AttestationInvalid`.
         """
-        self._spend(nonce)
+        self._consume_nonce(nonce)
         return answered(raw, nonce, self._policy)
 
     def check_claim(self, raw: bytes, nonce: bytes, claim: Claim) -> Attested:
@@ -133,19 +133,19 @@ class Verifier:
 
         Raises `AttestationInvalid`.
         """
-        found = self.check(raw, nonce)
-        claim.check(found)
-        return found
+        document = self.check(raw, nonce)
+        claim.check(document)
+        return document
 
-    def _spend(self, nonce: bytes) -> None:
-        drawn = self._open.pop(nonce, None)
-        if drawn is None:
+    def _consume_nonce(self, nonce: bytes) -> None:
+        issued_at = self._open.pop(nonce, None)
+        if issued_at is None:
             raise AttestationInvalid(
                 "NonceReplayed",
                 "this verifier did not generate the nonce, or the nonce was used already",
                 hint="ask for a nonce and have a new document made for it",
             )
-        age = self._clock() - drawn
+        age = self._clock() - issued_at
         if age > NONCE_SECONDS:
             raise AttestationInvalid(
                 "NonceStale",
@@ -156,16 +156,16 @@ class Verifier:
             )
 
 
-def _answers(found: Attested, nonce: bytes) -> None:
-    if found.nonce is None:
+def _check_nonce(document: Attested, nonce: bytes) -> None:
+    if document.nonce is None:
         raise AttestationInvalid(
             "NonceMissing", "the document contains no nonce", got="null", expected=nonce.hex()
         )
-    if not secrets.compare_digest(found.nonce, nonce):
+    if not secrets.compare_digest(document.nonce, nonce):
         raise AttestationInvalid(
             "NonceWrong",
             "the document contains another nonce",
-            got=found.nonce[:32].hex(),
+            got=document.nonce[:32].hex(),
             expected=nonce.hex(),
             hint="the document is old, or was made for another verifier",
         )

@@ -38,17 +38,17 @@ def check_anchor(tx: Tx, prevouts: Sequence[TxOut], record: Record, network: Net
     if len(tx.inputs) > MAX_INPUTS:
         raise Incorrect(f"anchor: {len(tx.inputs)} inputs, but a quorum signs at most {MAX_INPUTS}")
     signed = spent_by_quorum(tx, prevouts, record, network)
-    fault = Incorrect("anchor: no input is spent by the group key")
+    error = Incorrect("anchor: no input is spent by the group key")
     digests = sighashes(tx, prevouts, dict.fromkeys(signed)) if signed else {}
     for index, digest in digests.items():
         try:
             output_key = XOnlyKey(prevouts[index].script[2:])
             schnorr.verify(output_key, digest, tx.inputs[index].witness[0])
         except Incorrect as exc:
-            fault = exc
+            error = exc
         else:
             return
-    raise fault
+    raise error
 
 
 def spent_by_quorum(
@@ -61,8 +61,8 @@ def spent_by_quorum(
     """
     if not may_be_anchor(tx):
         return frozenset()
-    found = spells.readable(tx)
-    scripts = frozenset[bytes]() if found is None else quorum_scripts(found, record, network)
+    spell = spells.readable(tx)
+    scripts = frozenset[bytes]() if spell is None else quorum_scripts(spell, record, network)
     return frozenset(
         index
         for index, (txin, prevout) in enumerate(zip(tx.inputs, prevouts, strict=True))

@@ -91,10 +91,10 @@ class Contract:
         return f"{self.identity.hex()}/{self.vk.hex()}"
 
     def __repr__(self) -> str:
-        return f"{_named(self.name)}Contract.from_text({str(self)!r})"
+        return f"{_format_name_prefix(self.name)}Contract.from_text({str(self)!r})"
 
     def _repr_html_(self) -> str:
-        return _shown(f"contract {self.name}", str(self))
+        return _render_html(f"contract {self.name}", str(self))
 
     @classmethod
     def parse(cls, raw: bytes) -> Contract:
@@ -135,7 +135,7 @@ class Contract:
 
         It is H("grail/guard", the network's id || identity || vk).
         """
-        return _gid(network, bytes(self))
+        return _compute_guard_id(network, bytes(self))
 
 
 @dataclass(frozen=True, order=True, slots=True)
@@ -160,10 +160,10 @@ class App:
         return f"{self.tag}/{self.identity.hex()}/{self.vk.hex()}"
 
     def __repr__(self) -> str:
-        return f"{_named(self.name)}App.from_text({str(self)!r})"
+        return f"{_format_name_prefix(self.name)}App.from_text({str(self)!r})"
 
     def _repr_html_(self) -> str:
-        return _shown(f"{'token' if self.tag == TOKEN else 'app'} {self.name}", str(self))
+        return _render_html(f"{'token' if self.tag == TOKEN else 'app'} {self.name}", str(self))
 
     @classmethod
     def from_text(cls, text: str) -> App:
@@ -196,15 +196,15 @@ class App:
         return _app_fe(self)
 
 
-def _named(name: str) -> str:
+def _format_name_prefix(name: str) -> str:
     return f"{name} = " if name else ""
 
 
-def _shown(what: str, text: str) -> str:
+def _render_html(title: str, text: str) -> str:
     """HTML for a notebook: a title, and the full text for copying."""
     from grail.display import page, tag  # imported here, since enclaves never need it
 
-    return page(tag("p", what), tag("div", text, class_="long"))
+    return page(tag("p", title), tag("div", text, class_="long"))
 
 
 def units(charms: Mapping[App, Data], app: App) -> int:
@@ -267,7 +267,7 @@ def _app_fe(app: App) -> int:
 
 
 @lru_cache(maxsize=4096)
-def _gid(network: Network, contract: bytes) -> bytes:
+def _compute_guard_id(network: Network, contract: bytes) -> bytes:
     return addresses.guard_id(network, contract)
 
 

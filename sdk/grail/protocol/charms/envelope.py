@@ -26,7 +26,7 @@ spell that settles 16 orders has approximately 4,000 bytes."""
 
 def spell_outputs(tx: Tx) -> list[int]:
     """The indexes of outputs that begin with OP_RETURN and a push of "spell", in any push form."""
-    return [i for i, output in enumerate(tx.outputs) if _says_spell(output.script)]
+    return [i for i, output in enumerate(tx.outputs) if _has_spell_marker(output.script)]
 
 
 def one_spell(tx: Tx) -> int | None:
@@ -34,15 +34,15 @@ def one_spell(tx: Tx) -> int | None:
 
     Raises `SpellIncorrect` with rule TwoSpells if there are several.
     """
-    found = spell_outputs(tx)
-    if len(found) > 1:
+    indexes = spell_outputs(tx)
+    if len(indexes) > 1:
         raise SpellIncorrect(
             "TwoSpells",
             "more than one output carries a spell",
-            got=f"outputs {found}",
+            got=f"outputs {indexes}",
             expected="one",
         )
-    return found[0] if found else None
+    return indexes[0] if indexes else None
 
 
 def payload(tx: Tx, index: int) -> bytes:
@@ -61,10 +61,10 @@ def payload(tx: Tx, index: int) -> bytes:
         invalid("envelope: expected exactly two pushes", got=f"{len(steps)} opcodes", expected=2)
     if not all(step.minimal for step in steps):
         invalid("envelope: a push is not in its shortest form")
-    found = steps[1].data
-    if len(found) > MAX_PAYLOAD:
-        invalid("payload too large", got=len(found), expected=f"at most {MAX_PAYLOAD}")
-    return found
+    data = steps[1].data
+    if len(data) > MAX_PAYLOAD:
+        invalid("payload too large", got=len(data), expected=f"at most {MAX_PAYLOAD}")
+    return data
 
 
 def refuse_foreign(raw: bytes) -> None:
@@ -83,7 +83,7 @@ def refuse_foreign(raw: bytes) -> None:
         )
 
 
-def _says_spell(script_pubkey: bytes) -> bool:
+def _has_spell_marker(script_pubkey: bytes) -> bool:
     if script_pubkey[:1] != bytes([Op.RETURN]) or WORD not in script_pubkey[:11]:
         return False
     try:

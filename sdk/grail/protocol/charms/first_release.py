@@ -37,11 +37,12 @@ def signed_by_leaf(tx: Tx, prevouts: Sequence[TxOut], record: Record) -> bool:
     hashes = {index: leaf_hash(tx.inputs[index].witness[-2]) for index in signed}
     digests = sighashes(tx, prevouts, hashes)
     return any(
-        _holds(tx.inputs[index].witness, digests[index], roster) for index, roster in signed.items()
+        _has_quorum_signatures(tx.inputs[index].witness, digests[index], roster)
+        for index, roster in signed.items()
     )
 
 
-def _holds(witness: Sequence[bytes], digest: bytes, roster: Roster) -> bool:
+def _has_quorum_signatures(witness: Sequence[bytes], digest: bytes, roster: Roster) -> bool:
     *stack, _leaf, _control = witness
     if len(stack) != len(roster.keys):
         return False

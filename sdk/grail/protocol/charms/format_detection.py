@@ -20,16 +20,16 @@ def proof_prefix(raw: bytes, size: int) -> bytes | None:
     """The first `size` bytes of the proof in `[spell, proof]`. Returns None for other payloads."""
     payload = Reader(raw, "payload")
     try:
-        major, length = _head(payload)
+        major, length = _read_head(payload)
         if major != ARRAY or length not in (2, None):
             return None
-        _skip(payload)
-        return _prefix(payload, size)
+        _skip_item(payload)
+        return _read_prefix(payload, size)
     except DecodeError:
         return None
 
 
-def _head(payload: Reader) -> tuple[int, int | None]:
+def _read_head(payload: Reader) -> tuple[int, int | None]:
     """Read an item's head. Returns its major type and its argument.
 
     Tags are skipped. The argument is None for an indefinite length.
@@ -49,50 +49,50 @@ def _head(payload: Reader) -> tuple[int, int | None]:
             return major, argument
 
 
-def _skip(payload: Reader) -> None:
-    open_: list[int | None] = []  # a stack of the items left in each enclosing container
-    left: int | None = 1
+def _skip_item(payload: Reader) -> None:
+    stack: list[int | None] = []  # a stack of the items left in each enclosing container
+    remaining: int | None = 1
     while True:
-        while left == 0:
-            if not open_:
+        while remaining == 0:
+            if not stack:
                 return
-            left = open_.pop()
-        major, argument = _head(payload)
+            remaining = stack.pop()
+        major, argument = _read_head(payload)
         if major == SIMPLE and argument is None:  # the end of an indefinite container
-            if left is not None:
+            if remaining is not None:
                 raise DecodeError("payload: a break code is outside an item of indefinite length")
-            left = open_.pop()
+            remaining = stack.pop()
             continue
-        if left is not None:
-            left -= 1
+        if remaining is not None:
+            remaining -= 1
         if major in (BYTES, BYTES + 1) and argument is not None:
             payload.take(argument)
         elif major in (BYTES, BYTES + 1):
-            open_.append(left)
-            left = None
+            stack.append(remaining)
+            remaining = None
         elif major in (ARRAY, MAP):
-            open_.append(left)
-            left = None if argument is None else argument * (1 + (major == MAP))
+            stack.append(remaining)
+            remaining = None if argument is None else argument * (1 + (major == MAP))
 
 
-def _prefix(payload: Reader, size: int) -> bytes | None:
+def _read_prefix(payload: Reader, size: int) -> bytes | None:
     """The first `size` bytes of a byte string, or of an array of small integers."""
-    major, length = _head(payload)
+    major, length = _read_head(payload)
     if major == BYTES and length is not None:
         return payload.take(min(size, length))
     if major not in (BYTES, ARRAY):
         return None
-    gathered = bytearray()
-    taken = 0
-    while len(gathered) < size and taken != length:
-        item, argument = _head(payload)
-        taken += 1
+    prefix = bytearray()
+    count = 0
+    while len(prefix) < size and count != length:
+        item, argument = _read_head(payload)
+        count += 1
         if argument is None:  # the break code ends an item of indefinite length
             break
         if major == BYTES and item == BYTES:
-            gathered += payload.take(argument)
+            prefix += payload.take(argument)
         elif major == ARRAY and item == 0 and argument < 256:
-            gathered.append(argument)
+            prefix.append(argument)
         else:
             return None
-    return bytes(gathered[:size])
+    return bytes(prefix[:size])

@@ -87,12 +87,12 @@ class Classes:
     @cached_property
     def ports_in(self) -> Mapping[int, tuple[Place, ...]]:
         """The ports among the inputs, by the kind of their state."""
-        return _by_kind(self.inputs)
+        return _group_by_kind(self.inputs)
 
     @cached_property
     def ports_out(self) -> Mapping[int, tuple[Place, ...]]:
         """The ports among the outputs, by the kind of their state."""
-        return _by_kind(self.outputs)
+        return _group_by_kind(self.outputs)
 
     def ports(self, side: int) -> Mapping[int, tuple[Place, ...]]:
         """The ports among the inputs or the outputs, by the kind of their state."""
@@ -139,15 +139,15 @@ def classify(  # noqa: PLR0917 - a pure function gets all its data as arguments
     nothing here. `pays` are the outputs that actions count as payments.
     """
     scripts = record.guarded(contract, network)
-    spent, made = (_places(contract, bundle, each, scripts) for each in (prevouts, outputs))
+    spent, created = (_find_places(contract, bundle, each, scripts) for each in (prevouts, outputs))
     if bundle is not None and bundle.receives:
         spent = tuple(replace(p, role=RECEIVED) if _has_no_state(p) else p for p in spent)
-        made = tuple(p for p in made if not (_has_no_state(p) and p.index in pays))
+        created = tuple(p for p in created if not (_has_no_state(p) and p.index in pays))
     return Classes(
         contract,
         spent,
-        made,
-        tuple(_placed_row(contract, row, prevouts, record, network) for row in rows),
+        created,
+        tuple(_match_row(contract, row, prevouts, record, network) for row in rows),
     )
 
 
@@ -167,12 +167,12 @@ def quorum_scripts(found: Spell, record: Record, network: Network) -> frozenset[
     for contract in found.contracts:
         for row in found.inputs(contract).rows:
             scripts.update(
-                escrow.script_pubkey for escrow in _escrows(contract, row, record, network)
+                escrow.script_pubkey for escrow in _derive_escrows(contract, row, record, network)
             )
     return frozenset(scripts)
 
 
-def _escrows(
+def _derive_escrows(
     contract: Contract, row: Row, record: Record, network: Network
 ) -> Iterator[TaprootOutput]:
     """The addresses that a row's escrow can have. There are none if the user's key is invalid."""
@@ -182,7 +182,7 @@ def _escrows(
             yield addresses.escrow(roster, eid, row.n, row.user_key)
 
 
-def _places(
+def _find_places(
     contract: Contract,
     bundle: Bundle | None,
     entries: Sequence[Prevout],
@@ -203,21 +203,21 @@ def _places(
     return tuple(places)
 
 
-def _placed_row(
+def _match_row(
     contract: Contract, row: Row, prevouts: Sequence[Prevout], record: Record, network: Network
 ) -> PlacedRow:
     if row.input >= len(prevouts):
         return PlacedRow(row, None)
-    held = prevouts[row.input]
-    for output in _escrows(contract, row, record, network):
-        if output.script_pubkey == held.script:
-            return PlacedRow(row, Place(row.input, ROW, output, held))
+    prevout = prevouts[row.input]
+    for output in _derive_escrows(contract, row, record, network):
+        if output.script_pubkey == prevout.script:
+            return PlacedRow(row, Place(row.input, ROW, output, prevout))
     return PlacedRow(row, None)
 
 
-def _by_kind(places: Sequence[Place]) -> dict[int, tuple[Place, ...]]:
+def _group_by_kind(places: Sequence[Place]) -> dict[int, tuple[Place, ...]]:
     kinds: dict[int, list[Place]] = {}
     for place in places:
         if place.role == PORT and place.kind is not None:
             kinds.setdefault(place.kind, []).append(place)
-    return {kind: tuple(found) for kind, found in kinds.items()}
+    return {kind: tuple(ports) for kind, ports in kinds.items()}

@@ -45,13 +45,13 @@ def proof_invalid(case: SpellCase) -> None:
     """Each proof verifies with its action's key. The public inputs come from this transaction."""
     for classes, action in case.actions:
         contract = classes.contract
-        found, proof = case.acting[contract], case.proofs[contract].proof
+        statement, proof = case.acting[contract], case.proofs[contract].proof
         try:
-            case.verify(action.vk, found.public_inputs, proof)
+            case.verify(action.vk, statement.public_inputs, proof)
         except GrailError as exc:
             refuse(
                 "ProofInvalid",
                 f"{action.name} of {contract}: {exc}",
                 got="a proof of something else",
-                expected=f"digest {found.digest.hex()}",
+                expected=f"digest {statement.digest.hex()}",
             )

@@ -75,31 +75,31 @@ def read_inputs(value: Data) -> Inputs:
             invalid("x: expected [args, rows, pays, signers]")
     if not (args or rows or pays or signers):
         invalid("x must be null when all four lists are empty")
-    for name, found, cap in (
+    for name, values, cap in (
         ("args", args, MAX_ARGS),
         ("rows", rows, MAX_ROWS),
         ("pays", pays, MAX_PAYS),
         ("signers", signers, MAX_SIGNERS),
     ):
-        if len(found) > cap:
-            invalid(f"x: too many {name}", got=len(found), expected=f"at most {cap}")
-    _unsigned("args", args, MAX_U64)
+        if len(values) > cap:
+            invalid(f"x: too many {name}", got=len(values), expected=f"at most {cap}")
+    _check_unsigned("args", args, MAX_U64)
     strictly_rising("pays", pays)
     strictly_rising("signers", signers)
-    read_rows = tuple(_row(row) for row in rows)
+    read_rows = tuple(_read_row(row) for row in rows)
     strictly_rising("rows' inputs", [row.input for row in read_rows])
     strictly_rising("rows' outputs", [row.output for row in read_rows])
     return Inputs(tuple(args), read_rows, tuple(pays), tuple(signers))
 
 
-def _row(value: Data) -> Row:
+def _read_row(value: Data) -> Row:
     match value:
         case [i, o, bytes() as owner, list() as terms, n, bytes() as key]:
             pass
         case _:
             invalid("x: a row is not [input, output, owner script, terms, n, user key]")
-    _unsigned("row", [i, o, n], MAX_U32)
-    _unsigned("terms", terms, MAX_U64)
+    _check_unsigned("row", [i, o, n], MAX_U32)
+    _check_unsigned("terms", terms, MAX_U64)
     if not 1 <= len(terms) <= MAX_TERMS:
         invalid("x: count of terms is out of range", got=len(terms), expected=f"1 to {MAX_TERMS}")
     if not MIN_RECOVERY <= n <= MAX_RECOVERY:
@@ -114,19 +114,19 @@ def _row(value: Data) -> Row:
         invalid(f"x: {exc}")
 
 
-def _unsigned(name: str, values: list[Data], most: int) -> None:
+def _check_unsigned(name: str, values: list[Data], maximum: int) -> None:
     for value in values:
-        if type(value) is not int or not 0 <= value <= most:
+        if type(value) is not int or not 0 <= value <= maximum:
             invalid(
                 f"x: {name}: a value is out of range",
                 got=value,
-                expected=f"an integer from 0 to {most}",
+                expected=f"an integer from 0 to {maximum}",
             )
 
 
 def strictly_rising(name: str, values: list[Data]) -> None:
     """Refuse a list unless it contains unsigned integers, in order and without duplicates."""
-    _unsigned(name, values, MAX_U32)
+    _check_unsigned(name, values, MAX_U32)
     if any(a >= b for a, b in itertools.pairwise(values)):
         invalid(f"{name}: the numbers are not sorted, or have duplicates", got=values)
 

@@ -92,8 +92,8 @@ class Record:
     @property
     def group_key(self) -> XOnlyKey | None:
         """The key that guards all coins. None before the first roster, and in old networks."""
-        made = self.rosters and self.rosters[0].has_group_key
-        return self.rosters[0].internal_key if made else None
+        has_key = self.rosters and self.rosters[0].has_group_key
+        return self.rosters[0].internal_key if has_key else None
 
     def as_of(self, height: int, network: Network) -> Record:
         """The record for checking a transaction at this height.
@@ -107,7 +107,7 @@ class Record:
 
     def guarded(self, contract: Contract, network: Network) -> Mapping[bytes, TaprootOutput]:
         """The keys and scripts of a contract's guarded addresses, by scriptPubKey."""
-        return _guarded(self.guards, contract.gid(network))
+        return _derive_guarded_outputs(self.guards, contract.gid(network))
 
     @old_argument(1, list)
     def extended(self, roster: Roster, height: int, network: Network) -> Record:
@@ -123,10 +123,12 @@ class Record:
 
 
 @lru_cache(maxsize=1024)
-def _guarded(guards: tuple[Roster, ...], gid: bytes) -> Mapping[bytes, TaprootOutput]:
+def _derive_guarded_outputs(
+    guards: tuple[Roster, ...], gid: bytes
+) -> Mapping[bytes, TaprootOutput]:
     """The same as `Record.guarded()`, with a cache, because computing an address is slow."""
-    made = (addresses.guard(roster, gid) for roster in guards)
-    return {output.script_pubkey: output for output in made}
+    outputs = (addresses.guard(roster, gid) for roster in guards)
+    return {output.script_pubkey: output for output in outputs}
 
 
 def read_state(state: Data) -> Roster:

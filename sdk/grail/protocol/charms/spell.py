@@ -125,10 +125,10 @@ class Spell:
         """The canonical bytes of the spell, without its proofs."""
         index = {app: i for i, app in enumerate(self.apps)}
         public: dict[Data, Data] = {}
-        told: set[Contract] = set()
+        seen: set[Contract] = set()
         for app in self.apps:
-            first = app.contract not in told
-            told.add(app.contract)
+            first = app.contract not in seen
+            seen.add(app.contract)
             inputs = self.x.get(app.contract) if first else None
             public[app.to_cbor()] = None if inputs is None else inputs.to_cbor()
         outs = [{index[app]: data for app, data in charms.items()} for charms in self.outs]
@@ -186,11 +186,11 @@ def read(tx: Tx, index: int, raw: bytes) -> Spell:
 
     Raises `SpellIncorrect` with rule SpellInvalid.
     """
-    reader = _remembered if len(raw) <= MAX_REMEMBERED else _read
+    reader = _read_payload_cached if len(raw) <= MAX_REMEMBERED else _read_payload
     return reader(raw, index, len(tx.outputs))
 
 
-def _read(raw: bytes, index: int, outputs: int) -> Spell:
+def _read_payload(raw: bytes, index: int, outputs: int) -> Spell:
     """Read the spell in output `index` of a transaction that has `outputs` outputs."""
     try:
         value = codec.decode(raw, max_bytes=MAX_PAYLOAD, free_keys=True)
@@ -220,18 +220,18 @@ def _read(raw: bytes, index: int, outputs: int) -> Spell:
             got=f"output {index}",
             expected=f"{len(outs)} or above",
         )
-    apps = _apps(public)
+    apps = _read_apps(public)
     check_counts(apps)
-    x = _public_inputs(apps, list(public.values()))
-    charms = tuple(_charms(apps, entry) for entry in outs)
+    x = _read_public_inputs(apps, list(public.values()))
+    charms = tuple(_read_charms(apps, entry) for entry in outs)
     spell = Spell(apps, charms, x)
-    spell = Spell(apps, charms, x, _proofs(proof, len(spell.contracts)))
+    spell = Spell(apps, charms, x, _read_proofs(proof, len(spell.contracts)))
     # The payload is 0x82, the spell's bytes `S`, and the proof. So `S` needs no new encoding.
     spell.__dict__["S"] = raw[1 : len(raw) - len(codec.encode(proof))]
     return spell
 
 
-_remembered = lru_cache(maxsize=128)(_read)
+_read_payload_cached = lru_cache(maxsize=128)(_read_payload)
 """Caches the spells that were read last. An operator reads the same bytes several times: before
 it votes, before it signs, and when the transaction is in the mempool and in a block. Errors are
 not cached."""
@@ -243,9 +243,9 @@ def parse(tx: Tx) -> Spell | None:
     Raises `SpellIncorrect` with rule TwoSpells, ForeignSpell or SpellInvalid.
     """
     if "_spell" not in tx.__dict__:
-        tx.__dict__["_spell"] = _parse(tx)
-    found: Spell | None = tx.__dict__["_spell"]
-    return found
+        tx.__dict__["_spell"] = _parse_uncached(tx)
+    spell: Spell | None = tx.__dict__["_spell"]
+    return spell
 
 
 def readable(tx: Tx) -> Spell | None:
@@ -264,11 +264,11 @@ def listed(tx: Tx) -> int:
     output, usually the change, has no charms even if the spell is correct. So nobody needs the
     history to spend that output (docs/reference/protocol.md, section 11).
     """
-    found = readable(tx)
-    return len(tx.outputs if found is None else found.outs)
+    spell = readable(tx)
+    return len(tx.outputs if spell is None else spell.outs)
 
 
-def _parse(tx: Tx) -> Spell | None:
+def _parse_uncached(tx: Tx) -> Spell | None:
     index = envelope.one_spell(tx)
     if index is None:
         return None
@@ -283,8 +283,8 @@ def _parse(tx: Tx) -> Spell | None:
 
 def vks(txs: Iterable[Tx]) -> set[bytes]:
     """The vk (the hash of the rules) of each app that the spells of these transactions list."""
-    found = (spell for spell in map(readable, txs) if spell is not None)
-    return {contract.vk for spell in found for contract in spell.contracts}
+    spells = (spell for spell in map(readable, txs) if spell is not None)
+    return {contract.vk for spell in spells for contract in spell.contracts}
 
 
 def check_counts(apps: Collection[App]) -> None:
@@ -299,7 +299,7 @@ def check_counts(apps: Collection[App]) -> None:
         invalid("too many contracts", got=contracts, expected=f"at most {MAX_CONTRACTS}")
 
 
-def _apps(public: dict[Data, Data]) -> tuple[App, ...]:
+def _read_apps(public: dict[Data, Data]) -> tuple[App, ...]:
     # The apps come out sorted, because canonical CBOR sorts a map's keys in the same order.
     try:
         return tuple(App.from_cbor(key) for key in public)
@@ -307,7 +307,7 @@ def _apps(public: dict[Data, Data]) -> tuple[App, ...]:
         invalid(f"app_public_inputs: {exc}")
 
 
-def _charms(apps: tuple[App, ...], entry: Data) -> dict[App, Data]:
+def _read_charms(apps: tuple[App, ...], entry: Data) -> dict[App, Data]:
     if not isinstance(entry, dict):
         invalid("outs: an entry is not a map")
     charms: dict[App, Data] = {}
@@ -322,12 +322,12 @@ def _charms(apps: tuple[App, ...], entry: Data) -> dict[App, Data]:
     return charms
 
 
-def _public_inputs(apps: tuple[App, ...], values: list[Data]) -> dict[Contract, Inputs]:
+def _read_public_inputs(apps: tuple[App, ...], values: list[Data]) -> dict[Contract, Inputs]:
     public: dict[Contract, Inputs] = {}
-    told: set[Contract] = set()
+    seen: set[Contract] = set()
     for app, value in zip(apps, values, strict=True):
-        first = app.contract not in told
-        told.add(app.contract)
+        first = app.contract not in seen
+        seen.add(app.contract)
         if value is None:
             continue
         if not first:
@@ -336,7 +336,7 @@ def _public_inputs(apps: tuple[App, ...], values: list[Data]) -> dict[Contract, 
     return public
 
 
-def _proofs(proof: bytes, contracts: int) -> tuple[ContractProof, ...]:
+def _read_proofs(proof: bytes, contracts: int) -> tuple[ContractProof, ...]:
     size = 2 + PROOF_SIZE
     if len(proof) < 5 or proof[:4] != MAGIC:
         invalid("proof: expected GRL1 and the number of proofs at its start")

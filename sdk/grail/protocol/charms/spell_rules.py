@@ -82,9 +82,9 @@ def key_unsafe(case: SpellCase) -> None:
 def check_keys(bundle: Bundle | None, check: Callable[[bytes, int], None]) -> None:
     """Raise `SpellIncorrect` KeyUnsafe if `check` refuses one of a bundle's verifying keys."""
     for action in bundle.actions.values() if bundle is not None else ():
-        fault = _key_fault(action.vk, check)
-        if fault:
-            refuse("KeyUnsafe", f"action {action.name}: {fault}", got=fault, expected="a safe key")
+        flaw = _find_key_flaw(action.vk, check)
+        if flaw:
+            refuse("KeyUnsafe", f"action {action.name}: {flaw}", got=flaw, expected="a safe key")
 
 
 @rule("SingleParty", "Z8")
@@ -104,7 +104,7 @@ def single_party(case: SpellCase) -> None:
 
 
 @lru_cache(maxsize=4096)
-def _key_fault(vk: bytes, check: Callable[[bytes, int], None]) -> str:
+def _find_key_flaw(vk: bytes, check: Callable[[bytes, int], None]) -> str:
     """Why the key is unsafe. Returns an empty string for a safe key."""
     try:
         check(vk, PUBLIC_INPUTS)

@@ -17,7 +17,7 @@ from grail.errors import SpellIncorrect
 from grail.protocol.charms.app import Data, blob_fe
 
 FIELD_TYPES = ("bool", "u64", "u128", "id", "blob")
-_MOST = {"u64": (1 << 64) - 1, "u128": (1 << 128) - 1}
+_MAXIMUM = {"u64": (1 << 64) - 1, "u128": (1 << 128) - 1}
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ def check(kinds: Mapping[int, Kind], state: Data) -> int:
             expected=str(len(kind.fields)),
         )
     for (name, type_), value in zip(kind.fields, state[1:], strict=True):
-        if not _fits(type_, value):
+        if not _fits_type(type_, value):
             raise SpellIncorrect(
                 "StateInvalid",
                 f"kind {number}: field {name} does not fit its type",
@@ -80,7 +80,7 @@ def element(type_: str, value: Data) -> int:
     return int(value)
 
 
-def _fits(type_: str, value: Data) -> bool:
+def _fits_type(type_: str, value: Data) -> bool:
     if type_ == "bool":
         return isinstance(value, bool)
     if type_ == "blob":
@@ -88,4 +88,4 @@ def _fits(type_: str, value: Data) -> bool:
     if type_ == "id":
         # Below 2^253, different ids are different field elements.
         return isinstance(value, bytes) and len(value) == 32 and value[0] < 0x20
-    return type(value) is int and 0 <= value <= _MOST[type_]
+    return type(value) is int and 0 <= value <= _MAXIMUM[type_]

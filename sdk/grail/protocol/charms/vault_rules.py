@@ -33,7 +33,7 @@ MAX_VAULT_INPUTS = 20
 @rule("TurnstileBroken", "Z26", "C1", "S22")
 def turnstile_broken(case: SpellCase) -> None:
     """E4: the token's supply and the vault's sats change by the same amount."""
-    for classes in _backed(case):
+    for classes in _iter_backed_contracts(case):
         minted = case.minted(classes.contract)
         gained = classes.plain_sats(OUT) - classes.plain_sats(IN)
         if minted != gained:
@@ -48,7 +48,7 @@ def turnstile_broken(case: SpellCase) -> None:
 @rule("MintUnseen", "C1", "Z26")
 def mint_unseen(case: SpellCase) -> None:
     """E4: the supply changes only if the quorum signs an input of the contract."""
-    for classes in _backed(case):
+    for classes in _iter_backed_contracts(case):
         if case.minted(classes.contract) and not classes.signed:
             refuse(
                 "MintUnseen",
@@ -61,7 +61,7 @@ def mint_unseen(case: SpellCase) -> None:
 @rule("RowShort", "G3", "S22")
 def row_short(case: SpellCase) -> None:
     """E4: an escrow's owner gets what it holds, less a fee of at most `terms[0]` sats."""
-    for classes in _backed(case):
+    for classes in _iter_backed_contracts(case):
         token = classes.contract.token
         for placed in classes.rows:
             if placed.escrow is None or placed.row.output >= len(case.outputs):
@@ -69,13 +69,13 @@ def row_short(case: SpellCase) -> None:
             before, after = placed.escrow.holds, case.outputs[placed.row.output]
             units_in, units_paid = units(before.charms, token), units(after.charms, token)
             fee, name = placed.row.terms[0], f"row of input {placed.row.input}"
-            paid, least = after.sats + units_paid, before.sats + units_in - fee
-            if paid < least:
+            paid, minimum = after.sats + units_paid, before.sats + units_in - fee
+            if paid < minimum:
                 refuse(
                     "RowShort",
                     f"{name} pays its owner too little",
                     got=paid,
-                    expected=f">= {least}",
+                    expected=f">= {minimum}",
                 )
             if units_in == 0 and after.sats > CARRIER:
                 refuse(
@@ -96,10 +96,10 @@ def row_short(case: SpellCase) -> None:
 @rule("VaultShape", "S22", "S24")
 def vault_shape(case: SpellCase) -> None:
     """E4: vault outputs are few and large, and the coin with the operators' list loses no sats."""
-    for classes in _backed(case):
-        _caps(classes)
+    for classes in _iter_backed_contracts(case):
+        _check_vault_limits(classes)
         if classes.contract == case.zkbtc:
-            before, after = _roster_sats(classes, IN), _roster_sats(classes, OUT)
+            before, after = _sum_roster_sats(classes, IN), _sum_roster_sats(classes, OUT)
             if after < before:
                 refuse(
                     "VaultShape",
@@ -109,14 +109,14 @@ def vault_shape(case: SpellCase) -> None:
                 )
 
 
-def _backed(case: SpellCase) -> Iterator[Classes]:
+def _iter_backed_contracts(case: SpellCase) -> Iterator[Classes]:
     for classes in case.classes.values():
         bundle = case.bundle(classes.contract)
         if bundle is not None and bundle.backed is not None:
             yield classes
 
 
-def _caps(classes: Classes) -> None:
+def _check_vault_limits(classes: Classes) -> None:
     outputs, inputs = classes.plain(OUT), classes.plain(IN)
     if len(outputs) > MAX_VAULT_OUTPUTS:
         got = len(outputs)
@@ -124,17 +124,17 @@ def _caps(classes: Classes) -> None:
     if len(inputs) > MAX_VAULT_INPUTS:
         got = len(inputs)
         refuse("VaultShape", "too many vault inputs", got=got, expected=f"<= {MAX_VAULT_INPUTS}")
-    least = min(VAULT_OUTPUT, classes.plain_sats(OUT))
+    minimum = min(VAULT_OUTPUT, classes.plain_sats(OUT))
     for place in outputs:
-        if place.holds.sats < least:
+        if place.holds.sats < minimum:
             got = place.holds.sats
             refuse(
                 "VaultShape",
                 f"vault output {place.index} is too small",
                 got=got,
-                expected=f">= {least}",
+                expected=f">= {minimum}",
             )
 
 
-def _roster_sats(classes: Classes, side: int) -> int:
+def _sum_roster_sats(classes: Classes, side: int) -> int:
     return sum(place.holds.sats for place in classes.ports(side).get(ROSTER_KIND, ()))

@@ -43,12 +43,12 @@ def check_name(name: str) -> None:
 
 def port_of(url: str) -> int:
     """Return the port of a host's URL. Raises `InvalidInput` if a host cannot have this URL."""
-    found = URL.fullmatch(url) if url.isascii() else None
-    port = int(found[1] or HTTPS_PORT) if found else 0
+    match = URL.fullmatch(url) if url.isascii() else None
+    port = int(match[1] or HTTPS_PORT) if match else 0
     if not 0 < port < 1 << 16:
-        shown = url.rpartition("@")[2][:80]  # without a password
+        redacted = url.rpartition("@")[2][:80]  # without a password
         raise InvalidInput(
-            f"host's URL: got {shown!r}, expected https://NAME or https://NAME:PORT",
+            f"host's URL: got {redacted!r}, expected https://NAME or https://NAME:PORT",
             hint="give the name or address at which others reach the host, without a path",
         )
     return port
@@ -79,7 +79,7 @@ class Card(Document):
         check_images([self.build])
         self.seat(self.key)
         try:
-            schnorr.verify(self.key, _signed(self.fields()[:-1]), self.signature)
+            schnorr.verify(self.key, _hash_fields(self.fields()[:-1]), self.signature)
         except SignatureInvalid:
             raise FoundingInvalid(
                 "CardForged",
@@ -101,13 +101,13 @@ class Card(Document):
         """Make a card. Raises `InvalidInput`."""
         if len(zones) > MAX_ZONES:
             raise InvalidInput(f"got {len(zones)} zones, expected at most {MAX_ZONES}")
-        said = name, url, key.public, certificate, build, tuple(zones)
-        return cls(*said, key.sign(_signed(written(said))))
+        values = name, url, key.public, certificate, build, tuple(zones)
+        return cls(*values, key.sign(_hash_fields(written(values))))
 
     def seat(self, enclave: XOnlyKey) -> Seat:
         """Return the operator's seat in a roster, if his enclave has this key."""
         return Seat(enclave, self.name, self.name, zone_text(self.zones))
 
 
-def _signed(fields: object) -> bytes:
+def _hash_fields(fields: object) -> bytes:
     return schnorr.tagged_hash("grail/card", encode(fields))

@@ -60,11 +60,11 @@ class Charter(Document):
     def __post_init__(self) -> None:
         check_distinct(self.cards)
         if len(self.cards) != self.policy.operators:
-            raise _differs("number of cards", len(self.cards), self.policy.operators)
+            raise _mismatch_error("number of cards", len(self.cards), self.policy.operators)
         if len(self.parsed_bundles) != len(APPS):
-            raise _differs("number of bundles", len(self.bundles), len(APPS))
+            raise _mismatch_error("number of bundles", len(self.bundles), len(APPS))
         if (vk := hashlib.sha256(self.bundles[0]).digest()) != self.policy.zkbtc_vk:
-            raise _differs("key of zkBTC", vk.hex(), self.policy.zkbtc_vk.hex())
+            raise _mismatch_error("key of zkBTC", vk.hex(), self.policy.zkbtc_vk.hex())
         builds, accepted = {card.build for card in self.cards}, set(self.attesting.images)
         if builds != accepted:
             raise FoundingInvalid(
@@ -84,7 +84,7 @@ class Charter(Document):
     def attesting(self) -> Attesting:
         """The root certificate's hash, and the builds that the first roster accepts."""
         if self.policy.attesting is None:
-            raise _differs("attestation", "none", "a root and builds")
+            raise _mismatch_error("attestation", "none", "a root and builds")
         return self.policy.attesting
 
     @cached_property
@@ -93,7 +93,7 @@ class Charter(Document):
         return tuple(map(Bundle.parse, self.bundles))
 
 
-def _differs(what: str, got: object, expected: object) -> FoundingInvalid:
+def _mismatch_error(what: str, got: object, expected: object) -> FoundingInvalid:
     return FoundingInvalid(
         "CharterInvalid",
         f"the charter's {what} does not fit its configuration",

@@ -27,20 +27,20 @@ Endorsements = Annotated[tuple[Annotated[bytes, Max(96)], ...], Max(MAX_OPERATOR
 """One for each of a charter's cards, in their order. A missing one is empty."""
 
 
-def _digest(charter: Charter, first: Roster) -> bytes:
+def _hash_roster(charter: Charter, first: Roster) -> bytes:
     return schnorr.tagged_hash("grail/endorsement", encode([charter.digest, *roster_fields(first)]))
 
 
 def endorse(charter: Charter, first: Roster, key: schnorr.KeyPair) -> Endorsements:
     """Return a list that has only the endorsement of the founder with this card key."""
-    own = first.text + key.sign(_digest(charter, first))
+    own = first.text + key.sign(_hash_roster(charter, first))
     return tuple(own if card.key == key.public else b"" for card in charter.cards)
 
 
-def _holds(charter: Charter, first: Roster, place: int, endorsement: bytes) -> bool:
+def _is_valid(charter: Charter, first: Roster, index: int, endorsement: bytes) -> bool:
     try:
-        named = replace(first, text=endorsement[:32])
-        schnorr.verify(charter.cards[place].key, _digest(charter, named), endorsement[32:])
+        roster = replace(first, text=endorsement[:32])
+        schnorr.verify(charter.cards[index].key, _hash_roster(charter, roster), endorsement[32:])
     except GrailError:
         return False
     return True
@@ -52,17 +52,17 @@ def gathered(charter: Charter, first: Roster, lists: Iterable[Sequence[bytes]]) 
     They are checked against the roster's keys, quorum and group key. The text may be any, since a
     host that has joined later does not know it.
     """
-    found = [b""] * len(charter.cards)
-    for given in lists:
-        for place, endorsement in enumerate(given[: len(found)]):
-            if endorsement and not found[place] and _holds(charter, first, place, endorsement):
-                found[place] = endorsement
-    return tuple(found)
+    valid = [b""] * len(charter.cards)
+    for offered in lists:
+        for index, endorsement in enumerate(offered[: len(valid)]):
+            if endorsement and not valid[index] and _is_valid(charter, first, index, endorsement):
+                valid[index] = endorsement
+    return tuple(valid)
 
 
 def check_endorsed(charter: Charter, first: Roster, lists: Iterable[Sequence[bytes]]) -> None:
     """Raise `FoundingInvalid` DeployFalse unless a quorum of founders has endorsed this roster."""
-    same = ([each if each[:32] == first.text else b"" for each in given] for given in lists)
+    same = ([each if each[:32] == first.text else b"" for each in offered] for offered in lists)
     count, quorum = sum(map(bool, gathered(charter, first, same))), charter.policy.quorum
     if count < quorum:
         raise FoundingInvalid(

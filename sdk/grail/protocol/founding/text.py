@@ -40,13 +40,13 @@ class Document(Serializable):
     @classmethod
     def parse(cls, raw: bytes) -> Self:
         """Read the bytes. Raises `DecodeError`, or the constructor's errors."""
-        value, known = decode(raw, max_bytes=MAX_BYTES), f"grail/{cls.KIND}/1"
+        value, expected = decode(raw, max_bytes=MAX_BYTES), f"grail/{cls.KIND}/1"
         if not isinstance(value, list) or len(value) != 2 or not isinstance(value[0], str):
             raise DecodeError(f"this is not a {cls.KIND}")
         if value[0].startswith(f"grail/{cls.KIND}/"):
-            TooNew.check(cls.KIND, value[0][:40], known)
-        if value[0] != known:
-            raise DecodeError(f"got {value[0][:40]!r}, expected {known}")
+            TooNew.check(cls.KIND, value[0][:40], expected)
+        if value[0] != expected:
+            raise DecodeError(f"got {value[0][:40]!r}, expected {expected}")
         return cls.from_fields(value[1])
 
     @cached_property
@@ -67,7 +67,7 @@ class Document(Serializable):
     @classmethod
     def from_text(cls, text: str) -> Self:
         """Read a text. Raises `DecodeError`, or the constructor's errors."""
-        kind, body = _split(text, cls.KIND)
+        kind, body = _split_kind_and_body(text, cls.KIND)
         if kind != cls.KIND:
             raise DecodeError(f"got the text of a {kind}, expected that of a {cls.KIND}")
         try:
@@ -84,20 +84,20 @@ class Document(Serializable):
 
 def kind_of(text: str) -> str | None:
     """Return the kind of a text, such as "invite", or None if it is no such text."""
-    found = _TEXT.match(_joined(text[:200]))
-    return None if found is None else found[1]
+    match = _TEXT.match(_strip_formatting(text[:200]))
+    return None if match is None else match[1]
 
 
-def _split(text: str, expected: str) -> tuple[str, str]:
+def _split_kind_and_body(text: str, expected: str) -> tuple[str, str]:
     if len(text) > MAX_TEXT:
         raise TooLarge(f"{expected}: got {len(text):,} characters, expected at most {MAX_TEXT:,}")
-    found = _TEXT.fullmatch(_joined(text))
-    if found is None:
+    match = _TEXT.fullmatch(_strip_formatting(text))
+    if match is None:
         # The text is not quoted: somebody may have given the file of a secret key.
         got = "another text" if text.strip() else "nothing"
         raise DecodeError(f"got {got}, expected a text that begins with grail-{expected}:")
-    return found[1], found[2]
+    return match[1], match[2]
 
 
-def _joined(text: str) -> str:
+def _strip_formatting(text: str) -> str:
     return "".join(text.split()).strip(_AROUND)

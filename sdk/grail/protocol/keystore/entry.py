@@ -169,9 +169,9 @@ def written_entry(
 ) -> Entry:
     """Make an entry that a quorum with this group key can open. Raises `InvalidInput`."""
     owner = KeyPair(contents.secret)
-    to = entry_key(network, owner.public, owner.shared(group))
-    about = purpose(network, version, readers)
-    sealed = seal(encode(contents.fields()), owner, to.public, about)
+    receiver = entry_key(network, owner.public, owner.shared(group))
+    context = purpose(network, version, readers)
+    sealed = seal(encode(contents.fields()), owner, receiver.public, context)
     return Entry(owner.public, version, readers, sealed)
 
 
@@ -184,9 +184,9 @@ def read_entry(network: bytes, entry: Entry, shared: bytes) -> Contents:
 
 def hardened(network: bytes, contents: Contents, prf: bytes) -> Contents:
     """Also encrypt the value with the passkey's secret, so that operators cannot read it."""
-    key = _passkey_key(network, prf)
-    about = Purpose("passkey", network)
-    sealed = seal(contents.value, KeyPair(contents.secret), key.public, about)
+    key = _derive_passkey_key(network, prf)
+    context = Purpose("passkey", network)
+    sealed = seal(contents.value, KeyPair(contents.secret), key.public, context)
     return replace(contents, value=sealed.serialize(), hardened=True)
 
 
@@ -201,12 +201,12 @@ def softened(network: bytes, contents: Contents, prf: bytes | None) -> Contents:
             hint="use the browser and the device that made the passkey: they support the PRF "
             "extension",
         )
-    about = Purpose("passkey", network)
-    value = _passkey_key(network, prf).open(Sealed.parse(contents.value), about)
+    context = Purpose("passkey", network)
+    value = _derive_passkey_key(network, prf).open(Sealed.parse(contents.value), context)
     return replace(contents, value=value, hardened=False)
 
 
-def _passkey_key(network: bytes, prf: bytes) -> ReceivingKey:
+def _derive_passkey_key(network: bytes, prf: bytes) -> ReceivingKey:
     return ReceivingKey(tagged_hash("grail/entry/passkey/1", network + prf))
 
 

@@ -75,13 +75,13 @@ class Passkey(Serializable):
         from cryptography.hazmat.primitives.serialization import load_der_public_key
 
         try:
-            found = load_der_public_key(self.key)
+            key = load_der_public_key(self.key)
         except (ValueError, UnsupportedAlgorithm) as exc:
             raise InvalidInput("passkey: its public key cannot be read") from exc
-        curve = isinstance(found, EllipticCurvePublicKey) and isinstance(found.curve, ec.SECP256R1)
-        long = isinstance(found, RSAPublicKey) and found.key_size in _RSA_BITS
-        if curve or long or isinstance(found, Ed25519PublicKey):
-            return found  # type: ignore[return-value]
+        is_p256 = isinstance(key, EllipticCurvePublicKey) and isinstance(key.curve, ec.SECP256R1)
+        is_allowed_rsa = isinstance(key, RSAPublicKey) and key.key_size in _RSA_BITS
+        if is_p256 or is_allowed_rsa or isinstance(key, Ed25519PublicKey):
+            return key  # type: ignore[return-value]
         raise InvalidInput(
             "passkey: its public key must be P-256, Ed25519, or RSA of 2,048 to 4,096 bits"
         )
@@ -137,20 +137,24 @@ def check_client(raw: bytes, kind: str, challenge: bytes, origin: str) -> None:
     differently.
     """
     try:
-        said = json.loads(raw.decode(), object_pairs_hook=_once, parse_constant=_once)
-        found = {name: said.get(name) for name in ("type", "challenge", "origin")}
+        client_data = json.loads(
+            raw.decode(),
+            object_pairs_hook=_reject_duplicate_keys,
+            parse_constant=_reject_duplicate_keys,
+        )
+        actual = {name: client_data.get(name) for name in ("type", "challenge", "origin")}
     except (ValueError, AttributeError, RecursionError) as exc:
         raise PasskeyInvalid("AnswerForm", "the browser's client data cannot be read") from exc
     expected = urlsafe_b64encode(challenge).rstrip(b"=").decode()
     for name, wanted in (("type", kind), ("challenge", expected), ("origin", origin)):
-        if found[name] != wanted:
+        if actual[name] != wanted:
             raise PasskeyInvalid(
                 f"{name.title()}Wrong",
                 f"the passkey answered for another {name}",
-                got=str(found[name])[:100],
+                got=str(actual[name])[:100],
                 expected=wanted,
             )
-    if said.get("crossOrigin", False) is not False or "topOrigin" in said:
+    if client_data.get("crossOrigin", False) is not False or "topOrigin" in client_data:
         raise PasskeyInvalid("OriginWrong", "the page was a frame in another page")
 
 
@@ -158,7 +162,7 @@ def check_authenticator(raw: bytes, rp_id: str) -> int:
     """Raise `PasskeyInvalid` unless the user was verified. Returns the signature counter."""
     if len(raw) < _HEAD.size:
         raise PasskeyInvalid("AnswerForm", f"authenticator data of {len(raw)} bytes is too short")
-    page, flags, counter = _HEAD.unpack_from(raw)
+    rp_id_hash, flags, counter = _HEAD.unpack_from(raw)
     if bool(flags & MORE) != (len(raw) > _HEAD.size):
         raise PasskeyInvalid(
             "AnswerForm", "the length of the authenticator data contradicts its flags"
@@ -169,7 +173,7 @@ def check_authenticator(raw: bytes, rp_id: str) -> int:
             "the passkey says that it is backed up, and also that it cannot be backed up",
             hint="its authenticator is faulty: update it, or use another passkey",
         )
-    if page != hashlib.sha256(rp_id.encode()).digest():
+    if rp_id_hash != hashlib.sha256(rp_id.encode()).digest():
         raise PasskeyInvalid("OriginWrong", "the passkey answered for another host", expected=rp_id)
     if flags & (PRESENT | VERIFIED) != PRESENT | VERIFIED:
         raise PasskeyInvalid(
@@ -180,9 +184,9 @@ def check_authenticator(raw: bytes, rp_id: str) -> int:
     return int(counter)
 
 
-def _once(found: Any) -> dict[str, Any]:
+def _reject_duplicate_keys(pairs: Any) -> dict[str, Any]:
     """Makes a JSON object. Raises `ValueError` for a duplicate name, and for NaN."""
-    made = dict(found)
-    if len(made) != len(found):
+    members = dict(pairs)
+    if len(members) != len(pairs):
         raise ValueError("a name appears twice")
-    return made
+    return members

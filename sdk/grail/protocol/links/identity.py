@@ -65,12 +65,12 @@ class Own:
 
     def image(self) -> tuple[bytes, ...]:
         """PCR0, 1 and 2 of the running image, from its security module. Raises `Unavailable`."""
-        pcrs = self._document().pcrs
+        pcrs = self._request_document().pcrs
         return tuple(pcrs.get(index, b"") for index in MEASURED)
 
     def machine(self) -> str:
         """The machine that this enclave runs on, from its security module. Raises `Unavailable`."""
-        return self._document().machine
+        return self._request_document().machine
 
     def shown(self, message: bytes) -> bytes:
         """An attestation document that binds a short message to this enclave.
@@ -84,15 +84,15 @@ class Own:
         """An attestation document for any caller's nonce. Raises `Unavailable`."""
         return self.module.document(*challenge.document_fields(nonce, self._claim))
 
-    def _document(self) -> Document:
+    def _request_document(self) -> Document:
         return Document.parse(Signed.parse(self.module.document(None, None, None)).payload)
 
     def identity(self, ends: Ends, *, initiator: bool) -> bytes:
         """The identity that this enclave sends over a link. Raises `Unavailable`."""
         document = self.module.document(
-            _nonce(ends, initiator), ends.own, self._claim.user_data(ends.own)
+            _derive_nonce(ends, initiator), ends.own, self._claim.user_data(ends.own)
         )
-        signature = self.keys.sign(_digest(ends, initiator, self.keys.public))
+        signature = self.keys.sign(_hash_identity(ends, initiator, self.keys.public))
         return encode([bytes(self.keys.public), signature, document])
 
 
@@ -111,7 +111,7 @@ def identified(raw: bytes, own: Own, ends: Ends, policy: Policy, *, initiator: b
     Cheap checks come first (threat A18). Raises `LinkInvalid`, and `AttestationInvalid` if the
     attestation document is invalid.
     """
-    key, signature, document = _read(raw)
+    key, signature, document = _parse_identity(raw)
     if key == own.keys.public:
         raise LinkInvalid(
             "SelfLink",
@@ -120,22 +120,22 @@ def identified(raw: bytes, own: Own, ends: Ends, policy: Policy, *, initiator: b
             expected="another key",
         )
     try:
-        schnorr.verify(key, _digest(ends, initiator, key), signature)
+        schnorr.verify(key, _hash_identity(ends, initiator, key), signature)
     except SignatureInvalid as exc:
         raise LinkInvalid(
             "IdentityUnproven",
             f"the identity has no valid signature of {key} for this end of this link",
         ) from exc
-    found = answered(document, _nonce(ends, initiator), policy)
-    if found.public_key != ends.remote:
+    attestation = answered(document, _derive_nonce(ends, initiator), policy)
+    if attestation.public_key != ends.remote:
         raise LinkInvalid(
             "KeyUnattested",
             "the key in the attestation document is not the key of the handshake",
-            got="none" if found.public_key is None else found.public_key[:32].hex(),
+            got="none" if attestation.public_key is None else attestation.public_key[:32].hex(),
             expected=ends.remote.hex(),
         )
-    claim = Claim(own.network, own.configuration, key).found_in(found)
-    return Peer(key, found, claim.restored)
+    claim = Claim(own.network, own.configuration, key).found_in(attestation)
+    return Peer(key, attestation, claim.restored)
 
 
 def shown_by(key: XOnlyKey, message: bytes, raw: bytes, own: Own, policy: Policy) -> Attested:
@@ -144,15 +144,15 @@ def shown_by(key: XOnlyKey, message: bytes, raw: bytes, own: Own, policy: Policy
     The document has no nonce, so the caller must check its age. Raises `AttestationInvalid` unless
     the document binds this message to the enclave with this key.
     """
-    found = attested(raw, policy.root)
-    policy.check(found.pcrs)
-    Claim(own.network, own.configuration, key).found_in(found)
-    if found.public_key != message:
+    attestation = attested(raw, policy.root)
+    policy.check(attestation.pcrs)
+    Claim(own.network, own.configuration, key).found_in(attestation)
+    if attestation.public_key != message:
         raise AttestationInvalid("KeyUnattested", "the document is for another message")
-    return found
+    return attestation
 
 
-def _read(raw: bytes) -> tuple[XOnlyKey, bytes, bytes]:
+def _parse_identity(raw: bytes) -> tuple[XOnlyKey, bytes, bytes]:
     try:
         value = decode(raw, max_bytes=MAX_IDENTITY, max_depth=2)
         return read(tuple[XOnlyKey, Signature, Annotated[bytes, Max(MAX_DOCUMENT)]], value, "all")
@@ -160,9 +160,9 @@ def _read(raw: bytes) -> tuple[XOnlyKey, bytes, bytes]:
         raise LinkInvalid("IdentityForm", str(exc)) from exc
 
 
-def _nonce(ends: Ends, initiator: bool) -> bytes:
+def _derive_nonce(ends: Ends, initiator: bool) -> bytes:
     return tagged_hash("grail/link/nonce/1", bytes([initiator]) + ends.transcript)
 
 
-def _digest(ends: Ends, initiator: bool, key: XOnlyKey) -> bytes:
+def _hash_identity(ends: Ends, initiator: bool, key: XOnlyKey) -> bytes:
     return tagged_hash("grail/link/identity/1", bytes([initiator]) + ends.transcript + bytes(key))

@@ -133,14 +133,14 @@ class Link:
             )
         try:
             if self.stage is Stage.IDENTITY:
-                return self._meet(message)
-            return self._step(message)
+                return self._verify_peer_identity(message)
+            return self._advance_handshake(message)
         except BaseException:
             self.stage = Stage.ENDED
             raise
 
-    def _step(self, message: bytes) -> tuple[bytes, ...]:
-        if self._opened(message):
+    def _advance_handshake(self, message: bytes) -> tuple[bytes, ...]:
+        if self._decrypt(message):
             raise LinkInvalid("HandshakePayload", "a message of the handshake has a payload")
         self._read += 1
         if not self._initiator:
@@ -150,9 +150,9 @@ class Link:
             return ()
         third = self._noise.write(b"")
         self._ends, self.stage = self._noise.ends(), Stage.IDENTITY
-        return third, self._sealed_identity(self._ends)
+        return third, self._encrypt_identity(self._ends)
 
-    def _meet(self, message: bytes) -> tuple[bytes, ...]:
+    def _verify_peer_identity(self, message: bytes) -> tuple[bytes, ...]:
         assert self._ends is not None
         if len(message) > MAX_IDENTITY + 16:
             raise LinkInvalid(
@@ -160,7 +160,7 @@ class Link:
                 f"the identity has {len(message)} bytes",
                 expected=f"at most {MAX_IDENTITY + 16}",
             )
-        raw, now = self._opened(message), self._terms.clock()
+        raw, now = self._decrypt(message), self._terms.clock()
         if now - self._begun > NONCE_SECONDS:
             raise AttestationInvalid(
                 "NonceStale",
@@ -174,11 +174,11 @@ class Link:
         )
         self._terms.admit(peer)
         self._terms.date(peer.key, Reading(peer.attested.timestamp / 1_000, self._begun, now))
-        answer = () if self._initiator else (self._sealed_identity(self._ends),)
+        answer = () if self._initiator else (self._encrypt_identity(self._ends),)
         self._peer, self._since, self.stage = peer, self._terms.clock(), Stage.OPEN
         return answer
 
-    def _sealed_identity(self, ends: Ends) -> bytes:
+    def _encrypt_identity(self, ends: Ends) -> bytes:
         return self._noise.write(self._own.identity(ends, initiator=self._initiator))
 
     def send(self, message: bytes) -> bytes:
@@ -201,14 +201,14 @@ class Link:
         """
         self.check()
         try:
-            plain = self._opened(sealed)
+            plaintext = self._decrypt(sealed)
         except LinkInvalid:
             self.stage = Stage.ENDED
             raise
-        if plain[:1] == DATA:
-            return plain[1:]
+        if plaintext[:1] == DATA:
+            return plaintext[1:]
         self.stage = Stage.ENDED
-        if plain == END:
+        if plaintext == END:
             return None
         raise LinkInvalid("MessageForm", "the bytes are neither a message nor the end of the link")
 
@@ -231,12 +231,12 @@ class Link:
         if self.stage is not Stage.OPEN:
             raise LinkInvalid("NotOpen", f"the link is not open: its stage is {self.stage.value}")
         try:
-            self._still_good(self.peer)
+            self._recheck_peer(self.peer)
         except BaseException:
             self.stage = Stage.ENDED
             raise
 
-    def _still_good(self, peer: Peer) -> None:
+    def _recheck_peer(self, peer: Peer) -> None:
         age = self.age
         if age > self._terms.seconds:
             raise LinkInvalid(
@@ -249,7 +249,7 @@ class Link:
         self._terms.policy().check(peer.attested.pcrs)
         self._terms.admit(peer)
 
-    def _opened(self, message: bytes) -> bytes:
+    def _decrypt(self, message: bytes) -> bytes:
         try:
             return self._noise.read(message)
         except Incorrect as exc:

@@ -129,22 +129,22 @@ class Switchboard:
 
     def reaches(self) -> dict[XOnlyKey, Reach]:
         """What this enclave knows of each peer with an open link."""
-        found: dict[XOnlyKey, Reach] = {}
+        reaches: dict[XOnlyKey, Reach] = {}
         now = self._terms.clock()
         for (key, _), number in self._open.items():
             line = self._lines[number]
             answers = line.asked is None or now - line.asked <= ANSWER_SECONDS
-            said = line.link.peer.attested
-            image = tuple(said.pcrs.get(index, b"") for index in MEASURED)
-            made, known = Reach(line.link.age, image, said.machine, answers), found.get(key)
-            newest = made if known is None or made.age < known.age else known
-            both = answers and (known is None or known.answers)
-            found[key] = replace(newest, answers=both)
-        return found
+            document = line.link.peer.attested
+            image = tuple(document.pcrs.get(index, b"") for index in MEASURED)
+            reach, other = Reach(line.link.age, image, document.machine, answers), reaches.get(key)
+            newest = reach if other is None or reach.age < other.age else other
+            all_answer = answers and (other is None or other.answers)
+            reaches[key] = replace(newest, answers=all_answer)
+        return reaches
 
     def dial(self) -> int:
         """Begin a link; returns its number. The first message is in the link's outbox."""
-        number = self._added(initiator=True)
+        number = self._add_link(initiator=True)
         line = self._lines[number]
         line.put(line.link.start())
         return number
@@ -154,7 +154,7 @@ class Switchboard:
 
         `first` is the first message on the link. Raises the same errors as `carry`.
         """
-        number = self._added(initiator=False)
+        number = self._add_link(initiator=False)
         self.carry(number, first)
         return number
 
@@ -165,24 +165,24 @@ class Switchboard:
         `LinkInvalid` (rule Doubled if an older link to the same peer still works),
         `AttestationInvalid`, and the errors of `Terms.admit`. An error deletes the link.
         """
-        line = self._line(number)
+        line = self._get_line(number)
         try:
             if line.link.is_open:
-                said = line.link.receive(message)
-                if said is None:
+                plaintext = line.link.receive(message)
+                if plaintext is None:
                     self.hang_up(number)
                 elif line.spare:
-                    self._opened(number, line)
-                    self._sort(number, line)
+                    self._register_open_link(number, line)
+                    self._track_half_open(number, line)
                 line.asked = None
-                return said
+                return plaintext
             line.put(*line.link.shake(message))
         except GrailError:
             self.hang_up(number)
             raise
         if line.link.is_open:
-            self._opened(number, line)
-        self._sort(number, line)
+            self._register_open_link(number, line)
+        self._track_half_open(number, line)
         return None
 
     def dialled(self) -> tuple[int, ...]:
@@ -203,7 +203,7 @@ class Switchboard:
         `TooLarge`, `LinkInvalid` if there is no such link or if its outbox is full, and the same
         errors as `Link.send`. Every error except `TooLarge` deletes the link.
         """
-        line = self._line(number)
+        line = self._get_line(number)
         if line.waiting + len(message) > MAX_OUTBOX:
             self.hang_up(number)
             raise LinkInvalid(
@@ -223,28 +223,28 @@ class Switchboard:
 
     def fetch(self, number: int) -> list[bytes]:
         """Empty the outbox of a link; returns its messages, in order. Raises `LinkInvalid`."""
-        line = self._line(number)
-        taken, line.outbox, line.waiting = line.outbox, [], 0
-        return taken
+        line = self._get_line(number)
+        messages, line.outbox, line.waiting = line.outbox, [], 0
+        return messages
 
     def hang_up(self, number: int) -> None:
         """Delete a link, if it exists. The other end notices when it next sends a message."""
         self._lines.pop(number, None)
-        self._unsort(number)
+        self._untrack_half_open(number)
         for place in [place for place, held in self._open.items() if held == number]:
             del self._open[place]
             spares = [n for n, line in self._lines.items() if line.spare and line.place == place]
             if spares:
                 self._open[place] = spares[-1]
                 self._lines[spares[-1]].spare = False
-                self._unsort(spares[-1])
+                self._untrack_half_open(spares[-1])
 
     def sweep(self) -> None:
         """Delete links that are no longer valid, and handshakes that took too long."""
-        for number in [number for number, line in self._lines.items() if self._is_over(line)]:
+        for number in [number for number, line in self._lines.items() if self._is_expired(line)]:
             self.hang_up(number)
 
-    def _is_over(self, line: _Line) -> bool:
+    def _is_expired(self, line: _Line) -> bool:
         if not line.link.is_open:
             return self._terms.clock() - line.begun > HANDSHAKE_SECONDS
         try:
@@ -253,28 +253,28 @@ class Switchboard:
             return True
         return False
 
-    def _added(self, *, initiator: bool) -> int:
+    def _add_link(self, *, initiator: bool) -> int:
         number = secrets.randbits(NUMBER_BITS)
         link = Link(self._own, self._terms, initiator=initiator)
         line = self._lines[number] = _Line(link, self._terms.clock(), initiator)
-        self._sort(number, line)
+        self._track_half_open(number, line)
         return number
 
-    def _sort(self, number: int, line: _Line) -> None:
+    def _track_half_open(self, number: int, line: _Line) -> None:
         """Count an unfinished link by its kind. Deletes the oldest if there are too many."""
-        self._unsort(number)
+        self._untrack_half_open(number)
         if line.kind is None:
             return
-        same = self._half_open[line.kind]
-        same[number] = None
-        if len(same) > MAX_HALF_OPEN:
-            self.hang_up(next(iter(same)))
+        same_kind = self._half_open[line.kind]
+        same_kind[number] = None
+        if len(same_kind) > MAX_HALF_OPEN:
+            self.hang_up(next(iter(same_kind)))
 
-    def _unsort(self, number: int) -> None:
-        for same in self._half_open.values():
-            same.pop(number, None)
+    def _untrack_half_open(self, number: int) -> None:
+        for same_kind in self._half_open.values():
+            same_kind.pop(number, None)
 
-    def _opened(self, number: int, line: _Line) -> None:
+    def _register_open_link(self, number: int, line: _Line) -> None:
         older = self._open.get(line.place)
         if older is not None:
             if line.initiator and self._lines[older].answers:
@@ -290,7 +290,7 @@ class Switchboard:
         if older is not None:
             self.hang_up(older)
 
-    def _line(self, number: int) -> _Line:
+    def _get_line(self, number: int) -> _Line:
         line = self._lines.get(number)
         if line is None:
             raise LinkInvalid("NotOpen", f"there is no link {number}")

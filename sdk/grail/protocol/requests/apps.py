@@ -84,21 +84,21 @@ class Stock(NamedTuple):
         match codec.decode(body, max_items=4 * MAX_ASKED):
             case [[int(), int(), int()] as left, lacks, list() as wanted, int() as epoch]:
                 if len(wanted) <= MAX_FAMILY and all(isinstance(vk, bytes) for vk in wanted):
-                    return Stock(Sizes(*left), frozenset(_files(lacks)), tuple(wanted), epoch)
+                    return Stock(Sizes(*left), frozenset(_read_files(lacks)), tuple(wanted), epoch)
         raise DecodeError("app/stock: expected [three sizes, files, vks, epoch]")
 
 
 def checked_with(tx: Tx, spent: Iterable[TxOut], record: Record, network: Network) -> set[bytes]:
     """Return the vks of the bundles that a spell's check needs. A transfer needs none."""
-    if (own := spell.readable(tx)) is None:
+    if (tx_spell := spell.readable(tx)) is None:
         return set()
     scripts = {output.script for output in (*spent, *tx.outputs)}
-    proven = {own.contracts[proof.contract] for proof in own.proofs}
+    proven = {tx_spell.contracts[proof.contract] for proof in tx_spell.proofs}
     return {
         contract.vk
-        for contract in own.contracts
+        for contract in tx_spell.contracts
         if contract in proven
-        or contract.nft in own.apps
+        or contract.nft in tx_spell.apps
         or not scripts.isdisjoint(record.guarded(contract, network))
     }
 
@@ -115,11 +115,11 @@ def ask_stock(files: Iterable[File] = ()) -> bytes:
 
 def read_ask_stock(body: bytes) -> list[File]:
     """Read the files that a request asks about. Raises `DecodeError`."""
-    return _files(codec.decode(body, max_items=4 * MAX_ASKED))
+    return _read_files(codec.decode(body, max_items=4 * MAX_ASKED))
 
 
-def _files(value: object) -> list[File]:
-    def file(each: object) -> File:
+def _read_files(value: object) -> list[File]:
+    def read_file(each: object) -> File:
         match each:
             case [int() as room, bytes() as name] if 0 <= room <= KEYS and len(name) == 32:
                 return File(int(room), name)
@@ -127,7 +127,7 @@ def _files(value: object) -> list[File]:
 
     if not isinstance(value, list) or len(value) > MAX_ASKED:
         raise DecodeError(f"app/stock: expected at most {MAX_ASKED} files")
-    return [*map(file, value)]
+    return [*map(read_file, value)]
 
 
 def ask(vk: bytes, part: Part) -> bytes:
@@ -163,7 +163,7 @@ def read_answer(body: bytes) -> bytes | None:
 
     Raises `DecodeError`.
     """
-    found = codec.decode(body, max_items=1)
-    if found is not None and not isinstance(found, bytes):
+    value = codec.decode(body, max_items=1)
+    if value is not None and not isinstance(value, bytes):
         raise DecodeError("app: expected bytes or null")
-    return found
+    return value

@@ -172,9 +172,9 @@ class Configuration:
     @cached_property
     def digest(self) -> bytes:
         """H("grail/configuration", canonical CBOR of all fields)."""
-        return tagged_hash("grail/configuration", codec.encode(self._map()))
+        return tagged_hash("grail/configuration", codec.encode(self._to_map()))
 
-    def _map(self) -> dict[str, object]:
+    def _to_map(self) -> dict[str, object]:
         chain = self.network.chain
         return {
             "format": FORMAT,
@@ -198,13 +198,13 @@ class Configuration:
             **{name: getattr(self, name) for name in _NUMBERS},
             "single_party": self.single_party,
             "successor": self.successor.hex(),
-            "attesting": None if self.attesting is None else _attesting_map(self.attesting),
+            "attesting": None if self.attesting is None else _attesting_to_map(self.attesting),
             "rules": list(self.rules),
         }
 
     def to_json(self) -> str:
         """Return the text of the file. `from_json()` accepts no other form."""
-        return json.dumps(self._map(), indent=2, sort_keys=True) + "\n"
+        return json.dumps(self._to_map(), indent=2, sort_keys=True) + "\n"
 
     @classmethod
     def from_file(cls, path: Path) -> Configuration:
@@ -224,16 +224,16 @@ class Configuration:
                 f"configuration: got {len(text)} characters, expected at most {MAX_FILE}"
             )
         try:
-            value = json.loads(text, parse_float=_no_float, parse_constant=_no_float)
+            value = json.loads(text, parse_float=_reject_float, parse_constant=_reject_float)
         except (ValueError, RecursionError) as exc:
             raise DecodeError(f"configuration: {exc}") from exc
-        made = _from_map(value)
-        if made.to_json() != text:
+        configuration = _from_map(value)
+        if configuration.to_json() != text:
             raise NotCanonical(
                 "configuration: the file is not in canonical form",
                 hint="write the file with Configuration.to_json",
             )
-        return made
+        return configuration
 
 
 _NUMBERS, _CAPS = (
@@ -242,7 +242,7 @@ _NUMBERS, _CAPS = (
 )
 
 
-def _attesting_map(attesting: Attesting) -> dict[str, object]:
+def _attesting_to_map(attesting: Attesting) -> dict[str, object]:
     return {
         "root": attesting.root.hex(),
         "images": [[pcr.hex() for pcr in image] for image in attesting.images],
@@ -250,31 +250,31 @@ def _attesting_map(attesting: Attesting) -> dict[str, object]:
     }
 
 
-def _attesting_from(value: object) -> Attesting | None:
+def _attesting_from_map(value: object) -> Attesting | None:
     if value is None:
         return None
     parts = _Fields(value, "attesting")
     images = parts.take("images", list)
     if not all(isinstance(image, list) for image in images):
         raise DecodeError("attesting: images, expected a list of lists")
-    made = Attesting(
+    attesting = Attesting(
         parts.hexadecimal("root"),
-        tuple(tuple(_hexadecimal(pcr, "attesting: images") for pcr in image) for image in images),
+        tuple(tuple(_parse_hex(pcr, "attesting: images") for pcr in image) for image in images),
         **{name: parts.take(name, int) for name in _CAPS},
     )
     parts.end()
-    return made
+    return attesting
 
 
-def _no_float(text: str) -> object:
+def _reject_float(text: str) -> object:
     raise ValueError(f"number {text[:20]} is not an integer")
 
 
 def _from_map(value: object) -> Configuration:
     top = _Fields(value, "configuration")
-    found = top.take("format", str)
-    TooNew.check("configuration", found, FORMAT)
-    if found != FORMAT:
+    file_format = top.take("format", str)
+    TooNew.check("configuration", file_format, FORMAT)
+    if file_format != FORMAT:
         raise DecodeError(f"configuration: expected format {FORMAT}")
     chain, pinned = (_Fields(top.take(name, object), name) for name in ("chain", "pinned"))
     network = Network(
@@ -296,19 +296,19 @@ def _from_map(value: object) -> Configuration:
     rules = top.take("rules", list)
     if not all(isinstance(rule, str) for rule in rules):
         raise DecodeError("configuration: rules, expected a list of names")
-    made = Configuration(
+    configuration = Configuration(
         network=network,
         pinned=header,
         zkbtc_vk=top.hexadecimal("zkbtc_vk"),
         single_party=top.take("single_party", bool),
         successor=top.hexadecimal("successor"),
-        attesting=_attesting_from(top.take("attesting", object)),
+        attesting=_attesting_from_map(top.take("attesting", object)),
         rules=tuple(rules),
         **numbers,
     )
     for each in (top, chain, pinned):
         each.end()
-    return made
+    return configuration
 
 
 _EXPECTED: dict[type, str] = {
@@ -337,18 +337,18 @@ class _Fields:
             fits = type(value) is int and 0 <= value < 1 << 63  # `True` is an `int`, too
         if not fits:
             raise DecodeError(f"{self._what}: {name}, expected {_EXPECTED[kind]}")
-        found: T = value
-        return found
+        checked: T = value
+        return checked
 
     def hexadecimal(self, name: str) -> bytes:
-        return _hexadecimal(self.take(name, str), f"{self._what}: {name}")
+        return _parse_hex(self.take(name, str), f"{self._what}: {name}")
 
     def end(self) -> None:
         if self._left:
             raise DecodeError(f"{self._what}: {min(self._left)!r} is not a known field")
 
 
-def _hexadecimal(text: object, what: str) -> bytes:
+def _parse_hex(text: object, what: str) -> bytes:
     if not isinstance(text, str):
         raise DecodeError(f"{what}, expected text")
     try:

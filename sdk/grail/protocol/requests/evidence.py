@@ -102,9 +102,9 @@ class TxEvidence(Serializable):
         prevouts: tuple[TxOut, ...] | None = None,
     ) -> TxEvidence:
         """Return the evidence for a transaction that is already parsed."""
-        made = cls(tx.serialize(), inclusion, prevouts)
-        made.__dict__["tx"] = tx
-        return made
+        evidence = cls(tx.serialize(), inclusion, prevouts)
+        evidence.__dict__["tx"] = tx
+        return evidence
 
     @cached_property
     def tx(self) -> Tx:
@@ -160,15 +160,15 @@ class SigningRequest(Named):
         the first transaction that the sender calls an anchor. Raises `InvalidInput`.
         """
         items = {item.tx.txid: item for item in self.evidence}
-        found, stack = [], [self.read_psbt().tx]
+        ancestors, stack = [], [self.read_psbt().tx]
         while stack:
             for txin in stack.pop().inputs:
                 item = items.pop(txin.outpoint.txid, None)
                 if item is not None and has_spell(item.tx):
-                    found.append(item)
+                    ancestors.append(item)
                     if past_anchors or item.prevouts is None:
                         stack.append(item.tx)
-        return found
+        return ancestors
 
     @cached_property
     def digest(self) -> bytes:
@@ -277,7 +277,7 @@ def missing(psbt: Psbt, known: KnownChain) -> frozenset[Txid]:
     A fetched transaction may need further transactions. So call this function after each fetch,
     until the result is empty.
     """
-    return _walk(psbt, known)[1]
+    return _collect_ancestors(psbt, known)[1]
 
 
 def assemble(
@@ -290,7 +290,7 @@ def assemble(
     Raises `InvalidInput` if the result of `missing()` is not empty. The error names one missing
     transaction.
     """
-    needed, absent = _walk(psbt, known, judged)
+    needed, absent = _collect_ancestors(psbt, known, judged)
     if absent:
         raise InvalidInput(
             f"transaction {min(absent, key=str)} is missing from the evidence",
@@ -326,7 +326,7 @@ def assemble_record(tx: Tx, bundles: Collection[bytes], known: KnownChain) -> De
     return DeployRecord(tx.serialize(), inclusion, request.bundles, request.evidence)
 
 
-def _walk(
+def _collect_ancestors(
     psbt: Psbt, known: KnownChain, judged: Collection[Txid] = ()
 ) -> tuple[dict[Txid, tuple[TxOut, ...] | None], frozenset[Txid]]:
     """Return the transactions to send, and the txids of those that are still missing.
@@ -340,31 +340,31 @@ def _walk(
     queue = [(txin.outpoint, True) for txin in psbt.tx.inputs]
     seen: set[tuple[Txid, bool, bool]] = set()
     while queue:
-        outpoint, charms = queue.pop()
+        outpoint, needs_charms = queue.pop()
         txid = outpoint.txid
         tx = known.transactions.get(txid)
         if tx is None:
             absent.add(txid)
             continue
-        history = charms and known.needs_history(outpoint)
-        if (txid, charms, history) in seen:
+        needs_history = needs_charms and known.needs_history(outpoint)
+        if (txid, needs_charms, needs_history) in seen:
             continue
-        seen.add((txid, charms, history))
+        seen.add((txid, needs_charms, needs_history))
         needed.setdefault(txid, None)
         if txid in judged:
             continue
         confirmed = txid in known.inclusions
         # An anchor is shown as one even if only its change is spent, so that hosts audit it.
-        anchor, unseen = known.anchored(tx) if charms or not confirmed else (False, ())
+        is_anchor, unseen = known.anchored(tx) if needs_charms or not confirmed else (False, ())
         if unseen:
             absent |= unseen
             continue
-        if anchor:
+        if is_anchor:
             prevouts, lacking = known.spent(tx)
             absent |= lacking
             if not lacking:
                 needed[txid] = prevouts
-        below_history = history and not anchor and has_spell(tx)
-        if below_history or not confirmed:
-            queue += [(txin.outpoint, below_history) for txin in tx.inputs]
+        needs_parents = needs_history and not is_anchor and has_spell(tx)
+        if needs_parents or not confirmed:
+            queue += [(txin.outpoint, needs_parents) for txin in tx.inputs]
     return needed, frozenset(absent)

@@ -68,7 +68,7 @@ def read_answer(body: bytes, offset: int) -> Piece | None:
     match codec.decode(body, max_items=3):
         case None:
             return None
-        case [size, bytes() as data] if _is_count(size) and _is_whole(data, offset, size):
+        case [size, bytes() as data] if _is_count(size) and _is_full(data, offset, size):
             return Piece(size, data)
     raise DecodeError("files: expected [size, a whole piece], or null")
 
@@ -84,8 +84,8 @@ def read_keep(body: bytes) -> Upload:
         case [bytes() as id_, bytes() as vk, bytes() as digest, int() as size, at, bytes() as data]:
             if size > MAX_FILE:
                 raise TooLarge(f"files: got a file of {size:,} bytes, expected {MAX_FILE:,}")
-            named = (len(id_), len(vk), len(digest)) == (UPLOAD_ID, 32, 32)
-            if named and data and _is_count(size) and _is_count(at) and _is_whole(data, at, size):
+            has_ids = (len(id_), len(vk), len(digest)) == (UPLOAD_ID, 32, 32)
+            if has_ids and data and _is_count(size) and _is_count(at) and _is_full(data, at, size):
                 return Upload(id_, vk, digest, size, at, data)
     raise DecodeError("files: expected [id, vk, SHA-256, size, offset, a whole piece]")
 
@@ -94,6 +94,6 @@ def _is_count(value: object) -> bool:
     return type(value) is int and 0 <= value <= MAX_FILE
 
 
-def _is_whole(data: bytes, offset: int, size: int) -> bool:
+def _is_full(data: bytes, offset: int, size: int) -> bool:
     """Whether a piece has its full length. Short pieces would let a sender stall for ever."""
     return len(data) == max(0, min(PIECE, size - offset))

@@ -205,7 +205,7 @@ class Frame:
 
         A frame that is too large for its kind is refused before it is parsed.
         """
-        size, items = most_of(_announced_kind(raw))
+        size, items = most_of(_peek_kind(raw))
         value = decode(raw, max_bytes=size, max_items=items)
         kind, body = read(tuple[Kind, Any], value, "frame")
         if kind not in KINDS:
@@ -241,8 +241,8 @@ class Reply:
 
         `asked` is the kind of the frame that the reply answers.
         """
-        most = MAX_ITEMS if asked == STATUS else MAX_SHORT_ITEMS
-        value = decode(raw, max_bytes=MAX_FRAME, max_items=most)
+        max_items = MAX_ITEMS if asked == STATUS else MAX_SHORT_ITEMS
+        value = decode(raw, max_bytes=MAX_FRAME, max_items=max_items)
         verdict, body = read(tuple[Kind, Any], value, "reply")
         if verdict == "ok":
             return cls(body)
@@ -269,7 +269,7 @@ def most_of(kind: str) -> tuple[int, int]:
     return (MAX_SHORT, MAX_SHORT_ITEMS) if kind in SHORT else (MAX_FRAME, MAX_ITEMS)
 
 
-def _announced_kind(raw: bytes) -> str:
+def _peek_kind(raw: bytes) -> str:
     """Return the kind of a frame that has not been decoded yet.
 
     The first byte begins an array of two items. The second byte contains the length of the kind.
@@ -356,8 +356,8 @@ class Status(Serializable):
     def scope_of(self, seat: EpochSeat) -> Scope:
         """Return the scope of this epoch. Raises `InvalidInput`."""
         keys, quorum, internal_key = seat.keys, seat.quorum, seat.internal_key
-        about = self.network, seat.roster, self.configuration
-        return Scope(*about, keys, quorum, internal_key, seat.epoch)
+        context = self.network, seat.roster, self.configuration
+        return Scope(*context, keys, quorum, internal_key, seat.epoch)
 
     @property
     def scopes(self) -> tuple[Scope, ...]:

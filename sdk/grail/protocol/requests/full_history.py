@@ -47,9 +47,9 @@ def fitted(
     limits is `most`, the maximum number of transactions with a spell. Raises `InvalidInput` if a
     transaction is unknown.
     """
-    spelled = sum(has_spell(item.tx) for item in request.evidence)
+    spell_count = sum(has_spell(item.tx) for item in request.evidence)
     if (
-        spelled <= most
+        spell_count <= most
         and len(request.bundles) <= MAX_BUNDLES
         and len(request.evidence) <= MAX_EVIDENCE
         and len(request.serialize()) <= MAX_REQUEST
@@ -58,9 +58,9 @@ def fitted(
     psbt = Psbt.parse(request.psbt)
     parents = known.sources(psbt.tx)
     order = ancestors((t for t in parents if t in known.inclusions), known, anchored=True)
-    shown = list(parts(order, known, request.bundles, most, anchored=True))
-    own = named(request.bundles, [psbt.tx])
-    return assemble(psbt, own, known, judged=frozenset(order)), shown
+    history_parts = list(parts(order, known, request.bundles, most, anchored=True))
+    own_bundles = named(request.bundles, [psbt.tx])
+    return assemble(psbt, own_bundles, known, judged=frozenset(order)), history_parts
 
 
 def ancestors(wanted: Iterable[Txid], known: KnownChain, *, anchored: bool = False) -> list[Txid]:
@@ -70,16 +70,16 @@ def ancestors(wanted: Iterable[Txid], known: KnownChain, *, anchored: bool = Fal
     ends at transactions that a quorum signed. Raises `InvalidInput` if a transaction is unknown.
     """
 
-    def above(txid: Txid) -> list[Txid] | None:
+    def list_parents(txid: Txid) -> list[Txid] | None:
         tx = known.transactions.get(txid)
         if tx is None:
             raise InvalidInput(f"transaction {txid} is not known, and the history needs it")
         if not has_spell(tx) or is_coinbase(tx):
             return None
-        ends = anchored and known.anchored(tx)[0]
-        return [] if ends else known.sources(tx)
+        is_anchor = anchored and known.anchored(tx)[0]
+        return [] if is_anchor else known.sources(tx)
 
-    return parents_first(wanted, above)
+    return parents_first(wanted, list_parents)
 
 
 def parents_first(
@@ -122,31 +122,33 @@ def parts(
     """
     by_vk = {vk_of(raw): raw for raw in bundles}
     items: dict[Txid, TxEvidence] = {}
-    met: set[bytes] = set()
+    part_vks: set[bytes] = set()
     judged = size = 0
     for txid in order:
-        found = _judgeable(txid, known, anchored=anchored)
-        above = {} if found.prevouts is not None else _parents(found.tx, known)
-        vks = spell.vks([found.tx]) & by_vk.keys()
-        full = (
-            len(items.keys() | above.keys()) >= MAX_EVIDENCE
-            or len(met | vks) > MAX_BUNDLES
+        evidence = _build_evidence(txid, known, anchored=anchored)
+        parents = (
+            {} if evidence.prevouts is not None else _build_parent_evidence(evidence.tx, known)
+        )
+        vks = spell.vks([evidence.tx]) & by_vk.keys()
+        is_full = (
+            len(items.keys() | parents.keys()) >= MAX_EVIDENCE
+            or len(part_vks | vks) > MAX_BUNDLES
             or size > _ROOM
         )
-        if items and (judged == most or full):
-            yield HistoryPart(tuple(by_vk[vk] for vk in sorted(met)), tuple(items.values()))
-            items, met, judged, size = {}, set(), 0, 0
-        new = {parent: item for parent, item in above.items() if parent not in items}
-        items |= {**new, txid: found}
-        size += sum(len(item.raw) for item in (*new.values(), found))
-        size += sum(len(by_vk[vk]) for vk in vks - met)
-        met |= vks
+        if items and (judged == most or is_full):
+            yield HistoryPart(tuple(by_vk[vk] for vk in sorted(part_vks)), tuple(items.values()))
+            items, part_vks, judged, size = {}, set(), 0, 0
+        new = {parent: item for parent, item in parents.items() if parent not in items}
+        items |= {**new, txid: evidence}
+        size += sum(len(item.raw) for item in (*new.values(), evidence))
+        size += sum(len(by_vk[vk]) for vk in vks - part_vks)
+        part_vks |= vks
         judged += 1
     if items:
-        yield HistoryPart(tuple(by_vk[vk] for vk in sorted(met)), tuple(items.values()))
+        yield HistoryPart(tuple(by_vk[vk] for vk in sorted(part_vks)), tuple(items.values()))
 
 
-def _judgeable(txid: Txid, known: KnownChain, *, anchored: bool) -> TxEvidence:
+def _build_evidence(txid: Txid, known: KnownChain, *, anchored: bool) -> TxEvidence:
     """Return a transaction with its Merkle proof, and its prevouts if a quorum signed it."""
     tx, inclusion = known.transactions.get(txid), known.inclusions.get(txid)
     if tx is None or inclusion is None:
@@ -155,11 +157,11 @@ def _judgeable(txid: Txid, known: KnownChain, *, anchored: bool) -> TxEvidence:
     return TxEvidence.of(tx, inclusion, prevouts)
 
 
-def _parents(tx: Tx, known: KnownChain) -> dict[Txid, TxEvidence]:
-    found = {}
+def _build_parent_evidence(tx: Tx, known: KnownChain) -> dict[Txid, TxEvidence]:
+    evidence = {}
     for txin in tx.inputs:
         parent = txin.outpoint.txid
         if parent not in known.transactions:
             raise InvalidInput(f"transaction {parent} is not known, and the history needs it")
-        found[parent] = TxEvidence.of(known.transactions[parent])
-    return found
+        evidence[parent] = TxEvidence.of(known.transactions[parent])
+    return evidence

@@ -40,8 +40,8 @@ def first_roster_digest(
     `group` is the SHA-256 of the group key with its members' public shares. If it is given, it is
     the last item of the list.
     """
-    made = [group] if group else []
-    covered = encode([configuration, *roster_fields(roster), *made])
+    group_fields = [group] if group else []
+    covered = encode([configuration, *roster_fields(roster), *group_fields])
     return schnorr.tagged_hash("grail/first-roster/1", network + covered)
 
 
@@ -120,8 +120,8 @@ class SignedRoster:
 
         Raises `DecodeError` or `InvalidInput`.
         """
-        named, signatures = read(tuple[Any, Signatures], value, "signed roster")
-        return cls(read_next_roster(named), signatures)
+        roster, signatures = read(tuple[Any, Signatures], value, "signed roster")
+        return cls(read_next_roster(roster), signatures)
 
 
 class FirstRoster(SignedRoster):

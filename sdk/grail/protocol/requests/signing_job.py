@@ -58,9 +58,9 @@ class SigningJob:
         roots = quorum_roots(psbt, prevouts)
         if not roots:
             raise InvalidInput("request: no input is left for the operators to sign")
-        found = spell.parse(psbt.tx)
+        tx_spell = spell.parse(psbt.tx)
         proposal = Proposal(
-            family(network.id, psbt.tx, len(found.outs) if found else len(psbt.tx.outputs)),
+            family(network.id, psbt.tx, len(tx_spell.outs) if tx_spell else len(psbt.tx.outputs)),
             tuple(sorted(psbt.tx.inputs[index].outpoint for index in roots)),
             psbt.tx.txid,
             body,
@@ -84,14 +84,14 @@ def quorum_roots(psbt: Psbt, prevouts: Sequence[TxOut]) -> dict[int, bytes]:
     missing or wrong, the operators' signature would be invalid. Raises `InvalidInput` if a root is
     missing, and `Incorrect` if key and root do not match the output.
     """
-    lacking = [i for i, known in enumerate(psbt.inputs) if not known.final_script_witness]
-    if len(lacking) > MAX_OUTPOINTS:
+    unsigned = [i for i, each in enumerate(psbt.inputs) if not each.final_script_witness]
+    if len(unsigned) > MAX_OUTPOINTS:
         raise TooLarge(
-            f"request: got {len(lacking)} inputs without a witness, but operators sign "
+            f"request: got {len(unsigned)} inputs without a witness, but operators sign "
             f"{MAX_OUTPOINTS} at most"
         )
-    found = {}
-    for index in lacking:
+    roots = {}
+    for index in unsigned:
         key, root = psbt.inputs[index].tap_internal_key, psbt.inputs[index].tap_merkle_root
         if key is None or root is None:
             raise InvalidInput(
@@ -103,8 +103,8 @@ def quorum_roots(psbt: Psbt, prevouts: Sequence[TxOut]) -> dict[int, bytes]:
             raise Incorrect(
                 f"request: input {index}: key and Merkle root do not match the spent output"
             )
-        found[index] = root
-    return found
+        roots[index] = root
+    return roots
 
 
 def witnessed(psbt: Psbt, prevouts: Sequence[TxOut]) -> Tx:
@@ -129,12 +129,12 @@ def spent_outputs(psbt: Psbt, request: SigningRequest) -> tuple[TxOut, ...]:
     `witness_utxo` is another output.
     """
     evidence: dict[Txid, Tx] = {}
-    if any(known.non_witness_utxo is None for known in psbt.inputs):
+    if any(psbt_input.non_witness_utxo is None for psbt_input in psbt.inputs):
         evidence = {item.tx.txid: item.tx for item in request.evidence}
-    found = []
-    for txin, known in zip(psbt.tx.inputs, psbt.inputs, strict=True):
+    outputs = []
+    for txin, psbt_input in zip(psbt.tx.inputs, psbt.inputs, strict=True):
         outpoint = txin.outpoint
-        previous = known.non_witness_utxo or evidence.get(outpoint.txid)
+        previous = psbt_input.non_witness_utxo or evidence.get(outpoint.txid)
         if previous is None or previous.txid != outpoint.txid:
             raise InvalidInput(
                 f"request: the transaction that made {outpoint} is missing",
@@ -143,7 +143,7 @@ def spent_outputs(psbt: Psbt, request: SigningRequest) -> tuple[TxOut, ...]:
         if outpoint.vout >= len(previous.outputs):
             raise InvalidInput(f"request: {outpoint} does not exist")
         output = previous.outputs[outpoint.vout]
-        if known.witness_utxo not in {None, output}:
+        if psbt_input.witness_utxo not in {None, output}:
             raise InvalidInput(f"request: the witness UTXO given for {outpoint} is not that output")
-        found.append(output)
-    return tuple(found)
+        outputs.append(output)
+    return tuple(outputs)

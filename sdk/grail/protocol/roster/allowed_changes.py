@@ -15,8 +15,8 @@ from grail.protocol.roster.state import RosterState
 
 def check_shares(state: RosterState, caps: Attesting) -> None:
     """Raise `Refused` RosterInvalid if an owner, account or zone has too many seats (threat R2)."""
-    most = {"owner": caps.per_owner, "account": caps.per_account, "zone": caps.per_zone}
-    for what, cap in most.items():
+    limits = {"owner": caps.per_owner, "account": caps.per_account, "zone": caps.per_zone}
+    for what, cap in limits.items():
         for name, count in sorted(state.shares(what).items()):
             if cap and count > cap:
                 raise Refused(
@@ -31,15 +31,15 @@ def check_shares(state: RosterState, caps: Attesting) -> None:
 def check_follows(before: RosterState, after: RosterState, caps: Attesting) -> None:
     """Raise `Refused` RosterInvalid unless `after` is allowed as the roster after `before`."""
     if after.epoch != before.epoch + 1:
-        _refuse("has a wrong epoch", after.epoch, before.epoch + 1)
+        _refuse_roster("has a wrong epoch", after.epoch, before.epoch + 1)
     if after.internal_key != before.internal_key:
-        _refuse("has another group key", after.internal_key, before.internal_key)
+        _refuse_roster("has another group key", after.internal_key, before.internal_key)
     old, new = set(before.keys), set(after.keys)
     for what, changed in (("adds", new - old), ("removes", old - new)):
         if caps.churn and len(changed) > caps.churn:
-            _refuse(f"{what} too many seats at once", len(changed), f"at most {caps.churn}")
+            _refuse_roster(f"{what} too many seats at once", len(changed), f"at most {caps.churn}")
     if not set(before.images) & set(after.images):
-        _refuse(
+        _refuse_roster(
             "accepts none of the present images",
             0,
             "at least one, so that the present operators can go on",
@@ -47,5 +47,5 @@ def check_follows(before: RosterState, after: RosterState, caps: Attesting) -> N
     check_shares(after, caps)
 
 
-def _refuse(what: str, got: object, expected: object) -> None:
+def _refuse_roster(what: str, got: object, expected: object) -> None:
     raise Refused("RosterInvalid", f"the next roster {what}", got=str(got), expected=str(expected))

@@ -72,7 +72,7 @@ class Talk(Serializable):
         return cls.from_fields(decode(raw, max_bytes=MAX_RAW, max_depth=6))
 
 
-def _size(proof: Equivocation) -> int:
+def _encoded_size(proof: Equivocation) -> int:
     return len(encode(proof.fields()))
 
 
@@ -88,43 +88,43 @@ class Gossip:
 
     def begin(self) -> bytes:
         """Return the first message of an exchange."""
-        return Talk(0, self._question()).serialize()
+        return Talk(0, self._build_request()).serialize()
 
     def take(self, raw: bytes) -> bytes | None:
         """Process a message. Returns the answer, or None if there is nothing left to say.
 
         Raises `DecodeError`, `InvalidInput` or `SignatureInvalid`.
         """
-        said = Talk.parse(raw)
-        for heartbeat in said.heartbeats:
+        message = Talk.parse(raw)
+        for heartbeat in message.heartbeats:
             self._pulse.take(heartbeat)
-        for proof in said.proofs:
+        for proof in message.proofs:
             self._pulse.convict(proof)
-        if said.text is not None:
-            self._texts.take(said.text)
-        if said.question is None or said.number >= LAST:
+        if message.text is not None:
+            self._texts.take(message.text)
+        if message.question is None or message.number >= LAST:
             return None
-        answer = self._answer(said.question, said.number + 1)
+        answer = self._build_answer(message.question, message.number + 1)
         return None if answer is None else answer.serialize()
 
-    def _question(self) -> Question:
+    def _build_request(self) -> Question:
         pulse, lacking = self._pulse, self._texts.lacking
         return Question(pulse.roster, pulse.ages(), tuple(sorted(pulse.guilty)), lacking)
 
-    def _answer(self, asked: Question, number: int) -> Talk | None:
-        text = self._texts.find(asked.lacking)
+    def _build_answer(self, request: Question, number: int) -> Talk | None:
+        text = self._texts.find(request.lacking)
         room = MAX_RAW - HEADS - (0 if text is None else len(text.serialize()))
-        question = self._question() if number < LAST else None
+        question = self._build_request() if number < LAST else None
         if question is not None:
             size = len(encode(question.fields()))
             if size > room:  # a long text leaves no space for the question
                 question = None
             else:
                 room -= size
-        proofs = self._pulse.lacking(asked.guilty, room)
+        proofs = self._pulse.lacking(request.guilty, room)
         # `ages` is in the order of the roster, so it is usable only if both have the same roster.
-        ages = asked.ages if asked.roster == self._pulse.roster else b""
-        heartbeats = self._pulse.newer(ages, room - sum(map(_size, proofs)))
+        ages = request.ages if request.roster == self._pulse.roster else b""
+        heartbeats = self._pulse.newer(ages, room - sum(map(_encoded_size, proofs)))
         if question is None and not (heartbeats or proofs or text):
             return None
         return Talk(number, question, heartbeats, proofs, text)

@@ -66,15 +66,15 @@ class LivenessTracker:
         """Make, sign and store this enclave's next heartbeat. `instance` counts its starts."""
         self._count += 1
         self._instance = instance = max(instance, self._instance)
-        echoes = b"".join(map(self._echo, self.members))
-        made = Heartbeat(
+        echoes = b"".join(map(self._get_echo, self.members))
+        heartbeat = Heartbeat(
             keys.public, instance, self._count, self._start, self.roster, best, echoes, self.leaving
         ).signed(keys, self.ground)
-        self._newest[self.own] = made
-        self._sent[self._name(made)] = self.clock()
+        self._newest[self.own] = heartbeat
+        self._sent[self._to_echo(heartbeat)] = self.clock()
         while len(self._sent) > REMEMBERED:
             self._sent.popitem(last=False)
-        return made
+        return heartbeat
 
     def take(self, heartbeat: Heartbeat) -> bool:
         """Store another member's heartbeat. Returns whether it is newer, or proves a lie.
@@ -87,25 +87,25 @@ class LivenessTracker:
         if key not in self.members or key in self._proofs:
             return False
         if key == self.own:
-            self._overtake(heartbeat)
+            self._raise_instance_above(heartbeat)
             return False
         if known is not None and (known.age > heartbeat.age or known == heartbeat):
             return False
         heartbeat.verify(self.ground)
         if known is not None and known.age == heartbeat.age:
             if known.start == heartbeat.start:
-                self._condemn(Equivocation(known, heartbeat))
+                self._record_equivocation(Equivocation(known, heartbeat))
             return key in self._proofs
         self._newest[key] = heartbeat
         # Echoes are ordered by rank, so this enclave can read them only if both enclaves know the
         # same roster.
         if heartbeat.roster == self.roster:
-            made = self._sent.get(heartbeat.echo(self._rank))
-            if made is not None:
-                self._alive[key] = max(made, self._alive.get(key, made))
+            sent_at = self._sent.get(heartbeat.echo(self._rank))
+            if sent_at is not None:
+                self._alive[key] = max(sent_at, self._alive.get(key, sent_at))
         return True
 
-    def _overtake(self, earlier: Heartbeat) -> None:
+    def _raise_instance_above(self, earlier: Heartbeat) -> None:
         """Number the next heartbeats above one that another process has made with this key.
 
         A store that was restored from a backup has too low a number of starts. The members would
@@ -118,9 +118,9 @@ class LivenessTracker:
     def follow(self, roster: bytes, members: Sequence[XOnlyKey]) -> None:
         """Set the newest roster, and delete the data of keys that are not in it."""
         self.roster, self.members = roster, tuple(members)
-        for known in (self._newest, self._alive, self._seated, self._proofs):
-            for key in [key for key in known if key not in self.members]:
-                del known[key]
+        for table in (self._newest, self._alive, self._seated, self._proofs):
+            for key in [key for key in table if key not in self.members]:
+                del table[key]
         now = self.clock()
         for key in self.members:
             self._seated.setdefault(key, now)
@@ -142,10 +142,10 @@ class LivenessTracker:
         if proof.culprit not in self.members or proof.culprit in self._proofs:
             return False
         proof.check(self.ground)
-        self._condemn(proof)
+        self._record_equivocation(proof)
         return True
 
-    def _condemn(self, proof: Equivocation) -> None:
+    def _record_equivocation(self, proof: Equivocation) -> None:
         self._proofs[proof.culprit] = proof
         self._newest.pop(proof.culprit, None)
 
@@ -181,7 +181,7 @@ class LivenessTracker:
 
     def ages(self) -> bytes:
         """Return the bytes that identify each member's newest heartbeat, by rank."""
-        return b"".join(map(self._age, self.members))
+        return b"".join(map(self._encode_age, self.members))
 
     def newer(self, ages: bytes, most: int) -> tuple[Heartbeat, ...]:
         """Return the heartbeats that another enclave lacks, in at most `most` bytes.
@@ -195,52 +195,56 @@ class LivenessTracker:
         space (threat R10). Heartbeats of equal length are ordered by rank, starting after this
         enclave's rank, so that no member is always the last.
         """
-        found: list[Heartbeat] = []
+        heartbeats: list[Heartbeat] = []
         count = len(self.members)
         for step in range(count):
             rank = (self._rank + step) % count
             known = self._newest.get(self.members[rank])
             theirs = ages[AGE * rank : AGE * (rank + 1)].ljust(AGE, b"\x00")
-            own = self._age(self.members[rank])
+            own = self._encode_age(self.members[rank])
             if known is not None and own[:8] >= theirs[:8] and own != theirs:
-                found.append(known)
-        found.sort(key=lambda each: (each.key != self.own, len(each.echoes)))
-        return _fitting(found, lambda each: len(each.echoes) + 300, most)
+                heartbeats.append(known)
+        heartbeats.sort(key=lambda each: (each.key != self.own, len(each.echoes)))
+        return _take_within_size(heartbeats, lambda each: len(each.echoes) + 300, most)
 
     def lacking(self, guilty: Collection[XOnlyKey], most: int) -> tuple[Equivocation, ...]:
         """Return the proofs that another enclave lacks, in at most `most` bytes.
 
         `guilty` are the members against which that enclave already has a proof.
         """
-        found = [proof for proof in self.proofs if proof.culprit not in guilty]
-        return _fitting(found, lambda e: len(e.first.echoes) + len(e.second.echoes) + 600, most)
+        proofs = [proof for proof in self.proofs if proof.culprit not in guilty]
+        return _take_within_size(
+            proofs, lambda e: len(e.first.echoes) + len(e.second.echoes) + 600, most
+        )
 
     @property
     def _rank(self) -> int:
         """This enclave's rank. If it is not a member, this is a rank that no member has."""
         return self.members.index(self.own) if self.own in self.members else len(self.members)
 
-    def _age(self, key: XOnlyKey) -> bytes:
+    def _encode_age(self, key: XOnlyKey) -> bytes:
         known = self._newest.get(key)
         if known is None:
             return bytes(AGE)
         return b"".join(part.to_bytes(4, "big") for part in known.age) + known.signature[:4]
 
     @staticmethod
-    def _name(heartbeat: Heartbeat) -> bytes:
+    def _to_echo(heartbeat: Heartbeat) -> bytes:
         # Two processes with the same key could make heartbeats with equal fields, and an echo of
         # one must not count for the other. Their signatures differ, because signing is randomised.
         return heartbeat.signature[:ECHO]
 
-    def _echo(self, key: XOnlyKey) -> bytes:
+    def _get_echo(self, key: XOnlyKey) -> bytes:
         known = self._newest.get(key)
-        return bytes(ECHO) if known is None or key == self.own else self._name(known)
+        return bytes(ECHO) if known is None or key == self.own else self._to_echo(known)
 
 
-def _fitting(items: Iterable[Item], size: Callable[[Item], int], most: int) -> tuple[Item, ...]:
-    found: list[Item] = []
+def _take_within_size(
+    items: Iterable[Item], size: Callable[[Item], int], budget: int
+) -> tuple[Item, ...]:
+    selected: list[Item] = []
     for item in items:
-        if size(item) <= most:
-            most -= size(item)
-            found.append(item)
-    return tuple(found)
+        if size(item) <= budget:
+            budget -= size(item)
+            selected.append(item)
+    return tuple(selected)

@@ -36,7 +36,7 @@ class RosterTexts:
     def follow(self, rosters: Sequence[Roster]) -> None:
         """Set the rosters on the chain."""
         self._rosters = tuple(rosters)
-        self._note()
+        self._update_current_text()
 
     @property
     def newest(self) -> Roster | None:
@@ -56,8 +56,8 @@ class RosterTexts:
 
     def of(self, roster: Roster) -> RosterState:
         """Return the text of this roster. Raises `Refused` RosterInvalid if it is missing."""
-        found = self._known.get(roster.text)
-        if found is None or found.roster != roster:
+        state = self._known.get(roster.text)
+        if state is None or state.roster != roster:
             raise Refused(
                 "RosterInvalid",
                 "this enclave does not have the text of this roster",
@@ -66,7 +66,7 @@ class RosterTexts:
                 hint="first send the roster text, with its seats and accepted builds, by "
                 "roster/say",
             )
-        return found
+        return state
 
     def find(self, digest: bytes) -> RosterState | None:
         """Return the text with this digest, or None."""
@@ -79,32 +79,32 @@ class RosterTexts:
         raises `Refused` ViewStale.
         """
         count = len(self._rosters)
-        known = state.epoch < count and self._rosters[state.epoch].text == state.digest
-        if not known and state.epoch != count:
+        is_on_chain = state.epoch < count and self._rosters[state.epoch].text == state.digest
+        if not is_on_chain and state.epoch != count:
             raise Refused(
                 "ViewStale",
                 "the chain has another roster for this epoch, or has not reached the epoch",
                 got=f"a roster of epoch {state.epoch}",
                 expected=f"a roster that is on the chain, or a roster of epoch {count}",
             )
-        self._keep(state)
+        self._store_text(state)
 
     def take(self, state: RosterState) -> bool:
         """Store a text from another enclave if it is the missing one. Returns True if stored."""
         if state.digest != self.lacking:
             return False
-        self._keep(state)
+        self._store_text(state)
         return True
 
-    def _keep(self, state: RosterState) -> None:
+    def _store_text(self, state: RosterState) -> None:
         self._known[state.digest] = state
         self._known.move_to_end(state.digest)
-        self._note()
+        self._update_current_text()
         others = [digest for digest, known in self._known.items() if known is not self._last]
         for digest in others[:-REMEMBERED]:
             del self._known[digest]
 
-    def _note(self) -> None:
+    def _update_current_text(self) -> None:
         newest = self.newest
         if newest is not None and newest.text in self._known:
             self._last = self._known[newest.text]

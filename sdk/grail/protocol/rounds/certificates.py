@@ -45,10 +45,10 @@ def family(network: bytes, tx: Tx, n_outs: int) -> Family:
     change output, if any, has 0 sats. The proofs cover the first `n_outs` outputs. The change
     output is the only later one that is not an OP_RETURN. Raises `InvalidInput` if there are two.
     """
-    known: dict[tuple[bytes, int], Family] = tx.__dict__.setdefault("_families", {})
-    if (network, n_outs) not in known:
-        known[network, n_outs] = _family(network, tx, n_outs)
-    return known[network, n_outs]
+    cache: dict[tuple[bytes, int], Family] = tx.__dict__.setdefault("_families", {})
+    if (network, n_outs) not in cache:
+        cache[network, n_outs] = _compute_family(network, tx, n_outs)
+    return cache[network, n_outs]
 
 
 def family_of(network: bytes, tx: Tx) -> Family:
@@ -56,14 +56,14 @@ def family_of(network: bytes, tx: Tx) -> Family:
 
     A transaction whose outputs do not fit its spell is a family of its own, named by its txid.
     """
-    found = spell.readable(tx)
+    tx_spell = spell.readable(tx)
     try:
-        return family(network, tx, len(found.outs) if found else len(tx.outputs))
+        return family(network, tx, len(tx_spell.outs) if tx_spell else len(tx.outputs))
     except InvalidInput:
         return Family(bytes(tx.txid))
 
 
-def _family(network: bytes, tx: Tx, n_outs: int) -> Family:
+def _compute_family(network: bytes, tx: Tx, n_outs: int) -> Family:
     change = [
         index
         for index, output in enumerate(tx.outputs)
@@ -191,11 +191,11 @@ def check_decision(
 
     Votes of members in `expelled` do not count.
     """
-    rounds = _same_ballot("NotDecided", votes, proposal)
+    number = _require_same_ballot("NotDecided", votes, proposal)
     _require_quorum("NotDecided", scope, votes, expelled)
     # All votes share one tuple of outpoints, to save memory in the enclave.
-    kept = tuple(replace(vote, outpoints=proposal.outpoints) for vote in votes)
-    return Decision(scope.epoch, rounds, proposal.family, proposal.outpoints, kept)
+    compact_votes = tuple(replace(vote, outpoints=proposal.outpoints) for vote in votes)
+    return Decision(scope.epoch, number, proposal.family, proposal.outpoints, compact_votes)
 
 
 def proven(scopes: Sequence[Scope], votes: Sequence[Vote]) -> Decision:
@@ -233,7 +233,7 @@ def check_promises(
     number = promised_round(scope, promises, proposal, expelled)
     for promise in promises:
         check_locks(scope, promise, decisions)
-    for outpoint, highest in _highest_locks(promises, decisions, stops).items():
+    for outpoint, highest in _find_highest_locks(promises, decisions, stops).items():
         if highest.family != proposal.family:
             raise Refused(
                 "BallotBlocked",
@@ -251,7 +251,7 @@ def promised_round(
     expelled: Collection[XOnlyKey] = (),
 ) -> int:
     """Return the round that a quorum promised for this proposal. Raises `Refused` NotPromised."""
-    number = _same_ballot("NotPromised", promises, proposal)
+    number = _require_same_ballot("NotPromised", promises, proposal)
     if number == 0:
         raise Refused(
             "NotPromised",
@@ -268,16 +268,16 @@ def check_locks(scope: Scope, promise: Promise, decisions: Mapping[LockName, Dec
 
     The decision must cover the lock's outpoint, and its ballot must be lower than the promised one.
     """
-    for told in promise.told:
-        if told.lock is None:
+    for entry in promise.told:
+        if entry.lock is None:
             continue
-        found = decisions.get(told.lock)
+        lock = decisions.get(entry.lock)
         promised = scope.epoch, promise.round, promise.family
-        if found is None or told.outpoint not in found.outpoints or found.ballot >= promised:
+        if lock is None or entry.outpoint not in lock.outpoints or lock.ballot >= promised:
             raise Refused(
                 "NotPromised",
                 f"operator {promise.head.sender} names a lock that is not shown",
-                got=f"round {told.lock.round}, {told.lock.family.hex()}",
+                got=f"round {entry.lock.round}, {entry.lock.family.hex()}",
                 expected="the votes of that decision, from a lower ballot and for that outpoint",
             )
 
@@ -293,20 +293,20 @@ def allowing(
     A promise is left out if it names a lock for another family, unless a higher lock on the same
     outpoint is for `wanted`.
     """
-    kept = dict(promises)
+    remaining = dict(promises)
     while True:
-        highest = _highest_locks(kept.values(), decisions, stops)
-        rivals = {place: lock for place, lock in highest.items() if lock.family != wanted}
-        naming = {
+        highest = _find_highest_locks(remaining.values(), decisions, stops)
+        conflicts = {outpoint: lock for outpoint, lock in highest.items() if lock.family != wanted}
+        blockers = {
             sender
-            for sender, promise in kept.items()
-            for told in promise.told
-            if told.outpoint in rivals and told.lock == rivals[told.outpoint].name
+            for sender, promise in remaining.items()
+            for entry in promise.told
+            if entry.outpoint in conflicts and entry.lock == conflicts[entry.outpoint].name
         }
-        if not naming:
-            return kept
-        for sender in naming:
-            del kept[sender]
+        if not blockers:
+            return remaining
+        for sender in blockers:
+            del remaining[sender]
 
 
 def highest_rival(
@@ -316,9 +316,9 @@ def highest_rival(
     stops: Callable[[Decision], bool] = lambda _: True,
 ) -> Decision | None:
     """Return the highest decision in these promises that blocks the family `wanted`, or None."""
-    locks = _highest_locks(promises, decisions, stops).values()
-    rivals = [lock for lock in locks if lock.family != wanted]
-    return max(rivals, key=lambda lock: lock.ballot, default=None)
+    locks = _find_highest_locks(promises, decisions, stops).values()
+    conflicts = [lock for lock in locks if lock.family != wanted]
+    return max(conflicts, key=lambda lock: lock.ballot, default=None)
 
 
 def check_package(
@@ -328,7 +328,7 @@ def check_package(
     expelled: Collection[XOnlyKey] = (),
 ) -> int:
     """Verify the commits of exactly a quorum, and return their round. Raises `Refused`."""
-    number = _same_ballot("NotCommitted", commits, proposal)
+    number = _require_same_ballot("NotCommitted", commits, proposal)
     dealings = {commit.dealing for commit in commits}
     if len(dealings) != 1 or len(commits) != scope.quorum:
         raise Refused(
@@ -341,34 +341,34 @@ def check_package(
     return number
 
 
-def _highest_locks(
+def _find_highest_locks(
     promises: Iterable[Promise],
     decisions: Mapping[LockName, Decision],
     stops: Callable[[Decision], bool],
 ) -> dict[OutPoint, Decision]:
     """Return the highest decision that the promises name for each outpoint."""
-    found: dict[OutPoint, Decision] = {}
+    highest: dict[OutPoint, Decision] = {}
     for promise in promises:
-        for told in promise.told:
-            lock = None if told.lock is None else decisions.get(told.lock)
+        for entry in promise.told:
+            lock = None if entry.lock is None else decisions.get(entry.lock)
             if lock is None or (lock.family != promise.family and not stops(lock)):
                 continue
-            if told.outpoint not in found or found[told.outpoint].ballot < lock.ballot:
-                found[told.outpoint] = lock
-    return found
+            if entry.outpoint not in highest or highest[entry.outpoint].ballot < lock.ballot:
+                highest[entry.outpoint] = lock
+    return highest
 
 
-def _same_ballot(
-    rule: str, messages: Sequence[Vote] | Sequence[Promise] | Sequence[Commit], of: Proposal
+def _require_same_ballot(
+    rule: str, messages: Sequence[Vote] | Sequence[Promise] | Sequence[Commit], proposal: Proposal
 ) -> int:
     """Return the messages' round. Raises `Refused` unless they are for one ballot and proposal."""
     for message in messages:
-        if (message.family, message.outpoints) != (of.family, of.outpoints):
+        if (message.family, message.outpoints) != (proposal.family, proposal.outpoints):
             raise Refused(
                 rule,
                 f"the {message.KIND} of operator {message.head.sender} is for another transaction",
                 got=message.family.hex(),
-                expected=of.family.hex(),
+                expected=proposal.family.hex(),
             )
     rounds = {message.round for message in messages}
     if len(rounds) != 1:
@@ -393,12 +393,12 @@ def _require_quorum(
             got=f"{len(set(senders))} different operators in {len(senders)} messages",
             expected=f"{scope.quorum} different operators",
         )
-    out = [sender for sender in senders if sender < scope.n and scope.keys[sender] in expelled]
-    if len(senders) - len(out) < scope.quorum:
+    excluded = [sender for sender in senders if sender < scope.n and scope.keys[sender] in expelled]
+    if len(senders) - len(excluded) < scope.quorum:
         raise Refused(
             "MemberExpelled" if len(senders) >= scope.quorum else rule,
-            "too few messages of members" + (" that were not expelled" if out else ""),
-            got=" ".join(map(str, sorted(out))) if out else str(len(senders)),
+            "too few messages of members" + (" that were not expelled" if excluded else ""),
+            got=" ".join(map(str, sorted(excluded))) if excluded else str(len(senders)),
             expected=str(scope.quorum),
         )
     for message in messages:

@@ -94,8 +94,8 @@ class Memory:
     def __deepcopy__(self, _memo: object) -> Memory:
         """Copy only what can change. `grail.local()` copies this state for each snapshot."""
         places = {
-            outpoint: OutpointState(place.promised, place.voted, place.lock, place.opened)
-            for outpoint, place in self.outpoints.items()
+            outpoint: OutpointState(state.promised, state.voted, state.lock, state.opened)
+            for outpoint, state in self.outpoints.items()
         }
         tables = dict(self.known), dict(self.locks), set(self.changed), set(self.relocked)
         return Memory(places, *tables, self.forgotten)
@@ -116,18 +116,18 @@ class Memory:
         if len(others) >= MAX_FAMILIES:
             raise Refused("Busy", "too many transactions are under way", got=str(len(others)))
         size = len(proposal.body)
-        most = MAX_BODIES // 2 if size > LARGE_BODY else MAX_BODIES
-        held = sum(len(self.known[name].body) for name in others)
-        if held + size > most:
-            raise Refused("Busy", "too many requests are under way", got=f"{held} bytes")
+        limit = MAX_BODIES // 2 if size > LARGE_BODY else MAX_BODIES
+        stored_size = sum(len(self.known[name].body) for name in others)
+        if stored_size + size > limit:
+            raise Refused("Busy", "too many requests are under way", got=f"{stored_size} bytes")
 
     def change(self, proposal: Proposal) -> list[OutpointState]:
         """Store a transaction. Returns the states of its outpoints, which the caller may change."""
-        places = self._kept(proposal)
-        self._tidy(proposal)
+        places = self._store_proposal(proposal)
+        self._evict_oldest(proposal)
         return places
 
-    def _kept(self, proposal: Proposal) -> list[OutpointState]:
+    def _store_proposal(self, proposal: Proposal) -> list[OutpointState]:
         known = self.known.pop(proposal.family, proposal)
         if not known.body:  # an earlier version stored some locks without their requests
             known = proposal
@@ -148,10 +148,10 @@ class Memory:
         decision, or it has lapsed.
         """
         self.locks[decision.family] = decision
-        places = self._kept(proposal)
-        before = {place.lock for place in places if place.lock is not None} - {decision.family}
-        for place in places:
-            place.lock, place.promised = decision.family, promised
+        places = self._store_proposal(proposal)
+        before = {state.lock for state in places if state.lock is not None} - {decision.family}
+        for state in places:
+            state.lock, state.promised = decision.family, promised
         self.relocked.add(decision.family)
         self.unlock(before)
 
@@ -159,26 +159,28 @@ class Memory:
         """Remove these locks. The promises and votes on their outpoints stay."""
         for name in names:
             for outpoint in self.locks.pop(name).outpoints:
-                place = self.outpoints.get(outpoint)
-                if place is not None and place.lock == name:
-                    place.lock = None
+                state = self.outpoints.get(outpoint)
+                if state is not None and state.lock == name:
+                    state.lock = None
                     self.changed.add(outpoint)
-                    if place == OutpointState():
+                    if state == OutpointState():
                         del self.outpoints[outpoint]
             if not self.known[name].body:
                 del self.known[name]
         self.relocked.update(names)
 
-    def _tidy(self, kept: Proposal) -> None:
+    def _evict_oldest(self, current: Proposal) -> None:
         """Delete the oldest unlocked requests and outpoints if there are too many."""
-        spare = [name for name in self.known if name not in self.locks and name != kept.family]
-        size = sum(len(self.known[name].body) for name in spare)
-        while spare and (size > MAX_BODIES or len(self.known) > MAX_FAMILIES + len(self.locks)):
-            size -= len(self.known.pop(spare.pop(0)).body)
+        unlocked = [
+            name for name in self.known if name not in self.locks and name != current.family
+        ]
+        size = sum(len(self.known[name].body) for name in unlocked)
+        while unlocked and (size > MAX_BODIES or len(self.known) > MAX_FAMILIES + len(self.locks)):
+            size -= len(self.known.pop(unlocked.pop(0)).body)
         free = (
             outpoint
-            for outpoint, place in self.outpoints.items()
-            if place.lock is None and outpoint not in kept.outpoints
+            for outpoint, state in self.outpoints.items()
+            if state.lock is None and outpoint not in current.outpoints
         )
         for outpoint in list(itertools.islice(free, max(0, len(self.outpoints) - MAX_PLACES))):
             promised = self.outpoints.pop(outpoint).promised
@@ -191,9 +193,9 @@ class Memory:
         Votes and promises stay. Without them, old messages could decide a rival of a newer lock.
         """
         sizes = itertools.accumulate(len(self.known[name].body) for name in lapsed[:MAX_LAPSED])
-        gone = lapsed[sum(size <= MAX_BODIES // 8 for size in sizes) :]
-        self.unlock(gone)
-        for name in gone:
+        evicted = lapsed[sum(size <= MAX_BODIES // 8 for size in sizes) :]
+        self.unlock(evicted)
+        for name in evicted:
             self.known.pop(name, None)
 
     def state(self) -> list[object]:

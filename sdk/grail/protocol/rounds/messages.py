@@ -169,13 +169,13 @@ class Message:
     head: Head
     signature: bytes = field(default=b"", kw_only=True, repr=False)
 
-    def _covered(self) -> list[Any]:
+    def _list_signed_fields(self) -> list[Any]:
         head, *rest = parts_of(self)
         return [self.KIND, head, rest]
 
     def digest(self) -> bytes:
         """Return the digest that is signed: H("grail/<kind>/2", NET || [kind, head, fields])."""
-        return _digest(self)
+        return _hash_cached(self)
 
     def signed(self, key: schnorr.KeyPair) -> Self:
         """Return this message with the sender's signature."""
@@ -183,14 +183,14 @@ class Message:
 
     def serialize(self) -> bytes:
         """Encode the message as canonical CBOR: [kind, head, fields, signature]."""
-        return encode([*self._covered(), self.signature])
+        return encode([*self._list_signed_fields(), self.signature])
 
     @classmethod
     def parse(cls, raw: bytes) -> Self:
         """Decode a message of this type. Raises `DecodeError`."""
         kind: Any = cls
-        made: Self = _parsed(kind, raw)
-        return made
+        message: Self = _parse_cached(kind, raw)
+        return message
 
     @classmethod
     def _parse(cls, raw: bytes) -> Self:
@@ -223,13 +223,13 @@ class Message:
 
 
 @lru_cache(maxsize=256)
-def _parsed(kind: type[Message], raw: bytes) -> Any:
+def _parse_cached(kind: type[Message], raw: bytes) -> Any:
     return kind._parse(raw)  # noqa: SLF001 -- a method of this module
 
 
 @lru_cache(maxsize=1024)
-def _digest(message: Message) -> bytes:
-    covered = encode(message._covered())  # noqa: SLF001 -- a method of this module
+def _hash_cached(message: Message) -> bytes:
+    covered = encode(message._list_signed_fields())  # noqa: SLF001 -- a method of this module
     return schnorr.tagged_hash(f"grail/{message.KIND}/2", message.head.network + covered)
 
 
@@ -351,13 +351,15 @@ class Refusal:
     expected: Text = ""
     signature: bytes = field(default=b"", kw_only=True, repr=False)
 
-    def _covered(self) -> list[Any]:
+    def _list_signed_fields(self) -> list[Any]:
         parts = parts_of(self)
         return [self.KIND, [p[:MAX_TEXT] if isinstance(p, str) else p for p in parts]]
 
     def digest(self) -> bytes:
         """Return the digest that is signed: H("grail/refusal/2", NET || [kind, fields])."""
-        return schnorr.tagged_hash("grail/refusal/2", self.network + encode(self._covered()))
+        return schnorr.tagged_hash(
+            "grail/refusal/2", self.network + encode(self._list_signed_fields())
+        )
 
     def signed(self, key: schnorr.KeyPair) -> Refusal:
         """Return this refusal with the operator's signature."""
@@ -365,7 +367,7 @@ class Refusal:
 
     def serialize(self) -> bytes:
         """Encode the refusal as canonical CBOR: [kind, fields, signature]."""
-        return encode([*self._covered(), self.signature])
+        return encode([*self._list_signed_fields(), self.signature])
 
     @classmethod
     def parse(cls, raw: bytes) -> Refusal:

@@ -52,13 +52,13 @@ def taken(memory: Memory) -> dict[bytes, bytes | None]:
     """Return the values that changed since the last call, by name. None means deleted."""
     values: dict[bytes, bytes | None] = {}
     for outpoint in memory.changed:
-        place = memory.outpoints.get(outpoint)
-        values[OUTPOINT + outpoint.serialize()] = None if place is None else _place(place)
+        state = memory.outpoints.get(outpoint)
+        values[OUTPOINT + outpoint.serialize()] = None if state is None else _encode_state(state)
     for name in memory.relocked:
         lock = memory.locks.get(name)
-        values[LOCK + name] = None if lock is None else _lock(lock, memory.known[name])
+        values[LOCK + name] = None if lock is None else _encode_lock(lock, memory.known[name])
     if values and memory.forgotten != NO_BALLOT:
-        values[FORGOTTEN] = _place(OutpointState(memory.forgotten))
+        values[FORGOTTEN] = _encode_state(OutpointState(memory.forgotten))
     memory.changed.clear()
     memory.relocked.clear()
     return values
@@ -70,12 +70,12 @@ def restored(values: Iterable[tuple[bytes, bytes]], scopes: Sequence[Scope]) -> 
     for name, value in values:
         body = decode(value, max_bytes=MAX_VALUE)
         if name[:1] == OUTPOINT:
-            place = _Place.from_fields(body)
-            state = OutpointState((place.round, place.promised), place.voted, place.lock)
+            stored = _Place.from_fields(body)
+            state = OutpointState((stored.round, stored.promised), stored.voted, stored.lock)
             memory.outpoints[OutPoint.parse(name[1:])] = state
         elif name == FORGOTTEN:
-            place = _Place.from_fields(body)
-            memory.forgotten = place.round, place.promised
+            stored = _Place.from_fields(body)
+            memory.forgotten = stored.round, stored.promised
         elif name[:1] == LOCK:
             _restore_lock(memory, Family(name[1:]), body, scopes)
         else:
@@ -85,20 +85,20 @@ def restored(values: Iterable[tuple[bytes, bytes]], scopes: Sequence[Scope]) -> 
     return memory
 
 
-def _place(place: OutpointState) -> bytes:
-    return encode(_Place(*place.promised, place.voted, place.lock).fields())
+def _encode_state(state: OutpointState) -> bytes:
+    return encode(_Place(*state.promised, state.voted, state.lock).fields())
 
 
-def _lock(lock: Decision, known: Proposal) -> bytes:
-    return encode(_Lock(known.txid, known.inputs, lock.votes, known.body).fields())
+def _encode_lock(lock: Decision, proposal: Proposal) -> bytes:
+    return encode(_Lock(proposal.txid, proposal.inputs, lock.votes, proposal.body).fields())
 
 
 def _restore_lock(memory: Memory, name: Family, body: object, scopes: Sequence[Scope]) -> None:
-    told = _Lock.from_fields(body)
+    stored = _Lock.from_fields(body)
     epochs = {scope.roster: scope.epoch for scope in scopes}
-    if not told.votes or told.votes[0].head.roster not in epochs:
+    if not stored.votes or stored.votes[0].head.roster not in epochs:
         raise DecodeError("voting state: a stored decision is of an unknown roster")
-    first = told.votes[0]
+    first = stored.votes[0]
     epoch = epochs[first.head.roster]
-    memory.locks[name] = Decision(epoch, first.round, name, first.outpoints, told.votes)
-    memory.known[name] = Proposal(name, first.outpoints, told.txid, told.body, told.inputs)
+    memory.locks[name] = Decision(epoch, first.round, name, first.outpoints, stored.votes)
+    memory.known[name] = Proposal(name, first.outpoints, stored.txid, stored.body, stored.inputs)

@@ -108,19 +108,21 @@ class Acceptor:
 
     def vote(self, proposal: Proposal, best: BestHeader) -> Vote | Blocker:
         """Rule 1: vote in round 0, or return what blocks the vote. Raises `Refused`."""
-        places, name = self.memory.places(proposal), proposal.family
-        blocker = self._locked_here(proposal) or self._lock_in_the_way(proposal)
+        states, family = self.memory.places(proposal), proposal.family
+        blocker = self._find_own_lock(proposal) or self._find_conflicting_lock(proposal)
         if blocker is not None:
             return blocker
-        if not all(place.voted == name for place in places):
-            if any(place.voted not in (None, name) for place in places):
-                return self._blocked_by("RivalVoted", [place.voted for place in places], proposal)
-            if any(place.promised != NO_BALLOT for place in places):
-                return self._promised_more(proposal)
+        if not all(state.voted == family for state in states):
+            if any(state.voted not in (None, family) for state in states):
+                return self._report_conflict(
+                    "RivalVoted", [state.voted for state in states], proposal
+                )
+            if any(state.promised != NO_BALLOT for state in states):
+                return self._report_higher_promise(proposal)
             self.memory.check_room(proposal)
-            for place in self.memory.change(proposal):
-                place.voted = name
-        return Vote(self.head(best), 0, name, proposal.outpoints).signed(self.key)
+            for state in self.memory.change(proposal):
+                state.voted = family
+        return Vote(self.head(best), 0, family, proposal.outpoints).signed(self.key)
 
     def open(
         self, number: int, proposal: Proposal, best: BestHeader, shown: Sequence[Promise] = ()
@@ -137,17 +139,17 @@ class Acceptor:
                 got=str(number),
                 expected=f"a round r with r mod {self.scope.n} = {self.index}",
             )
-        places, name = self.memory.places(proposal), proposal.family
-        opened = [place.opened[1] for place in places if place.opened[0] == number]
-        if any(other != name for other in opened):
-            locked = self._lock_in_the_way(proposal)
-            return locked or self._blocked_by("RoundOpened", opened, proposal)
-        if self._too_far(number, proposal, shown):
-            return Blocker("RoundTooFar", self._highest_round(places))
+        states, family = self.memory.places(proposal), proposal.family
+        opened = [state.opened[1] for state in states if state.opened[0] == number]
+        if any(other != family for other in opened):
+            locked = self._find_conflicting_lock(proposal)
+            return locked or self._report_conflict("RoundOpened", opened, proposal)
+        if self._is_too_far_ahead(number, proposal, shown):
+            return Blocker("RoundTooFar", self._get_highest_round(states))
         self.memory.check_room(proposal)
-        for place in self.memory.change(proposal):
-            place.opened = max(place.opened, (number, name))
-        return Open(self.head(best), number, name).signed(self.key)
+        for state in self.memory.change(proposal):
+            state.opened = max(state.opened, (number, family))
+        return Open(self.head(best), number, family).signed(self.key)
 
     def promise(
         self, opened: Open, proposal: Proposal, best: BestHeader, shown: Sequence[Promise] = ()
@@ -160,26 +162,28 @@ class Acceptor:
         NotOpened if `opened` is invalid or for another transaction.
         """
         self._check_open(opened, proposal)
-        places, ballot = self.memory.places(proposal), (opened.round, opened.family)
-        if (locked := self._locked_here(proposal, opened.round)) is not None:
+        states, ballot = self.memory.places(proposal), (opened.round, opened.family)
+        if (locked := self._find_own_lock(proposal, opened.round)) is not None:
             return locked
-        if not all(place.promised == ballot for place in places):
-            if any(place.promised >= ballot for place in places):
-                return self._lock_in_the_way(proposal) or self._promised_more(proposal)
-            if self._too_far(opened.round, proposal, shown):
-                return Blocker("RoundTooFar", self._highest_round(places))
+        if not all(state.promised == ballot for state in states):
+            if any(state.promised >= ballot for state in states):
+                return self._find_conflicting_lock(proposal) or self._report_higher_promise(
+                    proposal
+                )
+            if self._is_too_far_ahead(opened.round, proposal, shown):
+                return Blocker("RoundTooFar", self._get_highest_round(states))
             self.memory.check_room(proposal)
-            places = self.memory.change(proposal)
-            for place in places:
-                place.promised = ballot
-        locks = [self._live_lock(place) for place in places]
-        told = tuple(
+            states = self.memory.change(proposal)
+            for state in states:
+                state.promised = ballot
+        locks = [self._get_live_lock(state) for state in states]
+        entries = tuple(
             Told(outpoint, None if lock is None else lock.name)
             for outpoint, lock in zip(proposal.outpoints, locks, strict=True)
         )
-        made = Promise(self.head(best), opened.round, opened.family, told).signed(self.key)
-        named = {lock.family: lock.votes for lock in locks if lock is not None}
-        return Promised(made, tuple(named.values()))
+        promise = Promise(self.head(best), opened.round, opened.family, entries).signed(self.key)
+        lock_votes = {lock.family: lock.votes for lock in locks if lock is not None}
+        return Promised(promise, tuple(lock_votes.values()))
 
     def ballot(
         self,
@@ -193,14 +197,14 @@ class Acceptor:
         `shown` are the votes of the decisions that the promises name. Raises `Refused` NotPromised
         or BallotBlocked.
         """
-        permit = self._permitted(promises, shown, proposal)
-        places, ballot = self.memory.places(proposal), (permit.round, permit.family)
-        if any(place.promised > ballot for place in places):
-            return self._promised_more(proposal)
-        if any(place.promised < ballot for place in places):
+        permit = self._check_promises(promises, shown, proposal)
+        states, ballot = self.memory.places(proposal), (permit.round, permit.family)
+        if any(state.promised > ballot for state in states):
+            return self._report_higher_promise(proposal)
+        if any(state.promised < ballot for state in states):
             self.memory.check_room(proposal)
-            for place in self.memory.change(proposal):
-                place.promised = ballot
+            for state in self.memory.change(proposal):
+                state.promised = ballot
         vote = Vote(self.head(best), permit.round, permit.family, proposal.outpoints)
         return vote.signed(self.key)
 
@@ -211,19 +215,21 @@ class Acceptor:
         replace a lock, and a lapsed decision replaces only lapsed locks.
         """
         decision = check_decision(self.scope, votes, proposal, self.expelled())
-        places = self.memory.places(proposal)
-        held = self.memory.locks.get(proposal.family)
-        if held is not None and held.ballot == decision.ballot:
-            return held
+        states = self.memory.places(proposal)
+        existing = self.memory.locks.get(proposal.family)
+        if existing is not None and existing.ballot == decision.ballot:
+            return existing
         ballot = (decision.round, decision.family) if decision.round else NO_BALLOT
-        if any(place.promised > ballot for place in places):
-            locked = self._locked_here(proposal) or self._lock_in_the_way(proposal)
-            return locked or self._promised_more(proposal)
-        if not self._stops(decision) and (locked := self._lock_in_the_way(proposal)):
+        if any(state.promised > ballot for state in states):
+            locked = self._find_own_lock(proposal) or self._find_conflicting_lock(proposal)
+            return locked or self._report_higher_promise(proposal)
+        if not self._is_blocking(decision) and (locked := self._find_conflicting_lock(proposal)):
             return locked
         self.memory.check_room(proposal)
         self.memory.lock(decision, proposal, ballot)
-        if not self._stops(decision):  # anybody can show old decisions, as many as he has kept
+        if not self._is_blocking(
+            decision
+        ):  # anybody can show old decisions, as many as he has kept
             self.prune(kept=decision.family)
         return decision
 
@@ -241,9 +247,9 @@ class Acceptor:
         """
         number = check_package(self.scope, commits, proposal, self.expelled())
         lock = self.memory.locks.get(proposal.family)
-        wanted = self.scope.epoch, number, proposal.family
+        expected = self.scope.epoch, number, proposal.family
         senders = {commit.head.sender for commit in commits}
-        if lock is None or lock.ballot != wanted or self.index not in senders:
+        if lock is None or lock.ballot != expected or self.index not in senders:
             raise Refused(
                 "NotCommitted",
                 "this operator has locked no such decision, or is not in the package",
@@ -260,23 +266,23 @@ class Acceptor:
         one of them is honest. An honest member makes a promise only after it has checked the
         transaction.
         """
-        name = proposal.family
-        if any(name in (p.voted, p.promised[1], p.lock) for p in self.memory.places(proposal)):
+        family = proposal.family
+        if any(family in (p.voted, p.promised[1], p.lock) for p in self.memory.places(proposal)):
             return True
         if evidence.votes:
-            return proven(self.scopes, evidence.votes).family == name
-        for_it = [promise for promise in evidence.promises if promise.family == name]
-        return self._proven_round(for_it, proposal) > 0
+            return proven(self.scopes, evidence.votes).family == family
+        promises = [promise for promise in evidence.promises if promise.family == family]
+        return self._find_proven_round(promises, proposal) > 0
 
     def body(self, family: Family) -> Blocker | None:
         """Return a transaction's signing request and decision, so that anyone can get it signed."""
         if family not in self.memory.known:
             return None
-        return self._told("Body", 0, family)
+        return self._build_blocker("Body", 0, family)
 
     def prune(self, kept: Family | None = None) -> None:
         """Delete the oldest lapsed locks, except `kept`, if there are many."""
-        lapsed = [lock for lock in self.memory.locks.values() if not self._stops(lock)]
+        lapsed = [lock for lock in self.memory.locks.values() if not self._is_blocking(lock)]
         spare = self.scope.spare
         lapsed.sort(key=lambda lock: (lock.family == kept, lock.height(spare)), reverse=True)
         self.memory.prune([lock.family for lock in lapsed])
@@ -312,7 +318,7 @@ class Acceptor:
                 expected=proposal.family.hex(),
             )
 
-    def _permitted(
+    def _check_promises(
         self, promises: Sequence[Promise], shown: Sequence[Votes], proposal: Proposal
     ) -> Permit:
         """Check the promises, and the decisions in `shown` that the promises name.
@@ -320,9 +326,9 @@ class Acceptor:
         The promises are checked first, because forged promises could name a thousand decisions, and
         checking those would take long (threat S33).
         """
-        out = self.expelled()
-        promised_round(self.scope, promises, proposal, out)
-        named = {told.lock for promise in promises for told in promise.told if told.lock}
+        expelled = self.expelled()
+        promised_round(self.scope, promises, proposal, expelled)
+        named = {entry.lock for promise in promises for entry in promise.told if entry.lock}
         decisions: dict[LockName, Decision] = {}
         for votes in shown:
             name = (
@@ -332,44 +338,44 @@ class Acceptor:
                 with suppress(Refused):  # a liar may show false votes beside the real ones
                     decisions[name] = proven(self.scopes, votes)
         return check_promises(
-            self.scope, promises, proposal, decisions, stops=self._stops, expelled=out
+            self.scope, promises, proposal, decisions, stops=self._is_blocking, expelled=expelled
         )
 
-    def _stops(self, lock: Decision) -> bool:
+    def _is_blocking(self, lock: Decision) -> bool:
         """Rule 6: whether a decision blocks rivals. It does in its epoch, until the next block."""
         return not lock.lapsed(self.scope, self.height())
 
-    def _live_lock(self, place: OutpointState) -> Decision | None:
-        lock = None if place.lock is None else self.memory.locks[place.lock]
-        return lock if lock is not None and self._stops(lock) else None
+    def _get_live_lock(self, state: OutpointState) -> Decision | None:
+        lock = None if state.lock is None else self.memory.locks[state.lock]
+        return lock if lock is not None and self._is_blocking(lock) else None
 
-    def _lock_in_the_way(self, proposal: Proposal) -> Blocker | None:
-        locks = [self._live_lock(place) for place in self.memory.places(proposal)]
-        rivals = [lock for lock in locks if lock is not None and lock.family != proposal.family]
-        if not rivals:
+    def _find_conflicting_lock(self, proposal: Proposal) -> Blocker | None:
+        locks = [self._get_live_lock(state) for state in self.memory.places(proposal)]
+        conflicts = [lock for lock in locks if lock is not None and lock.family != proposal.family]
+        if not conflicts:
             return None
-        highest = max(rivals, key=lambda lock: lock.ballot)
-        promised = self._highest_round(self.memory.places(proposal))
-        return self._told("OutpointTaken", promised, highest.family)
+        highest = max(conflicts, key=lambda lock: lock.ballot)
+        promised = self._get_highest_round(self.memory.places(proposal))
+        return self._build_blocker("OutpointTaken", promised, highest.family)
 
-    def _locked_here(self, proposal: Proposal, least: int = 0) -> Blocker | None:
-        """Return the transaction's own decision if it was locked in round `least` or later."""
+    def _find_own_lock(self, proposal: Proposal, min_round: int = 0) -> Blocker | None:
+        """Return the transaction's own decision if it was locked in round `min_round` or later."""
         lock = self.memory.locks.get(proposal.family)
-        if lock is None or lock.epoch != self.scope.epoch or lock.round < least:
+        if lock is None or lock.epoch != self.scope.epoch or lock.round < min_round:
             return None
-        promised = self._highest_round(self.memory.places(proposal))
-        return self._told("AlreadyDecided", promised, proposal.family)
+        promised = self._get_highest_round(self.memory.places(proposal))
+        return self._build_blocker("AlreadyDecided", promised, proposal.family)
 
-    def _highest_round(self, places: Sequence[OutpointState]) -> int:
-        return max(max(place.promised[0], place.opened[0]) for place in places)
+    def _get_highest_round(self, states: Sequence[OutpointState]) -> int:
+        return max(max(state.promised[0], state.opened[0]) for state in states)
 
-    def _too_far(self, number: int, proposal: Proposal, shown: Sequence[Promise]) -> bool:
-        known = self._highest_round(self.memory.places(proposal))
+    def _is_too_far_ahead(self, number: int, proposal: Proposal, shown: Sequence[Promise]) -> bool:
+        known = self._get_highest_round(self.memory.places(proposal))
         if number <= known + self.scope.n:
             return False
-        return number > max(known, self._proven_round(shown, proposal)) + self.scope.n
+        return number > max(known, self._find_proven_round(shown, proposal)) + self.scope.n
 
-    def _proven_round(self, promises: Sequence[Promise], proposal: Proposal) -> int:
+    def _find_proven_round(self, promises: Sequence[Promise], proposal: Proposal) -> int:
         """Return the highest round that more than n - q operators promised, or 0."""
         rounds: dict[int, int] = {}
         for promise in promises:
@@ -381,29 +387,31 @@ class Acceptor:
                 raise Refused("NotPromised", f"evidence does not verify: {exc}") from exc
             sender = promise.head.sender
             rounds[sender] = max(rounds.get(sender, 0), promise.round)
-        spare = self.scope.spare
-        return sorted(rounds.values(), reverse=True)[spare] if len(rounds) > spare else 0
+        faulty = self.scope.spare
+        return sorted(rounds.values(), reverse=True)[faulty] if len(rounds) > faulty else 0
 
-    def _promised_more(self, proposal: Proposal) -> Blocker:
-        highest = max(place.promised for place in self.memory.places(proposal))
-        return self._blocked_by("BallotPromised", [highest[1]], proposal)
+    def _report_higher_promise(self, proposal: Proposal) -> Blocker:
+        highest = max(state.promised for state in self.memory.places(proposal))
+        return self._report_conflict("BallotPromised", [highest[1]], proposal)
 
-    def _blocked_by(self, rule: str, names: Sequence[Family | None], proposal: Proposal) -> Blocker:
-        promised = self._highest_round(self.memory.places(proposal))
-        for name in names:
-            if name is not None and name != proposal.family and name in self.memory.known:
-                return self._told(rule, promised, name)
+    def _report_conflict(
+        self, rule: str, families: Sequence[Family | None], proposal: Proposal
+    ) -> Blocker:
+        promised = self._get_highest_round(self.memory.places(proposal))
+        for family in families:
+            if family is not None and family != proposal.family and family in self.memory.known:
+                return self._build_blocker(rule, promised, family)
         return Blocker(rule, promised)
 
-    def _told(self, rule: str, promised: int, name: Family) -> Blocker:
-        known, lock = self.memory.known[name], self.memory.locks.get(name)
+    def _build_blocker(self, rule: str, promised: int, family: Family) -> Blocker:
+        proposal, lock = self.memory.known[family], self.memory.locks.get(family)
         return Blocker(
             rule,
             promised,
             0 if lock is None else lock.round,
-            name,
-            known.outpoints,
-            None if known.txid == NO_TXID else known.txid,
+            family,
+            proposal.outpoints,
+            None if proposal.txid == NO_TXID else proposal.txid,
             () if lock is None else lock.votes,
-            known.body,
+            proposal.body,
         )

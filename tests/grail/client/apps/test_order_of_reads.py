@@ -160,7 +160,7 @@ def test_a_theft_that_0_5_has_signed_stays_valid_and_its_coins_move(dishonest):
     net, register, vault, lender = dishonest
     bob = net.wallet("bob")
     with pytest.MonkeyPatch.context() as old_enclave:
-        old_enclave.setattr(signing_rules, "_check_order", lambda *_: None)
+        old_enclave.setattr(signing_rules, "_check_serial_order", lambda *_: None)
         steal(bob, vault, lender)
     net.mine()
     bob.use(vault.pledge(1_002_000))

@@ -243,8 +243,10 @@ def test_G22_a_missing_arg_and_a_payment_past_the_outputs_are_refusals():
 
 
 def test_G22_a_callees_coins_are_added_up_once_however_many_callers_are_above_it(monkeypatch):
-    moved, asked = SpellCase._moved, []
-    monkeypatch.setattr(SpellCase, "_moved", lambda *given: asked.append(given[1]) or moved(*given))
+    moved, asked = SpellCase._iter_moved_coins, []
+    monkeypatch.setattr(
+        SpellCase, "_iter_moved_coins", lambda *given: asked.append(given[1]) or moved(*given)
+    )
     steps = (B, "both", Inputs((*HASH, 2)), 5), (C, "external", called_by(1), 20)
     transaction((A, "invokes", Inputs((1,)), -25), *steps).check()
     assert sorted(asked) == sorted([B, C])

@@ -90,7 +90,7 @@ def test_S33_states_of_rosters_are_no_keys_to_look_for(
 
     spell, outputs = rosters(100, *(contract(n).token for n in range(30)), proven=proven)
     held = [Prevout(330, b"\x51", {app: 1}) for app in spell.apps if app.tag == "t"]
-    charms_record._guarded.cache_clear()
+    charms_record._derive_guarded_outputs.cache_clear()
     monkeypatch.setattr(addresses, "guard", counted)
     with pytest.raises(SpellIncorrect):
         judged(spell, held, outputs)

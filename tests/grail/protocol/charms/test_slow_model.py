@@ -85,7 +85,7 @@ def test_Z7_both_judge_keys_alike(bundle: book.Bundle) -> None:
     import slow_keys
 
     for action in bundle.actions.values():
-        fault = spell_rules._key_fault(action.vk, native.vk_check)
+        fault = spell_rules._find_key_flaw(action.vk, native.vk_check)
         assert slow_keys.unsafe(action.vk) == bool(fault), fault
 
 

@@ -91,7 +91,7 @@ def test_R11_a_host_in_the_middle_has_no_name_to_show() -> None:
     """It shakes hands with both ends, and hands the one's name on: made for another link."""
     world, one, two, middle = World(), own(), own(), own()
     victim, toward_one, sealed = until_identity(world, one, middle)
-    stolen = toward_one._opened(sealed)
+    stolen = toward_one._decrypt(sealed)
     assert victim.stage is Stage.IDENTITY
     refused("IdentityUnproven", shake, *pair(world, liar(middle, lambda _: stolen), two))
     # its own name it may show: that is the key which the roster does not have
@@ -103,7 +103,7 @@ def test_A5_R11_another_enclaves_document_is_not_relayed() -> None:
     """The key signs for this link, and the document is a right one, of another link or enclave."""
     world, one, two = World(), own(), own()
     _, elsewhere, sealed = until_identity(world, one, own())
-    kept = parts(elsewhere._opened(sealed))[2]
+    kept = parts(elsewhere._decrypt(sealed))[2]
 
     def told(says) -> tuple[Link, Link]:
         return pair(world, liar(one, says), two)

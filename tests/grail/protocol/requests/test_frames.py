@@ -189,35 +189,35 @@ def test_the_bodies_of_signing_frames_come_back():
 
     nothing, evidence = Evidence(), Evidence(tuple(promises), votes)
     assert frames.read_vote(body(frames.vote_frame(b"r"))) == b"r"
-    assert asked(Enclave._open, body(frames.open_frame(9, b"r")), "") == (9, b"r", nothing)
+    assert asked(Enclave._handle_open, body(frames.open_frame(9, b"r")), "") == (9, b"r", nothing)
     assert frames.read_promise(body(frames.promise_frame(first, b"r"))) == (first, b"r")
     told = body(frames.promise_frame(first, b"r", evidence))
     assert frames.read_promise(told) == (first, b"r")
-    assert asked(Enclave._promise, told, "promise") == (first, b"r", evidence)
+    assert asked(Enclave._handle_promise, told, "promise") == (first, b"r", evidence)
     forced = body(frames.ballot_frame(promises, decisions[:1], b"r"))
-    assert asked(Enclave._ballot, forced, "ballot") == (tuple(promises), (votes,), b"r")
+    assert asked(Enclave._handle_ballot, forced, "ballot") == (tuple(promises), (votes,), b"r")
     assert asked(Epochs.body, body(frames.body_frame(T.family)), "") == (T.family,)
 
 
 @pytest.mark.parametrize(
     ("answer", "body"),
     [
-        (Enclave._vote, "text"),
-        (Enclave._vote, None),
-        (Enclave._open, [-1, b"", [[], []]]),
-        (Enclave._open, [1 << 32, b"", [[], []]]),
-        (Enclave._open, [1, b"", []]),
-        (Enclave._open, [1, b""]),
-        (Enclave._promise, [b"", b"", [[], []]]),
-        (Enclave._promise, [b"", b""]),
-        (Enclave._ballot, [[b"x"], [], b""]),
-        (Enclave._ballot, [[b""] * 65, [], b""]),
-        (Enclave._ballot, [[], [[b"x"]], b""]),
-        (Enclave._ballot, [[], b""]),
-        (Enclave._commit, [[b"x"], b""]),
-        (Enclave._commit, [b"", b""]),
-        (Enclave._share, [[b"x"], b""]),
-        (Enclave._share, [[b""] * 65, b""]),
+        (Enclave._handle_vote, "text"),
+        (Enclave._handle_vote, None),
+        (Enclave._handle_open, [-1, b"", [[], []]]),
+        (Enclave._handle_open, [1 << 32, b"", [[], []]]),
+        (Enclave._handle_open, [1, b"", []]),
+        (Enclave._handle_open, [1, b""]),
+        (Enclave._handle_promise, [b"", b"", [[], []]]),
+        (Enclave._handle_promise, [b"", b""]),
+        (Enclave._handle_ballot, [[b"x"], [], b""]),
+        (Enclave._handle_ballot, [[b""] * 65, [], b""]),
+        (Enclave._handle_ballot, [[], [[b"x"]], b""]),
+        (Enclave._handle_ballot, [[], b""]),
+        (Enclave._handle_commit, [[b"x"], b""]),
+        (Enclave._handle_commit, [b"", b""]),
+        (Enclave._handle_share, [[b"x"], b""]),
+        (Enclave._handle_share, [[b""] * 65, b""]),
         (Epochs.body, b"short"),
     ],
 )

@@ -102,7 +102,7 @@ def test_S33_offers_of_more_or_larger_groups_than_a_roster_has_cost_no_arithmeti
 
 def test_what_is_signed_together_comes_back() -> None:
     assert read_sign(body(commit_frame(VOTES, b"r"))) == (VOTES, b"r")
-    shared = asked(Enclave._share, body(share_frame(COMMITS, b"r")), "share")
+    shared = asked(Enclave._handle_share, body(share_frame(COMMITS, b"r")), "share")
     assert shared == (tuple(COMMITS), b"r")
     assert package_of(COMMITS) == {at + 1: said for at, said in NONCES.items()}
     assert read_shares([bytes(32), bytes(32)]) == (bytes(32), bytes(32))

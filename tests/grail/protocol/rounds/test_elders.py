@@ -125,7 +125,7 @@ def test_R8_R16_a_schedule_shows_members_that_look_too_young(monkeypatch):
 
 def test_R5_a_schedule_shows_a_liar_that_gets_away(monkeypatch):
     assert why(LYING) == ""
-    monkeypatch.setattr(LivenessTracker, "_condemn", lambda *_: None)
+    monkeypatch.setattr(LivenessTracker, "_record_equivocation", lambda *_: None)
     assert why(LYING) == "I7"
 
 
@@ -133,11 +133,11 @@ def test_R5_R18_a_schedule_on_real_links(monkeypatch):
     """Noise and documents as they are: what the quiet links leave out changes nothing."""
     both = replace(LYING, events=(*LYING.events, *STRANGE.events), sealed=True)
     assert why(both) == ""
-    monkeypatch.setattr(LivenessTracker, "_condemn", lambda *_: None)
+    monkeypatch.setattr(LivenessTracker, "_record_equivocation", lambda *_: None)
     assert why(both) == "I7"
 
 
 def test_R18_a_schedule_shows_a_stranger_that_is_let_in(monkeypatch):
     assert why(STRANGE) == ""
-    monkeypatch.setattr(AttestedPeers, "_admit", lambda *_: None)
+    monkeypatch.setattr(AttestedPeers, "_admit_peer", lambda *_: None)
     assert why(STRANGE) == "I7"

@@ -68,7 +68,7 @@ def test_P1_operators_that_store_nothing_sign_rivals_with_rounds_alone(monkeypat
 
 def test_S16_promises_that_tell_no_locks_let_a_rival_be_signed_with_rounds_alone(monkeypatch):
     assert why(REFUSED, play) == ""
-    monkeypatch.setattr(Acceptor, "_live_lock", lambda *_: None)
+    monkeypatch.setattr(Acceptor, "_get_live_lock", lambda *_: None)
     assert why(REFUSED, play) == "I3"
 
 

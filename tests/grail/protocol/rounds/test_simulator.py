@@ -135,12 +135,12 @@ def test_S16_without_a_permit_votes_of_a_later_round_decide_a_rival(monkeypatch)
     def anything(_: Acceptor, promises: Sequence[Promise], _shown: object, of: Proposal) -> Permit:
         return Permit(of.family, of.outpoints, promises[0].round if promises else 1)
 
-    monkeypatch.setattr(Acceptor, "_permitted", anything)
+    monkeypatch.setattr(Acceptor, "_check_promises", anything)
     assert first_conflict()
 
 
 def test_S16_promises_that_tell_no_locks_let_a_rival_be_signed(monkeypatch):
-    monkeypatch.setattr(Acceptor, "_live_lock", lambda *_: None)
+    monkeypatch.setattr(Acceptor, "_get_live_lock", lambda *_: None)
     assert why(REFUSED) == "I3"
 
 

@@ -52,13 +52,15 @@ def find(tx: Tx) -> Envelope | None:
     """
     index = one_spell(tx)
     if index is not None:
-        return _bounded(Place.OP_RETURN, index, _pushed(tx.outputs[index].script))
+        return _build_envelope(
+            Place.OP_RETURN, index, _read_op_return_payload(tx.outputs[index].script)
+        )
     last = len(tx.inputs) - 1
-    payload = _in_witness(tx.inputs[last].witness)
-    return None if payload is None else _bounded(Place.WITNESS, last, payload)
+    payload = _read_witness_payload(tx.inputs[last].witness)
+    return None if payload is None else _build_envelope(Place.WITNESS, last, payload)
 
 
-def _bounded(place: Place, index: int, payload: bytes) -> Envelope:
+def _build_envelope(place: Place, index: int, payload: bytes) -> Envelope:
     if len(payload) > MAX_PAYLOAD:
         raise SpellIncorrect(
             "EnvelopeInvalid",
@@ -69,7 +71,7 @@ def _bounded(place: Place, index: int, payload: bytes) -> Envelope:
     return Envelope(place, index, payload)
 
 
-def _pushed(script_pubkey: bytes) -> bytes:
+def _read_op_return_payload(script_pubkey: bytes) -> bytes:
     try:
         steps = list(script.read(script_pubkey[1:]))
     except Truncated as exc:
@@ -84,7 +86,7 @@ def _pushed(script_pubkey: bytes) -> bytes:
     return steps[1].data
 
 
-def _in_witness(witness: tuple[bytes, ...]) -> bytes | None:
+def _read_witness_payload(witness: tuple[bytes, ...]) -> bytes | None:
     stack = witness
     if len(stack) >= 2 and stack[-1][:1] == bytes([_ANNEX]):
         stack = stack[:-1]
@@ -92,10 +94,10 @@ def _in_witness(witness: tuple[bytes, ...]) -> bytes | None:
         return None
     pieces: list[bytes] = []
     try:
-        for place, step in enumerate(script.read(stack[-2])):
-            if place < 3:
-                wanted = ((Op.OP_0, b""), (_IF, None), (None, WORD))[place]
-                if step.data != wanted[1] or wanted[0] not in (None, step.opcode):
+        for position, step in enumerate(script.read(stack[-2])):
+            if position < 3:
+                expected = ((Op.OP_0, b""), (_IF, None), (None, WORD))[position]
+                if step.data != expected[1] or expected[0] not in (None, step.opcode):
                     return None
             elif step.opcode == _ENDIF:
                 return b"".join(pieces)

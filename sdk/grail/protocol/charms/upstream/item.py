@@ -58,7 +58,7 @@ def read(raw: Reader, depth: int = 0) -> Item:
     """Read the next item. Raises `Truncated`, `TooDeep` or `DecodeError`."""
     if depth > MAX_DEPTH:
         raise TooDeep(f"spell: nested deeper than {MAX_DEPTH}")
-    item = _read(raw, raw.uint(1), depth)
+    item = _read_item(raw, raw.uint(1), depth)
     if item is _END:
         raise DecodeError("spell: a break code is outside an item of indefinite length")
     return item  # type: ignore[return-value]  # `_END` is excluded above
@@ -71,45 +71,45 @@ class _End:
 _END = _End()
 
 
-def _read(raw: Reader, first: int, depth: int) -> Item | _End:
+def _read_item(raw: Reader, first: int, depth: int) -> Item | _End:
     if first == _BREAK:
         return _END
     major, info = first >> 5, first & 31
     if major == SIMPLE:
-        return _simple(raw, info)
-    length = _argument(raw, major, info)
+        return _read_simple(raw, info)
+    length = _read_argument(raw, major, info)
     if length is None:
-        found: list[Item] = []
-        while (item := _next(raw, depth)) is not _END:
-            found.append(item)  # type: ignore[arg-type]  # `_END` is excluded above
-        if major == MAP and len(found) % 2:
+        items: list[Item] = []
+        while (item := _read_next_item(raw, depth)) is not _END:
+            items.append(item)  # type: ignore[arg-type]  # `_END` is excluded above
+        if major == MAP and len(items) % 2:
             raise DecodeError("spell: a map's last key has no value")
-        return _pairs(found) if major == MAP else Unsized(found)
+        return _to_pairs(items) if major == MAP else Unsized(items)
     if major == UINT:
         return length
     if major in (BYTES, TEXT):
-        whole = raw.take(length)
-        return _text(whole) if major == TEXT else whole
+        data = raw.take(length)
+        return _decode_text(data) if major == TEXT else data
     if major == NINT:
         return -1 - length
     if major == TAG:
-        return _tagged(length, read(raw, depth + 1))
+        return _apply_tag(length, read(raw, depth + 1))
     # The list grows only as items are read, so a huge false length allocates no memory.
-    found = [read(raw, depth + 1) for _ in range(length << (major == MAP))]
-    return _pairs(found) if major == MAP else tuple(found)
+    items = [read(raw, depth + 1) for _ in range(length << (major == MAP))]
+    return _to_pairs(items) if major == MAP else tuple(items)
 
 
-def _next(raw: Reader, depth: int) -> Item | _End:
+def _read_next_item(raw: Reader, depth: int) -> Item | _End:
     if depth >= MAX_DEPTH:
         raise TooDeep(f"spell: nested deeper than {MAX_DEPTH}")
-    return _read(raw, raw.uint(1), depth + 1)
+    return _read_item(raw, raw.uint(1), depth + 1)
 
 
-def _pairs(found: list[Item]) -> Pairs:
-    return Pairs(tuple(zip(found[::2], found[1::2], strict=True)))
+def _to_pairs(items: list[Item]) -> Pairs:
+    return Pairs(tuple(zip(items[::2], items[1::2], strict=True)))
 
 
-def _argument(raw: Reader, major: int, info: int) -> int | None:
+def _read_argument(raw: Reader, major: int, info: int) -> int | None:
     if info < 24:
         return info
     if info < 28:
@@ -119,25 +119,25 @@ def _argument(raw: Reader, major: int, info: int) -> int | None:
     raise DecodeError(f"spell: additional information {info} is not allowed in this CBOR item")
 
 
-def _simple(raw: Reader, info: int) -> Item:
+def _read_simple(raw: Reader, info: int) -> Item:
     if info in (20, 21):
         return info == 21
     if info == 22:  # null. Charms reads "undefined" as null too, but this module refuses it
         return None
     if info in _FLOATS:
-        found: float = struct.unpack(_FLOATS[info], raw.take(1 << (info - 24)))[0]
-        return found
+        number: float = struct.unpack(_FLOATS[info], raw.take(1 << (info - 24)))[0]
+        return number
     raise DecodeError(f"spell: simple value {info} of CBOR is not allowed")
 
 
-def _text(raw: bytes) -> str:
+def _decode_text(raw: bytes) -> str:
     try:
         return raw.decode()
     except UnicodeDecodeError as exc:
         raise DecodeError("spell: a text string is not UTF-8") from exc
 
 
-def _tagged(tag: int, value: Item) -> Item:
+def _apply_tag(tag: int, value: Item) -> Item:
     """Apply a tag. As in Charms, a bignum that fits into 64 bits becomes a plain integer."""
     if tag in _BIGNUMS and isinstance(value, bytes):
         digits = value.lstrip(b"\x00") if len(value) <= 16 else value
@@ -173,7 +173,7 @@ def write(item: Item) -> bytes:
         case int():
             return head(UINT, item) if item >= 0 else head(NINT, -1 - item)
         case float():
-            return _float(item)
+            return _encode_float(item)
         case bytes():
             return head(BYTES, len(item)) + item
         case str():
@@ -187,7 +187,7 @@ def write(item: Item) -> bytes:
             return head(TAG, tag) + write(value)
 
 
-def _float(value: float) -> bytes:
+def _encode_float(value: float) -> bytes:
     if math.isnan(value):
         return b"\xf9\x7e\x00"
     for info, form in _FLOATS.items():

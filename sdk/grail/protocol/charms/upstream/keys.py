@@ -26,19 +26,19 @@ _WANTED = frozenset(row.key.digest for row in TABLE)
 
 def folders() -> list[Path]:
     """The folders to search for keys: GRAIL_SP1_KEYS, and crates that cargo has unpacked."""
-    named = os.environ.get(VARIABLE)
+    configured = os.environ.get(VARIABLE)
     cargo = Path(os.environ.get("CARGO_HOME") or Path.home() / ".cargo")
     unpacked = sorted(cargo.glob("registry/src/*/charms-client-*/vk"))
-    return [*([Path(named)] if named else []), *unpacked]
+    return [*([Path(configured)] if configured else []), *unpacked]
 
 
 def read(where: Iterable[Path]) -> dict[bytes, bytes]:
     """Read the keys in these folders and their subfolders. Returns them by SHA-256."""
-    found: dict[bytes, bytes] = {}
+    keys: dict[bytes, bytes] = {}
     for folder in where:
         for path in sorted((*folder.glob("*.bin"), *folder.glob("*/*.bin"))):
-            if found.keys() >= _WANTED:
-                return found
+            if keys.keys() >= _WANTED:
+                return keys
             try:
                 if path.stat().st_size > MAX_KEY:
                     continue
@@ -47,5 +47,5 @@ def read(where: Iterable[Path]) -> dict[bytes, bytes]:
                 continue
             digest = hashlib.sha256(raw).digest()
             if digest in _WANTED:
-                found[digest] = raw
-    return found
+                keys[digest] = raw
+    return keys

@@ -48,76 +48,76 @@ def parts(enchanted: Enchanted) -> list[Part]:
     """For each byte of the transaction, the part that it belongs to. Raises `SpellIncorrect`."""
     tx, row = enchanted.tx, version(enchanted.spell.version)
     segwit = any(spent.witness for spent in tx.inputs)
-    found = [Part.VERSION] * 4 + [Part.FRAME] * (2 * segwit)
-    found += _count(len(tx.inputs))
+    labels = [Part.VERSION] * 4 + [Part.FRAME] * (2 * segwit)
+    labels += _label_count(len(tx.inputs))
     for place, spent in enumerate(tx.inputs):
         unseen = not row.sees_all_inputs and place == len(tx.inputs) - 1
-        found += [Part.FUNDING if unseen else Part.INPUT] * 36
-        found += _sized(len(spent.script_sig), Part.SCRIPT_SIG) + [Part.SEQUENCE] * 4
-    found += _count(len(tx.outputs))
+        labels += [Part.FUNDING if unseen else Part.INPUT] * 36
+        labels += _label_sized(len(spent.script_sig), Part.SCRIPT_SIG) + [Part.SEQUENCE] * 4
+    labels += _label_count(len(tx.outputs))
     seen = len(enchanted.spell.outs) if row.sees_outputs else 0
     for place, output in enumerate(tx.outputs):
         kind = Part.COIN if place < seen else Part.OUTPUT
-        found += [kind] * 8 + _output(enchanted, place, output, kind)
+        labels += [kind] * 8 + _label_output(enchanted, place, output, kind)
     if segwit:
-        found += _witnesses(enchanted, tx)
-    return found + [Part.LOCKTIME] * 4
+        labels += _label_witnesses(enchanted, tx)
+    return labels + [Part.LOCKTIME] * 4
 
 
-def _count(number: int) -> list[Part]:
+def _label_count(number: int) -> list[Part]:
     return [Part.FRAME] * len(compact_size(number))
 
 
-def _sized(size: int, part: Part) -> list[Part]:
-    return _count(size) + [part] * size
+def _label_sized(size: int, part: Part) -> list[Part]:
+    return _label_count(size) + [part] * size
 
 
-def _output(enchanted: Enchanted, place: int, output: TxOut, kind: Part) -> list[Part]:
-    here = enchanted.envelope
-    if (here.place, here.index) != (Place.OP_RETURN, place):
-        return _sized(len(output.script), kind)
-    payload = _payload(enchanted)
+def _label_output(enchanted: Enchanted, place: int, output: TxOut, kind: Part) -> list[Part]:
+    location = enchanted.envelope
+    if (location.place, location.index) != (Place.OP_RETURN, place):
+        return _label_sized(len(output.script), kind)
+    payload = _label_payload(enchanted)
     head = [Part.ENVELOPE] * (len(output.script) - len(payload))
-    return _count(len(output.script)) + head + payload
+    return _label_count(len(output.script)) + head + payload
 
 
-def _payload(enchanted: Enchanted) -> list[Part]:
-    whole = enchanted.envelope.payload
+def _label_payload(enchanted: Enchanted) -> list[Part]:
+    payload = enchanted.envelope.payload
     proof = item.write(tuple(enchanted.proof))
-    size = len(proof) if whole.endswith(proof) else 0
-    return [Part.SPELL] * (len(whole) - size) + [Part.PROOF] * size
+    size = len(proof) if payload.endswith(proof) else 0
+    return [Part.SPELL] * (len(payload) - size) + [Part.PROOF] * size
 
 
-def _witnesses(enchanted: Enchanted, tx: Tx) -> Iterator[Part]:
-    here = enchanted.envelope
+def _label_witnesses(enchanted: Enchanted, tx: Tx) -> Iterator[Part]:
+    location = enchanted.envelope
     for place, spent in enumerate(tx.inputs):
-        yield from _count(len(spent.witness))
-        carries = (here.place, here.index) == (Place.WITNESS, place)
+        yield from _label_count(len(spent.witness))
+        carries = (location.place, location.index) == (Place.WITNESS, place)
         for nth, element in enumerate(spent.witness):
-            yield from _count(len(element))
+            yield from _label_count(len(element))
             # The witness ends with the leaf's script, the control block and perhaps an annex.
-            if carries and nth == _leaf(spent.witness):
-                yield from _leaf_parts(enchanted, element)
+            if carries and nth == _find_leaf_index(spent.witness):
+                yield from _label_leaf(enchanted, element)
             else:
                 yield from [Part.WITNESS] * len(element)
 
 
-def _leaf(witness: tuple[bytes, ...]) -> int:
+def _find_leaf_index(witness: tuple[bytes, ...]) -> int:
     return len(witness) - (3 if witness[-1][:1] == b"\x50" else 2)
 
 
-def _leaf_parts(enchanted: Enchanted, leaf: bytes) -> list[Part]:
-    payload = iter(_payload(enchanted))
-    found: list[Part] = []
-    open_ = True
+def _label_leaf(enchanted: Enchanted, leaf: bytes) -> list[Part]:
+    payload = iter(_label_payload(enchanted))
+    labels: list[Part] = []
+    in_envelope = True
     for place, step in enumerate(script.read(leaf)):
         size = len(step.data or b"")
         head = len(script.push(step.data)) - size if step.data is not None else 1
-        if not open_:
-            found += [Part.WITNESS] * (head + size)
+        if not in_envelope:
+            labels += [Part.WITNESS] * (head + size)
         elif place < 3 or step.data is None:
-            found += [Part.ENVELOPE] * (head + size)
-            open_ = place < 3 or step.data is not None
+            labels += [Part.ENVELOPE] * (head + size)
+            in_envelope = place < 3 or step.data is not None
         else:
-            found += [Part.ENVELOPE] * head + [next(payload) for _ in range(size)]
-    return found
+            labels += [Part.ENVELOPE] * head + [next(payload) for _ in range(size)]
+    return labels

@@ -51,8 +51,8 @@ class Enchanted:
     @property
     def canonical(self) -> bool:
         """Whether the payload is written as Charms writes it. The proof does not depend on this."""
-        again = item.write((self.spell.committed(), tuple(self.proof)))
-        return again == self.envelope.payload
+        encoded = item.write((self.spell.committed(), tuple(self.proof)))
+        return encoded == self.envelope.payload
 
 
 def read(tx: Tx) -> Enchanted | None:
@@ -60,10 +60,10 @@ def read(tx: Tx) -> Enchanted | None:
 
     Raises `SpellIncorrect` with rule TwoSpells, EnvelopeInvalid or SpellInvalid.
     """
-    found = envelope.find(tx)
-    if found is None:
+    located = envelope.find(tx)
+    if located is None:
         return None
-    spell, proof = spells.parse(found.payload)
+    spell, proof = spells.parse(located.payload)
     if len(spell.outs) > len(tx.outputs):
         raise SpellIncorrect(
             "SpellInvalid",
@@ -71,7 +71,7 @@ def read(tx: Tx) -> Enchanted | None:
             got=str(len(spell.outs)),
             expected=f"at most {len(tx.outputs)}",
         )
-    return Enchanted(tx, found, spell, proof)
+    return Enchanted(tx, located, spell, proof)
 
 
 def public_values(enchanted: Enchanted) -> bytes:
@@ -80,7 +80,9 @@ def public_values(enchanted: Enchanted) -> bytes:
     Raises `SpellIncorrect` with rule VersionUnknown.
     """
     row = version(enchanted.spell.version)
-    committed = enchanted.spell.committed(_ins(row, enchanted.tx), _coins(row, enchanted))
+    committed = enchanted.spell.committed(
+        _encode_inputs(row, enchanted.tx), _encode_outputs(row, enchanted)
+    )
     program: Item = f"0x{row.program.hex()}" if row.text_digest else tuple(row.program)
     return item.write((program, committed))
 
@@ -91,12 +93,12 @@ def digest(values: bytes) -> bytes:
     return bytes([hashed[0] & 0x1F]) + hashed[1:]
 
 
-def _ins(row: Version, tx: Tx) -> Item:
+def _encode_inputs(row: Version, tx: Tx) -> Item:
     seen = tx.inputs if row.sees_all_inputs else tx.inputs[:-1]
     return tuple(spent.outpoint.serialize() for spent in seen)
 
 
-def _coins(row: Version, enchanted: Enchanted) -> Item:
+def _encode_outputs(row: Version, enchanted: Enchanted) -> Item:
     if not row.sees_outputs:
         return None
     seen = enchanted.tx.outputs[: len(enchanted.spell.outs)]
@@ -118,7 +120,7 @@ def verify(enchanted: Enchanted, keys: Keys) -> None:
     if not enchanted.proof:
         raise SpellIncorrect("ProofAbsent", "the spell comes without a proof")
     row = version(enchanted.spell.version)
-    fields, points = _header(row, enchanted.proof)
+    fields, points = _split_header(row, enchanted.proof)
     key = keys.get(row.key.digest)
     if key is None or hashlib.sha256(key).digest() != row.key.digest:
         raise Unavailable(
@@ -134,7 +136,7 @@ def verify(enchanted: Enchanted, keys: Keys) -> None:
         raise SpellIncorrect("ProofInvalid", str(exc), hint=_COMPARE) from exc
 
 
-def _header(row: Version, proof: bytes) -> tuple[tuple[bytes, ...], bytes]:
+def _split_header(row: Version, proof: bytes) -> tuple[tuple[bytes, ...], bytes]:
     """Split a proof into the fields before its points, and the points.
 
     All fields but the nonce must have their expected values (threat C6).
@@ -142,9 +144,9 @@ def _header(row: Version, proof: bytes) -> tuple[tuple[bytes, ...], bytes]:
     fields = 3 if row.key.vk_root else 0
     size = _PREFIX + fields * _FIELD + POINTS
     if len(proof) != size:
-        _refuse("length", f"{len(proof)} bytes", f"{size} bytes")
+        _refuse_header("length", f"{len(proof)} bytes", f"{size} bytes")
     if proof[:_PREFIX] != row.key.prefix:
-        _refuse("key", proof[:_PREFIX].hex(), row.key.prefix.hex())
+        _refuse_header("key", proof[:_PREFIX].hex(), row.key.prefix.hex())
     points = proof[size - POINTS :]
     if not fields:
         return (), points
@@ -152,15 +154,15 @@ def _header(row: Version, proof: bytes) -> tuple[tuple[bytes, ...], bytes]:
         proof[at : at + _FIELD] for at in range(_PREFIX, size - POINTS, _FIELD)
     )
     if any(exit_code):
-        _refuse("exit code", exit_code.hex(), "0")
+        _refuse_header("exit code", exit_code.hex(), "0")
     if vk_root != row.key.vk_root:
-        _refuse("vk root", vk_root.hex(), row.key.vk_root.hex())
+        _refuse_header("vk root", vk_root.hex(), row.key.vk_root.hex())
     if int.from_bytes(nonce, "big") >= native.R:
-        _refuse("nonce", nonce.hex(), "a number below the order of BN254")
+        _refuse_header("nonce", nonce.hex(), "a number below the order of BN254")
     return (exit_code, vk_root, nonce), points
 
 
-def _refuse(what: str, got: str, expected: str) -> NoReturn:
+def _refuse_header(what: str, got: str, expected: str) -> NoReturn:
     raise SpellIncorrect(
         "ProofHeader", f"{what} of the proof is wrong", got=got, expected=expected, hint=_COMPARE
     )

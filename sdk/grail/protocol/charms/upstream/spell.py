@@ -64,26 +64,26 @@ class Spell:
         tx = {
             "ins": ins,
             "refs": None if self.refs is None else tuple(ref.serialize() for ref in self.refs),
-            "outs": tuple(_by_key(out) for out in self.outs),
+            "outs": tuple(_to_sorted_pairs(out) for out in self.outs),
             "beamed_outs": None
             if self.beamed_outs is None
-            else _by_key({to: tuple(digest) for to, digest in self.beamed_outs.items()}),
+            else _to_sorted_pairs({to: tuple(digest) for to, digest in self.beamed_outs.items()}),
             "coins": coins,
             "scrolls": self.scrolls,
         }
-        whole: dict[str, Item] = {
+        fields: dict[str, Item] = {
             "version": self.version,
-            "tx": _fields(tx),
-            "app_public_inputs": _map((app_item(a), x) for a, x in self.public_inputs.items()),
-            "versioned_apps": _map(
-                (tuple(vk), _fields({"version": b.version, "wasm_hash": tuple(b.program)}))
+            "tx": _to_struct(tx),
+            "app_public_inputs": _to_pairs((app_item(a), x) for a, x in self.public_inputs.items()),
+            "versioned_apps": _to_pairs(
+                (tuple(vk), _to_struct({"version": b.version, "wasm_hash": tuple(b.program)}))
                 for vk, b in sorted(self.bound.items(), key=lambda pair: pair[0])
             )
             if self.bound
             else None,
             "mock": True if self.mock else None,
         }
-        return _fields(whole)
+        return _to_struct(fields)
 
 
 def app_item(app: App) -> Item:
@@ -91,15 +91,15 @@ def app_item(app: App) -> Item:
     return (app.tag, tuple(app.identity), tuple(app.vk))
 
 
-def _map(pairs: Iterable[tuple[Item, Item]]) -> Pairs:
+def _to_pairs(pairs: Iterable[tuple[Item, Item]]) -> Pairs:
     return Pairs(tuple(pairs))
 
 
-def _by_key(numbered: Mapping[int, Item]) -> Pairs:
-    return _map((number, numbered[number]) for number in sorted(numbered))
+def _to_sorted_pairs(numbered: Mapping[int, Item]) -> Pairs:
+    return _to_pairs((number, numbered[number]) for number in sorted(numbered))
 
 
-def _fields(named: Mapping[str, Item]) -> Pairs:
+def _to_struct(named: Mapping[str, Item]) -> Pairs:
     return Pairs(tuple((name, value) for name, value in named.items() if value is not None))
 
 
@@ -111,7 +111,7 @@ def parse(payload: bytes) -> tuple[Spell, bytes]:
         raw.end()
         match untagged(pair):
             case (spell, proof):
-                return _spell(spell), _bytes(proof, "proof")
+                return _read_spell(spell), _read_bytes(proof, "proof")
             case _:
                 invalid("the payload is no pair of a spell and a proof")
     except (DecodeError, InvalidInput) as exc:
@@ -123,47 +123,53 @@ def invalid(message: str) -> NoReturn:
     raise SpellIncorrect("SpellInvalid", message)
 
 
-def _spell(found: Item) -> Spell:
-    fields = _struct(found, "spell")
-    tx = _struct(_required(fields, "tx"), "tx")
+def _read_spell(node: Item) -> Spell:
+    fields = _read_struct(node, "spell")
+    tx = _read_struct(_get_required(fields, "tx"), "tx")
     for name in ("ins", "coins"):
         if name in tx:
             invalid(f"the spell repeats the transaction's {name}")
-    public_inputs = _public_inputs(_required(fields, "app_public_inputs"))
-    outs = tuple(_by_number(out, "out") for out in _array(_required(tx, "outs"), "outs"))
+    public_inputs = _read_public_inputs(_get_required(fields, "app_public_inputs"))
+    outs = tuple(
+        _read_int_map(out, "out") for out in _read_array(_get_required(tx, "outs"), "outs")
+    )
     if any(place >= len(public_inputs) for out in outs for place in out):
         invalid("outs: an app that the spell does not list has a charm")
-    beamed = _optional(tx, "beamed_outs", lambda of: _by_number(of, "beamed_outs"))
-    scrolls = _optional(tx, "scrolls", lambda of: _array(of, "scrolls"))
+    beamed = _read_optional(tx, "beamed_outs", lambda value: _read_int_map(value, "beamed_outs"))
+    scrolls = _read_optional(tx, "scrolls", lambda value: _read_array(value, "scrolls"))
     mock = untagged(fields.get("mock", False))
     if not isinstance(mock, bool):
         invalid("mock: expected true or false")
     return Spell(
-        version=_uint(_required(fields, "version"), "version"),
-        refs=_optional(tx, "refs", lambda of: tuple(map(_ref, _array(of, "refs")))),
+        version=_read_uint(_get_required(fields, "version"), "version"),
+        refs=_read_optional(
+            tx, "refs", lambda value: tuple(map(_read_outpoint, _read_array(value, "refs")))
+        ),
         outs=outs,
         beamed_outs=None
         if beamed is None
-        else {to: _bytes(digest, "beamed_outs", CONTRACT) for to, digest in beamed.items()},
+        else {to: _read_bytes(digest, "beamed_outs", CONTRACT) for to, digest in beamed.items()},
         scrolls=None
         if scrolls is None
-        else tuple(sorted({_uint(place, "scrolls") for place in scrolls})),
+        else tuple(sorted({_read_uint(place, "scrolls") for place in scrolls})),
         public_inputs=public_inputs,
-        bound=_bound(fields.get("versioned_apps", Pairs(()))),
+        bound=_read_versioned_apps(fields.get("versioned_apps", Pairs(()))),
         mock=mock,
     )
 
 
-def _public_inputs(found: Item) -> dict[App, Item]:
+def _read_public_inputs(node: Item) -> dict[App, Item]:
     apps: dict[App, Item] = {}
     previous: tuple[str, bytes, bytes] | None = None
-    for key, value in _pairs(found, "app_public_inputs"):
+    for key, value in _read_pairs(node, "app_public_inputs"):
         named = untagged(key)
         if isinstance(named, Unsized):  # Charms' reader refuses this, too
             invalid("app: got an array without its length")
         match named:
             case (tag, identity, vk) if isinstance(tag := untagged(tag), str):
-                app = App(tag, _bytes(identity, "app", CONTRACT), _bytes(vk, "app", CONTRACT))
+                app = App(
+                    tag, _read_bytes(identity, "app", CONTRACT), _read_bytes(vk, "app", CONTRACT)
+                )
             case _:
                 invalid("app: expected tag, identity and vk")
         if previous is not None and app.to_cbor() <= previous:
@@ -173,23 +179,23 @@ def _public_inputs(found: Item) -> dict[App, Item]:
     return apps
 
 
-def _bound(found: Item) -> dict[bytes, Bound]:
+def _read_versioned_apps(node: Item) -> dict[bytes, Bound]:
     bound: dict[bytes, Bound] = {}
-    for key, value in _pairs(found, "versioned_apps"):
-        fields = _struct(value, "versioned app")
-        vk = _bytes(key, "versioned_apps", CONTRACT)
+    for key, value in _read_pairs(node, "versioned_apps"):
+        fields = _read_struct(value, "versioned app")
+        vk = _read_bytes(key, "versioned_apps", CONTRACT)
         if vk in bound:
             invalid("versioned_apps: got one key twice")
         bound[vk] = Bound(
-            _uint(_required(fields, "version"), "version"),
-            _bytes(_required(fields, "wasm_hash"), "wasm_hash", CONTRACT),
+            _read_uint(_get_required(fields, "version"), "version"),
+            _read_bytes(_get_required(fields, "wasm_hash"), "wasm_hash", CONTRACT),
         )
     return bound
 
 
-def _struct(found: Item, what: str) -> dict[str, Item]:
+def _read_struct(node: Item, what: str) -> dict[str, Item]:
     fields: dict[str, Item] = {}
-    for key, value in _pairs(found, what):
+    for key, value in _read_pairs(node, what):
         name = untagged(key)
         if not isinstance(name, str) or len(name) > MAX_NAME:
             invalid(f"{what}: a field's name is too long, or is not a string")
@@ -199,26 +205,26 @@ def _struct(found: Item, what: str) -> dict[str, Item]:
     return fields
 
 
-def _required(fields: Mapping[str, Item], name: str) -> Item:
+def _get_required(fields: Mapping[str, Item], name: str) -> Item:
     if name not in fields:
         invalid(f"the field {name} is missing")
     return fields[name]
 
 
-def _optional(fields: Mapping[str, Item], name: str, read: Callable[[Item], T]) -> T | None:
-    found = fields.get(name)
-    return None if found is None else read(found)
+def _read_optional(fields: Mapping[str, Item], name: str, read: Callable[[Item], T]) -> T | None:
+    node = fields.get(name)
+    return None if node is None else read(node)
 
 
-def _pairs(found: Item, what: str) -> tuple[tuple[Item, Item], ...]:
-    value = untagged(found)
+def _read_pairs(node: Item, what: str) -> tuple[tuple[Item, Item], ...]:
+    value = untagged(node)
     if not isinstance(value, Pairs):
         invalid(f"{what}: expected a map")
     return value.items
 
 
-def _array(found: Item, what: str) -> tuple[Item, ...]:
-    value = untagged(found)
+def _read_array(node: Item, what: str) -> tuple[Item, ...]:
+    value = untagged(node)
     if isinstance(value, bytes):
         return tuple(value)
     if not isinstance(value, tuple):
@@ -226,34 +232,34 @@ def _array(found: Item, what: str) -> tuple[Item, ...]:
     return value
 
 
-def _by_number(found: Item, what: str) -> dict[int, Item]:
+def _read_int_map(node: Item, what: str) -> dict[int, Item]:
     numbered: dict[int, Item] = {}
-    for key, value in _pairs(found, what):
-        number = _uint(key, what)
+    for key, value in _read_pairs(node, what):
+        number = _read_uint(key, what)
         if number in numbered:
             invalid(f"{what}: got one key twice")
         numbered[number] = value
     return numbered
 
 
-def _uint(found: Item, what: str) -> int:
-    value = untagged(found)
+def _read_uint(node: Item, what: str) -> int:
+    value = untagged(node)
     if type(value) is not int or not 0 <= value <= U32:
         invalid(f"{what}: expected a number of 32 bits")
     return value
 
 
-def _bytes(found: Item, what: str, size: int | None = None) -> bytes:
+def _read_bytes(node: Item, what: str, size: int | None = None) -> bytes:
     """Read bytes, which Charms writes as an array of integers. A byte string is accepted too."""
-    values = _array(found, what)
+    values = _read_array(node, what)
     numbers = [value for value in map(untagged, values) if type(value) is int and 0 <= value < 256]
     if len(numbers) != len(values) or size not in (None, len(numbers)):
         invalid(f"{what}: expected {'' if size is None else f'{size} '}bytes")
     return bytes(numbers)
 
 
-def _ref(found: Item) -> OutPoint:
-    value = untagged(found)
+def _read_outpoint(node: Item) -> OutPoint:
+    value = untagged(node)
     if not isinstance(value, bytes) or len(value) != 36:
         invalid("refs: expected 36 bytes")
     return OutPoint.parse(value)
