@@ -48,7 +48,7 @@ class RequestTrace(Trace):
     def _title(self) -> str:
         rejection_count = len(self.refusals)
         outcome = f"refused by {rejection_count} operators" if rejection_count else "all passed"
-        return f"checks of {self.txid}, in ms: {outcome}"
+        return f"operators' checks of {self.txid} (times in ms): {outcome}"
 
     def _head(self) -> Sequence[str]:
         return ("error on failure", *dict.fromkeys(step.operator for step in self.steps))

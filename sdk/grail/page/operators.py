@@ -8,7 +8,7 @@ from grail.display import Html, html_table, inside, tag
 from grail.page.api.network import get_operator_controls
 from grail.page.forms import render_form, render_form_output
 from grail.page.requests import render_request_log
-from grail.views.operators_view import OperatorsView, fetch_operators
+from grail.views.operators_view import OperatorsView, fetch_operators, format_quorum_status
 from grail.views.replicas import ReplicaState, list_zones
 from grail.views.roster_picture import NetworkGraph
 from grail.views.roster_view import RosterView, said_of
@@ -43,10 +43,11 @@ async def render_operators_page(request: PageRequest) -> PageResponse:
 
 
 def _render_quorum(view: OperatorsView) -> Html:
+    status = format_quorum_status(view)
     if view.margin >= 0:
-        return tag("p", view.summary)
+        return tag("p", status)
     outage_note = " Payments between wallets still work. Pegs, swaps and apps wait."
-    return tag("p", tag("b", "Signing is unavailable. "), view.summary, outage_note, class_="alarm")
+    return tag("p", tag("b", "Signing is unavailable. "), status, outage_note, class_="alarm")
 
 
 def _render_zone_buttons(view: OperatorsView) -> Html:

@@ -10,7 +10,7 @@ from grail.display import Cell, Html, Id, Renderable, Table, amount, frame_of
 from grail.display.user_input import txid
 from grail.errors import InvalidInput
 from grail.payments.flow import Flow
-from grail.payments.status import REPLACED, WAITING, LiveStatus
+from grail.payments.status import REPLACED, WAITING, LiveStatus, format_finality
 from grail.protocol.charms.app import App, Contract
 from grail.quorum.report import LIED, SILENT
 from grail.runtime.copying import Immutable
@@ -104,7 +104,7 @@ class Receipt(Renderable, Immutable):
         rows: list[Sequence[Cell]] = [("txid", Id(self.txid)), *format_retry(self.retry_of)]
         if self.outlook:
             status = self.outlook.now
-            rows.append(("final", status.finality))
+            rows.append(("final", format_finality(status)))
             if status.state == REPLACED and status.by:
                 rows.append(("replaced by", Id(status.by)))
             # Receivers other than the wallets that signed have to wait for a block.

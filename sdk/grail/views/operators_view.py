@@ -53,9 +53,12 @@ class OperatorsView(Table):
     def summary(self) -> str:
         """The count of operators, and which failures the quorum survives, in a few lines."""
         count = f"{self.available} of {len(self.clusters)}"
-        lines = [f"{count} operators can sign ({self.quorum} required)."]
+        return f"{count} operators can sign, and it takes {self.quorum}.\n{self._describe_margin()}"
+
+    def _describe_margin(self) -> str:
+        lines = []
         if self.margin < 0:
-            lines.append(f"The quorum is lost: {-self.margin} more must come back online.")
+            lines.append(f"The quorum is lost: {-self.margin} more must come back.")
         elif self.margin == 0:
             lines.append("The quorum survives no further operator failure.")
         else:
@@ -97,7 +100,7 @@ class OperatorsView(Table):
         }
 
     def _title(self) -> str:
-        return self.summary
+        return format_quorum_status(self)
 
     def _head(self) -> Sequence[str]:
         zones = [zone or UNKNOWN_ZONE for zone in list_zones(self.clusters)]
@@ -118,6 +121,13 @@ class OperatorsView(Table):
         *parts, table = super()._render_parts()
         # The table repeats the picture, for screen readers and untrusted notebooks.
         return [*parts, tag("details", tag("summary", "as a table"), table)]
+
+
+def format_quorum_status(view: OperatorsView) -> str:
+    """Return the headline for displays. Programs read `summary`, so its wording is fixed."""
+    count = f"{view.available} of {len(view.clusters)}"
+    margin = view._describe_margin()  # noqa: SLF001 -- a class of this module
+    return f"{count} operators can sign ({view.quorum} required).\n{margin}"
 
 
 def _may_be_taking_over(cluster: OperatorCluster) -> bool:

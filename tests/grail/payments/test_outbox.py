@@ -117,8 +117,8 @@ def test_what_nobody_here_sends_again_is_not_promised(outbox: Outbox, chain: Cha
     chain.ever_seen = {RIVAL.txid: RIVAL}.get  # type: ignore[method-assign]
     of_others, own = (outbox.status(tx.txid, chain) for tx in (RIVAL, PARENT))  # type: ignore[arg-type]
     assert (of_others.state, own.state) == (DROPPED, DROPPED)
-    assert "no wallet on this machine rebroadcasts it" in of_others.finality
-    assert "it is rebroadcast" in own.finality
+    assert "no wallet on this machine sends it again" in of_others.finality
+    assert "it is sent again" in own.finality
 
 
 def test_why_the_node_does_not_take_it_is_told(outbox: Outbox, chain: Chain) -> None:

@@ -267,6 +267,7 @@ def test_a_call_that_is_never_sent_warns_at_its_line(till):
     with pytest.warns(RuntimeWarning) as caught:
         till.add(5)
     assert (caught[0].filename, caught[0].lineno) == (__file__, sys._getframe().f_lineno - 1)
+    assert "use(app.add(..))" in str(caught[0].message)
 
 
 def test_check_finds_a_class_that_cannot_be_deployed():

@@ -128,7 +128,8 @@ def test_missing_sats_that_only_wait_for_a_block_are_told_of() -> None:
     assert caught.value.hint == WAIT
     with pytest.raises(InsufficientFunds) as caught:
         select_sats(have, 2_801, 100, later)
-    assert caught.value.hint.endswith("Fund the wallet; on a devnet: ask the faucet")
+    assert caught.value.hint.startswith("fund the wallet")
+    assert caught.value.hint.endswith("; on a devnet: ask the faucet")
 
 
 @pytest.mark.parametrize("app", [None, TOKEN])

@@ -123,6 +123,20 @@ def test_the_rules_of_released_descriptions_have_their_kinds(message, kind):
     assert classify_rule_message(message) == kind
 
 
+def test_an_overdraft_keeps_its_kind_and_is_explained_in_the_hint():
+    class Empty(grail.PooledApp):
+        @grail.action
+        def withdraw(self, tx: grail.Call, sats: grail.U64) -> None:
+            tx.pay_out(grail.SATS, sats)
+
+    alice = grail.simulate().wallet("alice")
+    app = alice.deploy(Empty)
+    with pytest.raises(grail.Unsatisfied) as caught:
+        alice.use(app.withdraw(5_000))
+    assert caught.value.kind == "rule"
+    assert "insufficient balance" in caught.value.hint
+
+
 def test_the_shipped_pool_has_no_range_check_without_a_kind():
     ways = (way for method in describe(grail.Pool).methods.values() for way in method.ways)
     claims = [claim for way in ways for claim in getattr(way, "claims", ())]

@@ -48,7 +48,7 @@ def tell_first_price(
     """
     price, tokens = whole(price, "units"), [session.labels.token(t) for t in (collateral, asset)]
     one, other = map(session.labels.show, tokens)
-    said = f"the bank's initial price is {amount(price, other)} for {amount(UNIT, one)}"
+    said = f"the bank begins at {amount(price, other)} for {amount(UNIT, one)}"
     for each in exchanges:
         if {*each.pair} != {*tokens} or not each.price:
             continue
@@ -62,4 +62,4 @@ def tell_first_price(
                 stacklevel=2,
             )
             return
-    notebook.note(f"{said}. If that is wrong, deploy another bank before anybody supplies")
+    notebook.note(f"{said}. If this initial price is wrong, redeploy before anyone supplies")

@@ -22,7 +22,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.types import Txid
 
-FROM_CHAIN_NOTE = "read from the chain, which stores neither arguments nor source lines"
+FROM_CHAIN_NOTE = "read from the chain, which has no arguments and no lines"
 
 
 def is_unsent(subject: object) -> bool:

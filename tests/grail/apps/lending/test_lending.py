@@ -75,11 +75,11 @@ def test_a_loan_reads_as_one_and_its_money_is_there_to_use(w: SimpleNamespace) -
     assert "LEND (locked): 1,000 sats, 100,000 sats of zkBTC" in str(taken)
     assert taken._repr_html_().count("LEND (locked)") == 1
     assert "spendable now by bob" in " ".join(str(taken).split())
-    assert "of USD, in no block yet: usable" in str(w.bob.balance())
+    assert "unconfirmed part of USD (spendable)" in str(w.bob.balance())
     # others wait for a block, and so does he after a payment that no operator signed
     w.bob.transfer(w.usd, 7_000, w.carol)
-    assert "usable" not in str(w.carol.balance())
-    [usable] = [row for row in str(w.bob.balance()).splitlines() if "usable" in row]
+    assert "spendable" not in str(w.carol.balance())
+    [usable] = [row for row in str(w.bob.balance()).splitlines() if "spendable" in row]
     assert "zkBTC" in usable  # the loan's change, which the transfer has not touched
     w.net.mine()
     assert "spendable" not in str(taken)

@@ -370,7 +370,7 @@ def test_a_mistyped_first_price_is_told_before_it_is_paid(
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
     w.alice.deploy(Bank, **given, price=PRICE, name="FIRST")
     said = capsys.readouterr().err
-    assert f"the bank's initial price is {PRICE:,} USD for 100,000,000 sats of zkBTC" in said
+    assert f"the bank begins at {PRICE:,} USD for 100,000,000 sats of zkBTC" in said
     w.net.mine()
     w.bob.create_pool(w.net.zkbtc, 1_000_000, w.usd, PRICE // 100, name="MARKET")
     w.net.mine()
