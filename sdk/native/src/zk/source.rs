@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 use std::fs::File;
-use std::os::unix::fs::FileExt;
 
 use super::reader::Reader;
 use crate::edge::{Fault, Kind, Outcome};
@@ -23,6 +22,29 @@ pub struct Part<'a> {
     name: &'static str,
     at: usize,
     left: usize,
+}
+
+/// Fills the buffer from this offset. Several threads may read one file at the same time.
+#[cfg(unix)]
+fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> std::io::Result<()> {
+    use std::os::unix::fs::FileExt;
+
+    file.read_exact_at(buffer, offset)
+}
+
+/// Fills the buffer from this offset. Windows only has a call that may read fewer bytes.
+#[cfg(windows)]
+fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> std::io::Result<()> {
+    use std::os::windows::fs::FileExt;
+
+    let mut filled = 0;
+    while let Some(rest @ [_, ..]) = buffer.get_mut(filled..) {
+        match file.seek_read(rest, offset + filled as u64)? {
+            0 => return Err(std::io::ErrorKind::UnexpectedEof.into()),
+            count => filled += count,
+        }
+    }
+    Ok(())
 }
 
 fn unreadable(name: &str, error: &std::io::Error) -> Fault {
@@ -80,7 +102,7 @@ impl<'a> Part<'a> {
             Source::Bytes(raw) => Cow::Borrowed(raw.get(at..at + count).unwrap_or_default()),
             Source::File(file) => {
                 let mut raw = vec![0; count];
-                let done = file.read_exact_at(&mut raw, at as u64);
+                let done = read_exact_at(file, &mut raw, at as u64);
                 done.map_err(|error| unreadable(self.name, &error))?;
                 Cow::Owned(raw)
             }
