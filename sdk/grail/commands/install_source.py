@@ -71,7 +71,24 @@ def _parse_direct_url(origin: Mapping[str, Any]) -> InstallSource:
         fragments.append(f"subdirectory={origin['subdirectory']}")
     if fragments:
         url += "#" + "&".join(fragments)
-    return InstallSource(f"{PACKAGE} @ {url}", _explain_unusable_url(origin["url"]))
+    warning = _explain_unusable_url(origin["url"])
+    if warning is None and not vcs and _is_moving_archive(origin["url"]):
+        warning = (
+            "Grail Pro was installed from an archive whose URL names no fixed commit or version. "
+            "When the archive changes, CI fails on its hash or installs other code. "
+            f"{REPLACE_HINT}"
+        )
+    return InstallSource(f"{PACKAGE} @ {url}", warning)
+
+
+def _is_moving_archive(url: str) -> bool:
+    """Return whether the file at this URL probably changes, as a branch's main.zip does."""
+    path = urlsplit(url).path
+    if "/refs/heads/" in path or "/latest/" in path:
+        return True
+    file_name = path.rpartition("/")[2]
+    has_commit_or_version = re.search(r"\b[0-9a-f]{7,}\b|\d+\.\d+", file_name)
+    return not (has_commit_or_version or "/refs/tags/" in path)
 
 
 def _remove_credentials(url: str) -> str:

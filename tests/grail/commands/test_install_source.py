@@ -48,6 +48,17 @@ def read_requirements():
         (LINUX, {"archive_info": {"hashes": {"sha256": "ab"}}}, f"{LINUX}#sha256=ab", False),
         (f"{LINUX}?token=SECRET", {"archive_info": {}}, LINUX, True),
         (MAC, {"archive_info": {}}, MAC, True),
+        *(
+            (url, {"archive_info": {"hashes": {"sha256": "ab"}}}, f"{url}#sha256=ab", is_moving)
+            for url, is_moving in {
+                "https://example.org/g/archive/main.zip": True,
+                "https://example.org/g/archive/refs/heads/0.9.tar.gz": True,
+                "https://example.org/g/-/archive/dev/g-dev.zip": True,
+                "https://example.org/g/archive/refs/tags/first.zip": False,
+                "https://example.org/g/archive/v0.8.0.zip": False,
+                f"https://example.org/g/archive/{COMMIT}.zip": False,
+            }.items()
+        ),
     ],
 )
 def test_a_url_is_pinned_without_credentials(direct_url, url, details, expected, warns):
