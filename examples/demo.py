@@ -18,6 +18,7 @@ from contextlib import contextmanager
 from rich.console import Console
 
 import grail
+import grail_devnet
 from grail.commands.terminal import errors_in_one_line
 from grail.connection.connection import Connection, Wallet, connect
 from grail.display import Cell, text_table
@@ -27,7 +28,6 @@ from grail.quorum.transport import Transport
 from grail.thefts import attacks
 from grail.thefts.attacks import Attack
 from grail.views.views import PoolView
-from grail_devnet.devnet import Devnet
 from grail_devnet.local.operators import EnclavesHere
 from grail_devnet.network.enclave_socket import SocketTransport
 
@@ -135,7 +135,7 @@ def in_this_process(operators: int, quorum: int) -> Iterator[tuple[Connection, T
 def on_a_devnet(operators: int, quorum: int) -> Iterator[tuple[Connection, Transport]]:
     """The same with a Bitcoin node and real processes."""
     with console.status("starting") as status:
-        devnet = Devnet(
+        devnet = grail_devnet.Devnet(
             operators=operators,
             quorum=quorum,
             progress=lambda what: status.update(f"starting: {what}"),

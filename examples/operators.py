@@ -20,7 +20,7 @@ from grail.connection.connection import Connection, connect
 from grail.display import text_table
 from grail.errors import Unavailable
 from grail.views.roster_view import ago, said_of
-from grail_devnet.devnet import Devnet
+from grail_devnet import Devnet
 
 AWAY = {"operator-01", "operator-02"}
 LIAR = "operator-06"

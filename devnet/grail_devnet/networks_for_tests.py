@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from grail.apps.shipped import shipped
 from grail.calls.sync_calls import Portal
@@ -16,8 +17,7 @@ from grail.simulation.network import simulate
 from grail.simulation.unsupported_features import raise_needs_chain
 from grail.storage.private_files import read_private
 from grail.storage.store import FAUCET, MemoryStore
-from grail_devnet.connection import DevnetConnection
-from grail_devnet.devnet import Devnet
+from grail_devnet.backend.systems import require_linux
 from grail_devnet.local.connection import FUNDS, LocalConnection, local
 from grail_devnet.local.network import LocalNetwork
 
@@ -28,8 +28,22 @@ LINES = 10
 """Number of lines of each operator's log in the report of a failed test."""
 
 
-Faults = LocalNetwork | Devnet
-"""A network whose operators a test can kill, restart, pause and resume by name."""
+if TYPE_CHECKING:
+    from grail_devnet.devnet import Devnet
+
+    Faults = LocalNetwork | Devnet
+    """A network whose operators a test can kill, restart, pause and resume by name."""
+else:
+
+    def __getattr__(name: str) -> object:
+        """Define `Faults` on first use, because the devnet's modules need Linux."""
+        if name != "Faults":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        if sys.platform == "win32":
+            return LocalNetwork
+        from grail_devnet.devnet import Devnet
+
+        return LocalNetwork | Devnet
 
 
 @dataclass(frozen=True)
@@ -125,6 +139,10 @@ class OnDevnet:
 
         If an earlier test left a process dead or paused, a new network is started.
         """
+        require_linux()
+        from grail_devnet.connection import DevnetConnection
+        from grail_devnet.devnet import Devnet
+
         if self._devnet is None or not self._is_healthy(self._devnet):
             self.close()
             self._devnet = Devnet(

@@ -313,7 +313,7 @@ def _get_frame_package(entry: TracebackType) -> str:
 @pytest.fixture(scope="session")
 def devnet() -> Iterator[Devnet]:
     """A running network of 16 operators with zkBTC. All tests of the session share it."""
-    from grail_devnet.devnet import Devnet
+    from grail_devnet import Devnet
 
     with Devnet(progress=_ignore_progress) as network:
         yield network
@@ -325,7 +325,7 @@ def fresh_devnet() -> Iterator[Callable[..., Devnet]]:
 
     The networks end with the test.
     """
-    from grail_devnet.devnet import Devnet
+    from grail_devnet import Devnet
 
     with ExitStack() as stack:
 

@@ -24,7 +24,7 @@ def setup(keeper: grail.Keeper, net: grail.Connection, bank: str, prices: str) -
 
     @keeper.on_block
     def liquidate() -> None:
-        price = json.loads(Path(prices).read_text())
+        price = json.loads(Path(prices).read_bytes())
         for loan in app.positions:
             with keeper.reporting():  # a rival may be faster, or this loan too large for us
                 # None means that no collateral is left. Such a loan blocks `supply` until closed.

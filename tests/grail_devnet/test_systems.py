@@ -11,10 +11,13 @@ from grail_devnet import Devnet
 
 AS_WINDOWS = """
 import os, platform, sys
-sys.modules["fcntl"] = None
+sys.modules["fcntl"] = sys.modules["resource"] = None
 del os.geteuid, os.O_NOFOLLOW, os.O_DIRECTORY
+from grail.storage import on_windows, this_system
+this_system.system = on_windows
+on_windows._move_file = lambda source, target, _: source.replace(target)
 platform.system = lambda: "Windows"
-import grail, grail_devnet
+import grail, grail_devnet.networks_for_tests
 
 class Counter(grail.PooledApp):
     n: grail.U64 = 0
@@ -54,6 +57,7 @@ def test_the_command_says_so_too():
 
 
 def test_a_simulation_runs_without_the_calls_that_windows_lacks(monkeypatch, tmp_path):
+    monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     done = subprocess.run(
         [sys.executable, "-c", AS_WINDOWS], capture_output=True, text=True, check=False

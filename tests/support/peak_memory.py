@@ -1,6 +1,5 @@
 """A plugin that reports the peak memory of each worker at the end of a run."""
 
-import resource
 import sys
 
 import pytest
@@ -9,10 +8,21 @@ _peaks: dict[str, tuple[int, str]] = {}
 """The peak memory of each worker in MB, and the test in which it was reached."""
 
 
+def read_peak_bytes():
+    if sys.platform == "win32":
+        import psutil
+
+        return psutil.Process().memory_info().peak_wset
+    import resource
+
+    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    return peak * (1 if sys.platform == "darwin" else 1_024)
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport():
-    report, peak = (yield), resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    report.peak_mb = peak * (1 if sys.platform == "darwin" else 1_024) // 10**6
+    report = yield
+    report.peak_mb = read_peak_bytes() // 10**6
     return report
 
 

@@ -6,7 +6,7 @@ fixtures tell most of these. `slow.txt` names the others: folders, files, and fu
 `medium.txt` names tests that only take too long for `make test`. `make quick` still runs them.
 """
 
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 import pytest
 
@@ -27,7 +27,7 @@ FIXTURES = {"devnet"}
 def pytest_itemcollected(item):
     if not item.path.is_relative_to(TESTS):
         return
-    path = item.path.relative_to(TESTS)
+    path = PurePosixPath(item.path.relative_to(TESTS).as_posix())
     names = {
         f"{path}::{getattr(item, 'originalname', item.name)}",
         *map(str, (path, *path.parents)),

@@ -123,10 +123,10 @@ class InProcessKms(BaseServer):
 
 def _create_tls_context(certified_key: Holder) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    with tempfile.NamedTemporaryFile() as file:  # `ssl` loads keys only from files
-        file.write(certified_key.pem())
-        file.flush()
-        context.load_cert_chain(file.name)
+    with tempfile.TemporaryDirectory() as folder:  # `ssl` loads keys only from files
+        path = Path(folder, "key.pem")
+        write_private(path, certified_key.pem())
+        context.load_cert_chain(path)
     return context
 
 

@@ -247,7 +247,7 @@ class Authority:
     def load(cls, folder: Path) -> Self:
         """Read the files that `save()` wrote. Raises `InvalidInput`."""
         try:
-            body = json.loads((folder / "authority.json").read_text())
+            body = json.loads((folder / "authority.json").read_text("utf-8"))
         except (OSError, ValueError) as exc:
             raise InvalidInput(f"authority: {type(exc).__name__} in {folder.name}") from exc
         return cls(Holder.from_dict(body))

@@ -30,7 +30,7 @@ devnet = typer.Typer(
     cls=make_help_group_class(HELP_SECTIONS),
     help="A network on this machine: a Bitcoin node and the operators.",
     no_args_is_help=True,
-    callback=require_linux,
+    callback=lambda: require_linux("a devnet"),
 )
 for _group in (lifecycle, chain, faults, roster):
     devnet.registered_commands += _group.registered_commands

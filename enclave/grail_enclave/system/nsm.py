@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import ctypes
 import errno
-import fcntl
 import os
 import stat
 import struct
+import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Final
@@ -23,6 +23,9 @@ from grail.protocol.attestation import nsm
 from grail.protocol.requests.frames import announced, lengthened
 from grail.runtime.old_names import old_members
 from grail_enclave.system.sockets import connected
+
+if sys.platform != "win32":  # there, `grail.local()` uses only an emulated module
+    import fcntl
 
 DEVICE: Final = Path("/dev/nsm")
 
@@ -43,10 +46,14 @@ Exchange = Callable[[bytes], bytes]
 """Sends a request to a security module, and returns the answer. Raises `Unavailable`."""
 
 
+def _call_ioctl(descriptor: int, request: int, message: bytearray) -> int:
+    return fcntl.ioctl(descriptor, request, message)
+
+
 class Device:
     """The real security module: a file descriptor of `/dev/nsm`."""
 
-    def __init__(self, descriptor: int, ioctl: Ioctl = fcntl.ioctl) -> None:
+    def __init__(self, descriptor: int, ioctl: Ioctl = _call_ioctl) -> None:
         self._descriptor = descriptor
         self._ioctl = ioctl
 

@@ -16,6 +16,7 @@ from grail.commands.install_source import InstallSource, read_install_source
 from grail.commands.shared_options import format_epilog
 from grail.commands.terminal import LOCAL_EXITS, Json, emit
 from grail.errors import InvalidInput
+from grail.storage.this_system import system
 
 MAX_NAME_LENGTH = 40
 """Maximum number of characters in the name of an app, which is also used in file names."""
@@ -121,6 +122,7 @@ def check_project_name(name: str, command: str = "grail init") -> None:
     elif _is_importable(name):
         message = f"Python has a module {name!r}, which the app's module would hide"
     else:
+        system.check_name(Path(name))
         return
     raise InvalidInput(message, hint=f"write: {command} {_suggest_project_name(name)}")
 
@@ -190,7 +192,7 @@ def write_files(folder: Path, files: Mapping[str, str]) -> list[str]:
         for path, text in files.items():
             (temp_folder / path).parent.mkdir(parents=True, exist_ok=True)
             (temp_folder / path).write_text(text, "utf-8")
-        temp_folder.rename(folder)
+        system.retry_while_busy(lambda: temp_folder.rename(folder))
     except OSError as exc:
         shutil.rmtree(temp_folder, ignore_errors=True)
         raise InvalidInput(

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import sys
-import threading
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
+from grail.calls.interrupts import wait_for_interrupt
 from grail.commands.shared_options import Network, format_epilog, open_network, print_result
 from grail.commands.terminal import READ_EXITS, Json, emit, print_note
 
@@ -98,4 +98,4 @@ def page(
                 text=f"{server.url}\n{browser_hint}\nCtrl-C stops it",
             )
             sys.stdout.flush()
-            threading.Event().wait()
+            wait_for_interrupt()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
+from grail.commands.console import format_command
 from grail.commands.shared_options import format_epilog, print_result
 from grail.commands.terminal import (
     EXIT_INTERRUPTED,
@@ -68,7 +68,7 @@ def _handle_keyboard_interrupt() -> Iterator[None]:
 
 def _format_keys_command(command: str, folder: Path, classes: Sequence[str] | None) -> str:
     apps = [word for spec in classes or () for word in ("--app", spec)]
-    return shlex.join(["grail", "keys", command, str(folder), *apps])
+    return format_command(["grail", "keys", command, str(folder), *apps])
 
 
 @verbs.command(

@@ -6,9 +6,11 @@ import os
 import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 
 from grail.errors import InvalidInput, Unavailable
+from grail.storage.this_system import system
 
 
 def check_distinct_files(inputs: Sequence[Path], outputs: Sequence[Path]) -> None:
@@ -42,23 +44,26 @@ def write_files_atomically(texts: Mapping[Path, str]) -> None:
                     target = path.resolve()
                     temp_path = target.with_name(f".{target.name}.{os.getpid()}")
                     cleanup.callback(temp_path.unlink, missing_ok=True)
-                    temp_path.write_text(text)
+                    temp_path.write_text(text, "utf-8", newline="")
                     if target.exists():
-                        target.open("a").close()  # raises if the file is read-only
+                        target.open("ab").close()  # raises if the file is read-only
+                        # This raises on Windows if another program keeps the file open.
+                        system.retry_while_busy(partial(target.rename, target))
                         shutil.copymode(target, temp_path)
                     replacements[temp_path] = target
         with ExitStack() as undo:
             for path in in_place:
                 with _translate_write_errors(path):
-                    path.open("a").close()  # raises if the file is read-only or cannot be created
+                    path.open("ab").close()  # raises if it is read-only or cannot be created
                     undo.callback(_restore_file, path, path.read_bytes())
-                    path.write_text(texts[path])
+                    path.write_text(texts[path], "utf-8", newline="")
             for path in streams:
                 with _translate_write_errors(path):
-                    path.write_text(texts[path])
+                    path.write_text(texts[path], "utf-8", newline="")
             undo.pop_all()
         for temp_path, target in replacements.items():
-            temp_path.replace(target)
+            with _translate_write_errors(target):
+                system.retry_while_busy(partial(temp_path.replace, target))
 
 
 @contextmanager

@@ -19,6 +19,7 @@ from typing import Annotated, Any
 import typer
 
 from grail.calls import open_payments
+from grail.commands.console import is_broken_pipe
 from grail.errors import GrailError, InvalidInput, Refused, Unavailable
 
 Json = Annotated[bool, typer.Option("--json", help="Print JSON for programs.")]
@@ -81,8 +82,8 @@ def emit(value: Any, *, as_json: bool, text: Callable[[], str] | str) -> None:
         sys.stdout.flush()
     except OSError as exc:
         _discard_stdout()
-        if isinstance(exc, BrokenPipeError) and not open_payments.get_paid_txids():
-            raise  # the reading program has ended, and nothing was paid
+        if is_broken_pipe(exc) and not open_payments.get_paid_txids():
+            raise BrokenPipeError(errno.EPIPE, exc.strerror) from exc
         raise make_output_error(exc) from exc
 
 
@@ -138,8 +139,8 @@ def prepare_output() -> None:
     while (null_fd := os.open(os.devnull, os.O_RDWR)) <= 2:
         pass
     os.close(null_fd)
-    sys.stdout = sys.stdout or open(1, "w", closefd=False)  # noqa: SIM115
-    sys.stderr = sys.stderr or open(2, "w", closefd=False)  # noqa: SIM115
+    sys.stdout = sys.stdout or open(1, "w", encoding="utf-8", closefd=False)  # noqa: SIM115
+    sys.stderr = sys.stderr or open(2, "w", encoding="utf-8", closefd=False)  # noqa: SIM115
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="backslashreplace")

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from grail.commands.console import split_words
 from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.commands.shared_options import open_app, parse_token_amount
 from grail.errors import InvalidInput
@@ -28,7 +28,7 @@ def add_steps(net: Connection, together: Together, steps: Sequence[str]) -> None
     previews: list[Preview] = []
     for step in steps:
         try:
-            app_name, name, *words = shlex.split(step)
+            app_name, name, *words = split_words(step)
         except ValueError:
             raise InvalidInput(
                 f"got {step[:60]!r}, expected APP ACTION, then the action's arguments",

@@ -25,6 +25,7 @@ from grail.display import Cell, Renderable, Table, notebook
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unavailable
 from grail.markup import Html, tag
+from grail.storage.this_system import system
 
 RESULTS_FILE = "course-results.json"
 
@@ -71,7 +72,7 @@ def record_attempt(name: str, *, solved: bool, hints: int) -> None:
 def _write_file_atomically(path: Path, text: str) -> None:
     temp_path = path.with_name(f"{path.name}.{os.getpid()}")
     temp_path.write_text(text, encoding="utf-8")
-    temp_path.replace(path)
+    system.retry_while_busy(lambda: temp_path.replace(path))
 
 
 def _read_results_file(path: Path) -> tuple[str, dict[str, Any]]:

@@ -200,7 +200,7 @@ class Keeper(StaysHere, Renderable):
             keeper.run(log=logging.getLogger("keeper").info)
         """
         self._check_running()
-        self._log = log or partial(print, flush=True)
+        self._log = log or _print_escaped
         self._logged_warnings.clear()
         last_tip = None
         pause = 0.0
@@ -482,3 +482,9 @@ def _format_handler_row(handler: Handler) -> Sequence[Cell]:
 def _tabulate_errors(title: str, failures: Sequence[Failure]) -> Listed[Failure]:
     head = "handler", "block", "times", "error"
     return Listed(title, head, lambda f: (f.handler, f.height, f.times, f.message), failures)
+
+
+def _print_escaped(line: str) -> None:
+    """Print a line. An event's text must not stop a keeper whose log is not UTF-8."""
+    encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
+    print(line.encode(encoding, "backslashreplace").decode(encoding), flush=True)  # noqa: T201

@@ -35,6 +35,7 @@ from grail.payments.signing import OUTDATED
 from grail.storage import file_locks
 from grail.storage.private_files import unwritable
 from grail.storage.store import WALLETS, DiskStore
+from grail.storage.this_system import system
 from grail.types import OutPoint, Txid
 
 P = ParamSpec("P")
@@ -140,12 +141,12 @@ class OnChain:
             return
         path = Path(f"{self._path}-lock")
         try:
-            handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
+            handle = system.open_file(path, os.O_RDWR | os.O_CREAT)
         except OSError as exc:
             raise unwritable(path, exc) from exc
         with os.fdopen(handle, "rb", buffering=0) as file, file_locks.unlocking(handle):
             # A killed keeper cannot unlock, so its workers must not inherit the lock.
-            os.register_at_fork(after_in_child=file.close)
+            system.close_in_children(file)
             try:
                 file_locks.lock_file(handle, wait=False)
             except BlockingIOError:

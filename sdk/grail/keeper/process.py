@@ -11,6 +11,7 @@ from types import ModuleType
 from typing import Any
 
 from grail.calls import open_payments
+from grail.calls.interrupts import STOP_SIGNALS, interrupt_after
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.keeper.backend import LineCallback
 from grail.keeper.failures import Failure, compute_next_pause, is_outage, locate_error
@@ -90,23 +91,18 @@ def run_keeper(
 @contextmanager
 def _stop_on_signals(running: Sequence[Keeper]) -> Iterator[None]:
     """The first signal asks the keeper to stop. A second one, or the alarm, interrupts it."""
-    signals = signal.SIGTERM, signal.SIGINT, signal.SIGALRM
+    cleanup = ExitStack()
 
     def handle_signal(*_: object) -> None:
         if not running:
             raise KeyboardInterrupt
-        for number in signals:
+        for number in STOP_SIGNALS:
             signal.signal(number, signal.default_int_handler)
-        signal.alarm(GRACE_SECONDS)
+        cleanup.enter_context(interrupt_after(GRACE_SECONDS))
         running[0].stop()
 
-    old_handlers = {number: signal.getsignal(number) for number in signals}
-    for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, handle_signal)
-    try:
+    with cleanup:
+        for number in STOP_SIGNALS:
+            old_handler = signal.signal(number, handle_signal)
+            cleanup.callback(signal.signal, number, old_handler)
         yield
-    finally:
-        if signal.getsignal(signal.SIGALRM) is not old_handlers[signal.SIGALRM]:
-            signal.alarm(0)
-        for number, handler in old_handlers.items():
-            signal.signal(number, handler)

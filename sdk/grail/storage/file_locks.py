@@ -1,4 +1,4 @@
-"""Locks on files. Windows has no `fcntl`, and a simulation, which locks nothing, runs without."""
+"""Locks on files. The system releases the locks of a process that is killed."""
 
 from __future__ import annotations
 
@@ -6,24 +6,12 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from grail.errors import Unavailable
-
-
-def require_posix() -> None:
-    """Raise `Unavailable` on a system whose files have no owners and modes as Linux has them."""
-    if not hasattr(os, "geteuid"):
-        raise Unavailable(
-            "this system cannot keep Grail Pro's private files, expected Linux or macOS",
-            hint="on Windows, use WSL or Docker (docs/how-to/containers.md), or grail.simulate()",
-        )
+from grail.storage.this_system import system
 
 
 def lock_file(handle: int, *, wait: bool = True) -> None:
     """Lock an open file until it is closed. Without `wait`, raises `BlockingIOError` if it is."""
-    require_posix()
-    import fcntl
-
-    fcntl.flock(handle, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
+    system.lock_file(handle, wait=wait)
 
 
 @contextmanager
@@ -32,12 +20,10 @@ def unlocking(handle: int) -> Iterator[None]:
 
     Closing the file is not enough, because a forked child's copy of the handle keeps the lock.
     """
-    import fcntl
-
     process = os.getpid()
     try:
         yield
     finally:
         if os.getpid() == process:
             with suppress(OSError):  # some file systems have no locks
-                fcntl.flock(handle, fcntl.LOCK_UN)
+                system.unlock_file(handle)

@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -19,6 +18,7 @@ from typing import Any
 
 from grail.errors import DecodeError, GrailError, InvalidInput, TooNew, Unavailable
 from grail.storage.private_files import check_private, private_folder, state_root, write_private
+from grail.storage.this_system import system
 from grail.types import XOnlyKey
 
 FILE = "network.json"
@@ -200,7 +200,7 @@ def load(folder: Path) -> NetworkFile:
     check_private(folder)
     path = folder / FILE
     try:
-        handle = os.open(path, os.O_RDONLY | os.O_NOFOLLOW)
+        handle = system.retry_while_busy(lambda: system.open_file(path, os.O_RDONLY))
     except FileNotFoundError as exc:
         raise Unavailable(f"no network at {folder}", hint="start one: grail devnet up") from exc
     except OSError as exc:
@@ -324,30 +324,11 @@ def _load_all_devnets() -> tuple[list[NetworkFile], list[TooNew]]:
 
 
 def start_time(pid: int) -> int | None:
-    """The start time of a process in clock ticks since boot.
+    """The start time of a process, which tells it from a later process with the same id.
 
-    None if the process has ended or is a zombie. On macOS, the result is 0 for every running
-    process.
+    None if the process has ended or is a zombie. The unit depends on the system.
     """
-    if sys.platform != "linux":
-        return 0 if pid > 0 and _is_process_alive(pid) else None
-    try:
-        stat = Path(f"/proc/{pid}/stat").read_text()
-    except OSError:
-        return None
-    # The command's name is in brackets, and may itself contain brackets.
-    fields = stat.rpartition(")")[2].split()
-    return None if fields[0] in "ZX" else int(fields[19])
-
-
-def _is_process_alive(pid: int) -> bool:
-    try:
-        os.kill(pid, 0)
-    except ProcessLookupError:
-        return False
-    except PermissionError:
-        pass  # the process of another user
-    return True
+    return system.read_start_time(pid)
 
 
 def place_of(folder: Path) -> int:

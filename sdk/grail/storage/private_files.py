@@ -2,6 +2,7 @@
 
 Another user of the machine may have created a folder in advance, to get at the files. So symbolic
 links, folders of other owners, and folders that others can enter are refused (threat D8).
+Windows has no modes: there, private files must be in the user's profile.
 """
 
 from __future__ import annotations
@@ -12,11 +13,10 @@ import os
 import re
 import secrets
 import stat
-from collections.abc import Iterator
 from pathlib import Path
 
 from grail.errors import InvalidInput, Unavailable
-from grail.storage import file_locks
+from grail.storage.this_system import system
 
 NAME = "grail-pro"
 
@@ -36,7 +36,7 @@ def cache_root() -> Path:
 
 def _resolve_xdg_folder(variable: str, default: str) -> Path:
     value = os.environ.get(variable, "")
-    if value.startswith("/"):  # the XDG specification says to ignore relative paths
+    if Path(value).is_absolute():  # the XDG specification says to ignore relative paths
         return Path(value) / NAME
     try:
         return Path.home() / default / NAME
@@ -52,7 +52,7 @@ def private_folder(path: Path) -> Path:
     Raises `InvalidInput` if other users can enter the folder, and `Unavailable` if it cannot be
     created.
     """
-    file_locks.require_posix()
+    system.check_name(path)
     try:
         path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         with contextlib.suppress(FileExistsError):
@@ -66,20 +66,13 @@ def private_folder(path: Path) -> Path:
 
 def check_private(path: Path) -> None:
     """Raise `InvalidInput` unless this is a folder of the user that nobody else can enter."""
-    file_locks.require_posix()
     try:
         info = path.lstat()
     except OSError as exc:
         raise InvalidInput(f"folder {path}: {exc.strerror}") from exc
     if not stat.S_ISDIR(info.st_mode):
         raise InvalidInput(f"folder {path}: it is a link or a file, expected a folder")
-    if info.st_uid != os.geteuid():
-        raise InvalidInput(f"folder {path}: it belongs to user {info.st_uid}, not to you")
-    if info.st_mode & 0o077:
-        raise InvalidInput(
-            f"folder {path}: mode {stat.S_IMODE(info.st_mode):04o}, expected 0700",
-            hint=f"chmod 700 {path}",
-        )
+    system.check_private_folder(path, info)
 
 
 def read_private(path: Path, *, secret: bool = False) -> bytes | None:
@@ -88,18 +81,12 @@ def read_private(path: Path, *, secret: bool = False) -> bytes | None:
     Set `secret` for keys. Symbolic links are then refused, and so are files that other users could
     have read.
     """
-
-    def open_descriptor(name: str, flags: int) -> int:
-        return os.open(name, flags | (os.O_NOFOLLOW if secret else 0))
-
+    system.check_name(path)
+    opener = system.open_file if secret else None
     try:
-        with open(path, "rb", opener=open_descriptor) as file:
-            mode = stat.S_IMODE(os.fstat(file.fileno()).st_mode)
-            if secret and mode & 0o077:
-                raise InvalidInput(
-                    f"{path}: mode {mode:o}, expected 600",
-                    hint="others could have read the key: move the coins to a new wallet",
-                )
+        with system.retry_while_busy(lambda: open(path, "rb", opener=opener)) as file:
+            if secret:
+                system.check_secret_file(path, os.fstat(file.fileno()))
             return file.read()
     except FileNotFoundError:
         return None
@@ -115,10 +102,7 @@ def write_private(path: Path, data: bytes, *, lasting: bool = False) -> None:
     written. The old content is then unchanged.
     """
     try:
-        with _write_temp_file(path, data, durable=lasting) as temp_path:
-            temp_path.replace(path)
-        if lasting:
-            _sync_folder(path.parent)
+        _write_atomically(path, data, overwrite=True, durable=lasting)
     except OSError as exc:
         raise unwritable(path, exc) from exc
 
@@ -128,70 +112,45 @@ def create_private(path: Path, data: bytes) -> None:
 
     Raises `FileExistsError` if the file exists, and `Unavailable` if it cannot be written.
     """
+    system.check_secret_location(path)
     try:
-        with _write_temp_file(path, data, durable=True) as temp_path:
-            os.link(temp_path, path)
-        _sync_folder(path.parent)
+        _write_atomically(path, data, overwrite=False, durable=True)
     except FileExistsError:
         raise
     except OSError as exc:
         raise unwritable(path, exc) from exc
 
 
-@contextlib.contextmanager
-def _write_temp_file(path: Path, data: bytes, *, durable: bool = False) -> Iterator[Path]:
-    """Write the data to a temporary file next to `path`, which exists during the `with` block."""
-    temp_path, handle = _create_locked_temp_file(path)
+def _write_atomically(path: Path, data: bytes, *, overwrite: bool, durable: bool) -> None:
+    """Write the data to a temporary file next to `path`, and then give it that name."""
+    system.check_name(path)
+    temp_path, handle = _create_temp_file(path)
     try:
         with os.fdopen(handle, "wb") as file:
             file.write(data)
             file.flush()
             if durable:
                 os.fsync(file.fileno())
-            yield temp_path
+            system.publish_temp_file(file, temp_path, path, overwrite=overwrite, durable=durable)
     finally:
         temp_path.unlink(missing_ok=True)
 
 
-def _create_locked_temp_file(path: Path) -> tuple[Path, int]:
-    file_locks.require_posix()
+def _create_temp_file(path: Path) -> tuple[Path, int]:
     while True:
         temp_path = path.with_name(f".{path.name}.{os.getpid()}.{secrets.token_hex(4)}")
-        handle = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
-        with contextlib.suppress(OSError):  # some file systems have no locks
-            file_locks.lock_file(handle)
-        if os.fstat(handle).st_nlink:
+        handle = system.open_file(temp_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+        if system.protect_temp_file(handle):
             return temp_path, handle
         os.close(handle)  # `sweep` in another container deleted the file before it was locked
 
 
-def _sync_folder(folder: Path) -> None:
-    """Flush a folder's list of names to the disk. The `fsync` of a file does not do that."""
-    handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    try:
-        os.fsync(handle)
-    finally:
-        os.close(handle)
-
-
 def sweep(folder: Path) -> None:
-    """Delete temporary files whose writers were killed.
-
-    A writer that is still running holds a lock on its file. The process id in the file's name does
-    not show whether the writer still runs, since the process of a writer in another container is
-    not visible here.
-    """
+    """Delete temporary files whose writers were killed."""
     for path in folder.glob(".*"):
-        match = HALF.fullmatch(path.name)
-        if match is None or Path(f"/proc/{match[1]}").exists():
-            continue
-        with contextlib.suppress(OSError):
-            handle = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
-            try:
-                file_locks.lock_file(handle, wait=False)
-                path.unlink(missing_ok=True)
-            finally:
-                os.close(handle)
+        if match := HALF.fullmatch(path.name):
+            with contextlib.suppress(OSError):
+                system.remove_if_abandoned(path, int(match[1]))
 
 
 def unreadable(path: Path, error: OSError) -> InvalidInput:

@@ -26,6 +26,7 @@ from grail.storage.private_files import (
     unwritable,
     write_private,
 )
+from grail.storage.this_system import system
 
 WALLETS = "wallets"
 """The folder of the wallets' keys, and of other files that belong to one wallet."""
@@ -131,15 +132,16 @@ class DiskStore:
         """See `Store.remove`."""
         path = self._folder / name
         try:
-            path.unlink(missing_ok=True)
+            system.retry_while_busy(lambda: path.unlink(missing_ok=True))
         except OSError as exc:
             raise unwritable(path, exc) from exc
 
     def names(self, folder: str) -> list[str]:
-        """See `Store.names`. Temporary files are left out."""
+        """See `Store.names`. Temporary files and the lock file of Windows are left out."""
         path = self._folder / folder
         try:
-            return sorted(p.name for p in path.iterdir() if not HALF.fullmatch(p.name))
+            names = (file.name for file in path.iterdir())
+            return sorted(name for name in names if name != ".lock" and not HALF.fullmatch(name))
         except OSError as exc:
             raise unreadable(path, exc) from exc
 
@@ -150,7 +152,7 @@ class DiskStore:
         # network's folder all the time.
         folder = self._folder / WALLETS
         try:
-            handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+            handle = system.open_folder_lock(folder)
         except OSError as exc:
             raise unwritable(folder, exc) from exc
         try:

@@ -2,13 +2,14 @@
 
 A browser often reaches only Jupyter's port, as with Docker and JupyterHub. So Jupyter forwards
 requests to the page (`grail.web.jupyter_extension`). Its kernels inherit two environment variables
-that say so.
+that say so. Python has no Unix sockets on Windows, so there the browser uses the page's own port.
 """
 
 from __future__ import annotations
 
 import os
 import socket
+import sys
 from pathlib import Path
 
 from grail.display import page, tag
@@ -28,6 +29,7 @@ UNREACHABLE = (
     "grail-pro where Jupyter's server runs, and restart the server: it then shows the web UI on "
     "its own port."
 )
+UNREACHABLE_ON_WINDOWS = "If the frame is empty, use a browser on the machine that runs Jupyter."
 
 
 class JupyterSocket:
@@ -41,9 +43,9 @@ class JupyterSocket:
         self._port = port
         folder = os.environ.get(SOCKET_FOLDER_ENV)
         self._prefix = os.environ.get(URL_PREFIX_ENV)
-        if not folder or not self._prefix:
+        self._path = Path(folder or "", str(port))
+        if sys.platform == "win32" or not folder or not self._prefix:
             return
-        self._path = Path(folder, str(port))
         listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
             check_private(self._path.parent)
@@ -64,7 +66,7 @@ class JupyterSocket:
     def render_cell(self, token: str) -> str:
         """Render the HTML that embeds the web UI in a notebook cell."""
         url = f"http://localhost:{self._port}/{token}/"
-        advice = UNREACHABLE
+        advice = UNREACHABLE_ON_WINDOWS if sys.platform == "win32" else UNREACHABLE
         if self.sockets:
             url = f"{self._prefix}{self._port}/{token}/"
             advice = ""

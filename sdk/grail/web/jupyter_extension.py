@@ -21,6 +21,7 @@ import contextlib
 import os
 import re
 import shutil
+import sys
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -161,6 +162,8 @@ def _jupyter_server_extension_points() -> list[dict[str, str]]:
 
 def _load_jupyter_server_extension(server: Any) -> None:
     """Add the route, and tell future kernels about it."""
+    if sys.platform == "win32":  # Python has no Unix sockets there
+        return
     folder = tempfile.mkdtemp(prefix="grail-")
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     prefix = url_path_join(server.base_url, "grail/")

@@ -5,6 +5,7 @@ The server outlives a network that stops. Until the network runs again, the page
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import errno
 import hashlib
@@ -118,7 +119,7 @@ class Page(Renderable):
         self._jupyter = JupyterSocket(self.port)
         listeners = [sockets[0], *self._jupyter.sockets]
         thread = threading.Thread(
-            target=server.run, args=(listeners,), name="grail page", daemon=True
+            target=_run_server, args=(server, listeners), name="grail page", daemon=True
         )
         closeables: list[socket.socket | JupyterSocket] = [*sockets, self._jupyter]
         self.close = weakref.finalize(self, _stop_server, server, thread, self._ended, closeables)
@@ -156,8 +157,9 @@ class Page(Renderable):
     # ---- routes
 
     def _build_routes(self) -> list[BaseRoute]:
-        style = STYLE.removeprefix("<style>").removesuffix("</style>")
         assets = files("grail.web")
+        style = STYLE.removeprefix("<style>").removesuffix("</style>")
+        style += (assets / "page.css").read_text("utf-8")
         return [
             *(Route(v.path, partial(self._handle_view, v), methods=["GET"]) for v in self._views),
             *(
@@ -168,9 +170,11 @@ class Page(Renderable):
             Route(
                 f"{PREFIX}openapi.json", lambda _: JSONResponse(build_openapi_document(self._api))
             ),
-            _make_static_route("/page.css", style + (assets / "page.css").read_text(), "text/css"),
+            _make_static_route("/page.css", style, "text/css"),
             *(
-                _make_static_route(f"/{name}", (assets / name).read_text(), "text/javascript")
+                _make_static_route(
+                    f"/{name}", (assets / name).read_text("utf-8"), "text/javascript"
+                )
                 for name in SCRIPTS
             ),
         ]
@@ -306,7 +310,10 @@ def _bind_sockets(port: int) -> list[socket.socket]:
     """
     for _ in range(TRIES):
         listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if sys.platform == "win32":  # there, SO_REUSEADDR would share the port with other programs
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_EXCLUSIVEADDRUSE, 1)
+        else:
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         sockets = [listener]
         try:
             listener.bind((LOOPBACK, port))
@@ -336,10 +343,16 @@ def _reserve_ipv6_port(port: int) -> list[socket.socket]:
         sock.bind(("::1", port))
     except OSError as exc:
         sock.close()
-        if exc.errno == errno.EADDRINUSE:
+        if exc.errno in (errno.EADDRINUSE, errno.EACCES):  # Windows uses both for a taken port
             raise
         return []
     return [sock]
+
+
+def _run_server(server: uvicorn.Server, listeners: list[socket.socket]) -> None:
+    # The default loop of Windows prints a traceback when a browser resets a connection.
+    with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
+        runner.run(server.serve(listeners))
 
 
 def _stop_server(

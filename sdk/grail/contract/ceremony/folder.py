@@ -12,13 +12,15 @@ import os
 import secrets
 import shutil
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
 from grail import browser
+from grail.calls.interrupts import MAX_WAIT_SECONDS
 from grail.contract.ceremony import layout, records
 from grail.contract.ceremony.keys import Key, Keys, group_by_contributor, hash_contributions
 from grail.contract.ceremony.layout import (
@@ -35,6 +37,7 @@ from grail.display.progress import Step, showing
 from grail.errors import CeremonyInvalid, InvalidInput, Unavailable
 from grail.storage import file_locks
 from grail.storage.private_files import unwritable
+from grail.storage.this_system import system
 from grail.zk import phase2
 
 T = TypeVar("T")
@@ -101,7 +104,7 @@ def contribute(
             keys.append(_describe_key(folder, circuit, zkey, phase2.read_contributions(zkey)))
         for key in keys:
             with _translate_write_errors(key.path):
-                _get_staging_path(key.path).replace(key.path)
+                system.retry_while_busy(partial(_get_staging_path(key.path).replace, key.path))
         contributions = [key.contributions[-1] for key in keys]
         records.save_contributions(manifest.id, contributions)
     contributors = group_by_contributor(
@@ -227,6 +230,8 @@ def _run_interruptibly(work: Callable[..., T], *arguments: object) -> T:
             result.set_exception(exc)
 
     browser.start_background_task(run, "grail-ceremony")
+    while not result.done():
+        wait([result], MAX_WAIT_SECONDS)
     return result.result()
 
 
@@ -264,10 +269,10 @@ def _stage_folder(folder: Path) -> Iterator[Path]:
         yield draft
         with _translate_write_errors(folder):
             if not exists:
-                draft.rename(folder)
+                system.retry_while_busy(partial(draft.rename, folder))
                 return
             for path in sorted(draft.iterdir(), key=lambda path: path.name == MANIFEST):
-                path.rename(folder / path.name)
+                system.retry_while_busy(partial(path.rename, folder / path.name))
     finally:
         shutil.rmtree(draft, ignore_errors=True)
 
@@ -275,9 +280,8 @@ def _stage_folder(folder: Path) -> Iterator[Path]:
 @contextmanager
 def _lock_folder(folder: Path) -> Iterator[None]:
     """Keep a second contributor out, who would overwrite the first one's keys."""
-    file_locks.require_posix()
     with _translate_write_errors(folder):
-        handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+        handle = system.open_folder_lock(folder.resolve())
     try:
         try:
             file_locks.lock_file(handle, wait=False)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import subprocess
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache, lru_cache
 from importlib import metadata
@@ -25,6 +26,9 @@ SECONDS = 10
 SMALL = 1 << 16
 """A loose query lacks the limits above this. They slow the solver, and few proofs need them."""
 
+_START_FAILURES = {1, 126, 127, 0xC0000135}
+"""Exit codes of a program that cannot start. The last one is that of a missing DLL."""
+
 _TACTIC = "(then simplify propagate-values solve-eqs smt)"
 _INSTALL = 'install the extra: pip install "grail-pro[verify]"'
 
@@ -44,7 +48,7 @@ def find_z3() -> Path:
         files = metadata.files("z3-solver") or []
     except metadata.PackageNotFoundError:
         files = []
-    for path in (Path(file.locate()) for file in files if file.name == "z3"):
+    for path in (Path(file.locate()) for file in files if file.name in {"z3", "z3.exe"}):
         if path.is_file():
             return path
     raise Unavailable("grail.verify needs the package z3-solver", hint=_INSTALL)
@@ -54,10 +58,15 @@ def find_z3() -> Path:
 def _run_z3(text: str, seconds: int) -> str:
     """Run z3 on a query, and return its output."""
     # `subprocess.run` ends the solver at Ctrl-C. The CPU limit ends it if Python is killed.
-    script = f'ulimit -c 0; ulimit -t {seconds}; exec "$0" -in -memory:2048'
-    command = ["/bin/sh", "-c", script, str(find_z3())]
-    process = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
-    if process.returncode in {1, 126, 127} and not process.stdout:
+    if sys.platform == "win32":  # it has no `ulimit`, so z3 limits its own wall time
+        command = [str(find_z3()), "-in", "-memory:2048", f"-T:{seconds}"]
+    else:
+        script = f'ulimit -c 0; ulimit -t {seconds}; exec "$0" -in -memory:2048'
+        command = ["/bin/sh", "-c", script, str(find_z3())]
+    process = subprocess.run(
+        command, input=text, capture_output=True, encoding="utf-8", errors="replace", check=False
+    )
+    if process.returncode in _START_FAILURES and not process.stdout:
         raise Unavailable(
             f"the solver does not start: {process.stderr.strip():.200}", hint=_INSTALL
         )
