@@ -39,7 +39,7 @@ EXIT_CODE_MEANINGS: Mapping[int, str] = {
     0: "success",
     1: "failed",
     2: "invalid input",
-    3: "refused by operators",
+    3: "refused",
     4: "unreachable",
     EXIT_INTERRUPTED: "interrupted",
 }
