@@ -1,15 +1,91 @@
-"""Writes docs/reference/names.txt: each name that the reference lists, with its public members."""
+"""Writes docs/reference/names.txt: the names and members that later versions must keep.
+
+A name of the API reference is promised if a release has offered it, if `grail` exports it, or if
+the manual uses it. A member of a class is promised if a release has offered it, or if the manual
+uses it. So a new helper method does not become a promise because it lacks an underscore.
+"""
 
 import inspect
+import json
+import re
 import runpy
 import sys
+from collections import defaultdict
 from importlib import import_module
 from pathlib import Path
 
-DOCS = Path(__file__).resolve().parents[1] / "docs"
+ROOT = Path(__file__).resolve().parents[1]
+DOCS = ROOT / "docs"
 FILE = DOCS / "reference" / "names.txt"
 INTERNAL = {"ABI", "define_wire", "missing_operator", "record_definitions"}
 """Members that our own packages share. The site does not show them, and they may change."""
+
+MANUAL = (
+    "README.md",
+    "docs/*.md",
+    "docs/tutorials/*.md",
+    "docs/how-to/*.md",
+    "docs/reference/*.md",
+    "docs/explanation/*.md",
+    "examples/**/*.py",
+    "notebooks/**/*.ipynb",
+    "sdk/grail/starter/*.*",
+)
+"""The pages and programs for users, without the API reference, which only lists names."""
+
+CODE = re.compile(r"^ *```.*?^ *```|`[^`\n]+`|^ {4}[^\n]*", re.MULTILINE | re.DOTALL)
+MEMBER = re.compile(r"(?<=[.`])\w+|\w+(?==[^=])|(?<=def )\w+")
+"""An attribute, a quoted name, a keyword argument, or a method that an app overrides."""
+
+
+def extract_code(markdown):
+    return "\n".join(CODE.findall(markdown))
+
+
+def read_code(path):
+    """Return the code in a page, a notebook or a program."""
+    text = path.read_text(encoding="utf-8")
+    if path.suffix == ".ipynb":
+        cells = [(cell["cell_type"], "".join(cell["source"])) for cell in json.loads(text)["cells"]]
+        return "\n".join(body if kind == "code" else extract_code(body) for kind, body in cells)
+    return extract_code(text) if path.suffix == ".md" else text
+
+
+class Promises:
+    """Decides what is promised. `surfaces` are the releases' records, and `code` is the manual's.
+
+    The manual has no types, so its `.total` counts for each class with such a member.
+    """
+
+    def __init__(self, surfaces, code):
+        self._released = {name for surface in surfaces for name in surface}
+        # By the last name, so that a class keeps its promises when it moves.
+        self._released_members = defaultdict(set)
+        for surface in surfaces:
+            for name, entry in surface.items():
+                self._released_members[name.partition(":")[2]].update(entry.get("members", ()))
+        self._used_words = set(re.findall(r"\w+", code))
+        self._used_members = set(MEMBER.findall(code))
+
+    @classmethod
+    def from_checkout(cls):
+        records = ROOT.glob("tests/released/records/*/surface.json")
+        surfaces = [json.loads(path.read_text(encoding="utf-8"))["python"] for path in records]
+        pages = [path for pattern in MANUAL for path in ROOT.glob(pattern) if path.is_file()]
+        return cls(surfaces, "\n".join(map(read_code, pages)))
+
+    def find_promised_name(self, module, name, *, is_exported):
+        """Return the full name under which an object is promised, or None."""
+        if f"{module}:{name}" in self._released:
+            return f"{module}.{name}"
+        if is_exported:
+            return f"grail.{name}"  # its module may still change
+        if name in self._released_members or name in self._used_words:
+            return f"{module}.{name}"
+        return None
+
+    def has_member(self, class_name, member):
+        return member in self._released_members.get(class_name, ()) or member in self._used_members
 
 
 def listed():
@@ -28,15 +104,24 @@ def members(found, others):
 
 
 def lines():
-    found = listed()
-    others = {*map(id, found.values())}
-    return [
-        line
-        for name in sorted(found)
-        for line in (name, *(f"    .{member}" for member in members(found[name], others)))
-    ]
+    grail = import_module("grail")
+    promises = Promises.from_checkout()
+    promised = {}
+    for full_name, value in listed().items():
+        module, _, name = full_name.rpartition(".")
+        is_exported = name in grail.__all__ and getattr(grail, name) is value
+        if promised_name := promises.find_promised_name(module, name, is_exported=is_exported):
+            promised[promised_name] = value
+    others = {*map(id, promised.values())}
+    output = []
+    for full_name in sorted(promised):
+        output.append(full_name)
+        name = full_name.rpartition(".")[2]
+        public = members(promised[full_name], others)
+        output += [f"    .{member}" for member in public if promises.has_member(name, member)]
+    return output
 
 
 if __name__ == "__main__":
     del sys.path[0]  # beside a script in this folder, `tests/grail` would stand for `grail`
-    FILE.write_text("\n".join([*lines(), ""]))
+    FILE.write_text("\n".join([*lines(), ""]), encoding="utf-8")

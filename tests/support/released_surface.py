@@ -7,6 +7,7 @@ changes, and so looks for pages where 0.3.0 had them.
 """
 
 import importlib.util
+import runpy
 import sys
 import warnings
 from pathlib import Path
@@ -33,6 +34,18 @@ def list_pages(clone):
     return pages
 
 
+def drop_unpromised_members(name, entry, promises):
+    """Return a name's entry with only its operators and its promised members."""
+    if "members" not in entry:
+        return entry
+    members = {
+        member: parameters
+        for member, parameters in entry["members"].items()
+        if member.startswith("__") or promises.has_member(name.partition(":")[2], member)
+    }
+    return entry | {"members": members}
+
+
 def record(clone):
     spec = importlib.util.spec_from_file_location("surface", SURFACE)
     surface = importlib.util.module_from_spec(spec)
@@ -44,10 +57,12 @@ def record(clone):
     offered = dict.fromkeys(list_reference_names(clone), "reference")
     offered |= dict.fromkeys(surface.imported(SimpleNamespace(glob=glob)), "imported")
     offered |= {f"grail:{name}": "exported" for name in surface.find("grail:__all__")}
-    surface.python = lambda _: {
-        name: {"offered": source, **surface.described(surface.find(name))}
-        for name, source in sorted(offered.items())
-    }
+    promises = runpy.run_path(str(clone / "tests/promised_names.py"))["Promises"].from_checkout()
+    entries = {}
+    for name, source in sorted(offered.items()):
+        entry = {"offered": source, **surface.described(surface.find(name))}
+        entries[name] = drop_unpromised_members(name, entry, promises)
+    surface.python = lambda _: entries
     return surface.write(clone)
 
 
