@@ -14,9 +14,9 @@ import grail
 import grail_devnet
 from grail import browser
 from grail.connection.connection import Connection
-from grail.contract import source
 from grail.display.frames import import_optional
 from grail.errors import Unavailable
+from grail.runtime import code_origin
 
 
 @pytest.fixture
@@ -63,9 +63,11 @@ def test_a_package_that_cannot_be_fetched_says_what_to_do(monkeypatch, listed, c
 
 def test_a_zipped_standard_library_is_not_taken_for_the_authors_code(monkeypatch):
     monkeypatch.setattr("ast.__file__", "/lib/python314.zip/ast.pyc")
-    is_foreign = run_path(source.__file__)["is_foreign"]
-    assert is_foreign("dataclasses", "/lib/python314.zip/dataclasses.py")
-    assert not is_foreign("shop", "/drive/shop.py")
+    find_origin = run_path(code_origin.__file__)["find_origin"]
+    assert (
+        find_origin("dataclasses", "/lib/python314.zip/dataclasses.py").name == "STANDARD_LIBRARY"
+    )
+    assert find_origin("shop", "/drive/shop.py").name == "AUTHOR"
 
 
 LIKE_PYODIDE = """

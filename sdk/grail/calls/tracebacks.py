@@ -7,9 +7,19 @@ from collections.abc import Sequence
 from types import FrameType, FunctionType, TracebackType
 
 from grail.errors import InvalidInput, Unsatisfied
+from grail.runtime.code_origin import (
+    OURS,
+    find_origin,
+)
 
-LIBRARY_PACKAGES = frozenset({"grail", "grail_devnet", "anyio", "contextlib", "concurrent"})
-"""The packages whose frames are not the user's."""
+_CALL_WRAPPERS = frozenset({"anyio", "contextlib", "concurrent"})
+"""The packages through which the SDK runs a user's call."""
+
+
+def is_internal_frame(frame: FrameType) -> bool:
+    """Return whether a frame is a part of how the SDK runs a call, and so not the user's."""
+    module = str(frame.f_globals.get("__name__"))
+    return find_origin(module) in OURS or module.partition(".")[0] in _CALL_WRAPPERS
 
 
 def shorten_traceback(error: BaseException) -> None:
@@ -28,8 +38,8 @@ def shorten_traceback(error: BaseException) -> None:
     kept_entries = []
     current = error.__traceback__
     while current is not None:
-        package = str(current.tb_frame.f_globals.get("__name__")).partition(".")[0]
-        if current.tb_frame not in app_frames and (keeps_all or package not in LIBRARY_PACKAGES):
+        frame = current.tb_frame
+        if frame not in app_frames and (keeps_all or not is_internal_frame(frame)):
             kept_entries.append(current)
         current = current.tb_next
     locations = [(entry.tb_frame.f_code.co_filename, entry.tb_lineno) for entry in kept_entries]

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from contextvars import Context, ContextVar, copy_context
 from types import FrameType
 
-from grail.calls.tracebacks import LIBRARY_PACKAGES
+from grail.calls.tracebacks import is_internal_frame
 
 CallSite = tuple[str, int, str]
 """A file, a line, and the name of the module."""
@@ -37,9 +37,7 @@ def _find_call_site() -> CallSite:
     if (call_site := _CALL_SITE.get()) is not None:
         return call_site
     frame: FrameType = sys._getframe()  # noqa: SLF001 -- `inspect.stack()` reads source files
-    while (
-        frame.f_back and str(frame.f_globals.get("__name__")).partition(".")[0] in LIBRARY_PACKAGES
-    ):
+    while frame.f_back and is_internal_frame(frame):
         frame = frame.f_back
     return frame.f_code.co_filename, frame.f_lineno, str(frame.f_globals.get("__name__"))
 

@@ -6,11 +6,9 @@ import ast
 import importlib.util
 import inspect
 import sys
-import sysconfig
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
-from pathlib import Path
 from tokenize import TokenError
 from types import CellType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 
@@ -18,43 +16,45 @@ from grail.contract.language.edition import Correction
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_text import iter_code_objects as iter_code_objects  # noqa: PLC0414 -- exports it
 from grail.contract.reflection.source_text import text_of
+from grail.runtime.code_origin import (
+    APP_CODE,
+    OURS,
+    SDK,
+    Origin,
+    find_module_origin,
+    find_origin,
+    list_packages,
+)
 
 FunctionNode = ast.FunctionDef | ast.Lambda
 
 APP_HOOKS = ("start", "before")
 """Methods of the SDK that an app may override."""
 
-STANDARD_LIBRARY = "<frozen", sysconfig.get_path("stdlib"), str(Path(ast.__file__).parent)
-"""How the file names of Python's own modules begin. In a browser, they are in a zip file."""
+_FOREIGN = *SDK, Origin.STANDARD_LIBRARY
 
 
 def is_user_module(module: str | None, app_modules: Collection[str | None] = ()) -> bool:
     """Return whether a module is the author's, and not Python's, the SDK's or a library's.
 
-    The modules of an app's classes, which are `app_modules`, are the author's even if they are
+    `app_modules` define an app's classes. Their whole packages are the author's, even if they are
     installed.
     """
     if module in app_modules:
         return True
-    name = module or ""
-    return _is_user_file(name, getattr(sys.modules.get(name), "__file__", None) or "")
-
-
-def _is_user_file(module: str, file: str) -> bool:
-    is_built_in = module in sys.builtin_module_names
-    return not (is_built_in or is_installed(file) or is_foreign(module, file))
+    packages = list_packages(app_modules if Correction.INSTALLED_PACKAGES.applies else ())
+    return find_module_origin(module, packages) in APP_CODE
 
 
 def find_defining_modules(classes: Iterable[type]) -> set[str | None]:
     """Return the modules of these classes and their bases, apart from Python's and the SDK's."""
     names = {base.__module__ for class_ in classes for base in class_.__mro__[:-1]}
-    files = {name: getattr(sys.modules.get(name), "__file__", None) or "" for name in names}
-    return {name for name, file in files.items() if not is_foreign(name, file)}
+    return {name for name in names if find_module_origin(name) not in _FOREIGN}
 
 
 def is_installed(file: str) -> bool:
-    """Return whether a file belongs to an installed library. Debian and Colab use `dist-`."""
-    return "site-packages" in file or "dist-packages" in file
+    """Return whether a file belongs to an installed package, which may be the author's."""
+    return find_origin(None, file) is Origin.LIBRARY
 
 
 def is_generated(function: FunctionType) -> bool:
@@ -94,7 +94,7 @@ def iter_imported_values(
             package = name.partition(".")[0]
             spec = None if package in sys.modules else importlib.util.find_spec(package)
             if (
-                _is_user_file(package, spec.origin or "")
+                find_origin(package, spec.origin or "") in APP_CODE
                 if spec
                 else is_user_module(package, app_modules)
             ):
@@ -147,17 +147,15 @@ def unwrap_function(member: object) -> FunctionType | None:
 
 def is_outside_sdk(function: FunctionType) -> bool:
     """Return whether a function is the author's or a library's, and not the SDK's or Python's."""
-    root = function.__module__ or ""
-    if root.startswith("grail."):
-        return root.startswith("grail.apps.")
+    origin = find_origin(function.__module__)
+    if origin in OURS:
+        return origin is Origin.SHIPPED_APP
     return not get_stdlib_module(function)
 
 
 def is_foreign(module: str, file: str) -> bool:
     """Return whether code of this module and file belongs to the SDK or the standard library."""
-    if module == "grail" or module.startswith("grail."):
-        return not module.startswith("grail.apps.")
-    return file.startswith(STANDARD_LIBRARY) and not is_installed(file)
+    return find_origin(module, file) in _FOREIGN
 
 
 def get_stdlib_module(callee: object) -> str:
@@ -166,7 +164,7 @@ def get_stdlib_module(callee: object) -> str:
     # the app's own file may have the name of a standard module
     if isinstance(function, FunctionType):
         file = function.__code__.co_filename
-        if not file.startswith(STANDARD_LIBRARY) or is_installed(file):
+        if find_origin(None, file) is not Origin.STANDARD_LIBRARY:
             return ""
     owner = getattr(callee, "__self__", None)
     name = getattr(function, "__module__", None) or type(owner).__module__

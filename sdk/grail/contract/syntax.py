@@ -24,6 +24,10 @@ from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+)
 from grail.zk import location
 
 SUPPORTED_SYNTAX: Mapping[str, tuple[type[ast.AST], ...]] = {
@@ -131,8 +135,6 @@ _MUTATING_METHODS = frozenset(
 )
 """Methods that change a list, a set or a dict."""
 
-_NETWORK_PACKAGES = ("grail.connection.", "grail.client.", "grail_devnet.")
-"""The packages of deployed apps, wallets and networks."""
 
 _FORBIDDEN_OPCODES = {"IS_OP": "`is`", "MATCH_CLASS": "`case` with a class"}
 """Opcodes of forbidden forms, for functions without available source."""
@@ -459,7 +461,7 @@ class _FunctionChecker:
         if isinstance(node.value, ast.Name):
             name = node.value.id
             value = None if name in self._local_names else source.resolve_name(self._function, name)
-            if type(value).__module__.startswith(_NETWORK_PACKAGES):
+            if find_origin(type(value).__module__) is Origin.NETWORK:
                 self._reject_node(
                     node,
                     f"a method cannot read `{name}`, which is a deployed app, a wallet or the "

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-import sysconfig
 import traceback
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from grail.calls.tracebacks import LIBRARY_PACKAGES, get_app_traceback_entries
-from grail.contract.source import STANDARD_LIBRARY
+from grail.calls.tracebacks import get_app_traceback_entries, is_internal_frame
 from grail.display import Cell, Renderable, notebook
 from grail.errors import NodeError, QuorumNotReached, Unavailable
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+    list_packages,
+)
 
 WARMING_UP = -28
 """The error code of a Bitcoin node that is still starting."""
@@ -73,16 +76,18 @@ def locate_error(error: Exception) -> str:
         return cell
     app_frames = {step.tb_frame for step in get_app_traceback_entries(error)}
     lines = [
-        (frame.f_code.co_filename, line)
+        (frame.f_globals["__name__"], frame.f_code.co_filename, line)
         for frame, line in traceback.walk_tb(error.__traceback__)
         if frame not in app_frames
-        and frame.f_globals.get("__name__", "grail").partition(".")[0] not in LIBRARY_PACKAGES
+        and "__name__" in frame.f_globals
+        and not is_internal_frame(frame)
     ]
     if not lines:
         return ""
-    library_paths = *STANDARD_LIBRARY, sysconfig.get_path("purelib")
-    file, line = next(
-        (location for location in lines[::-1] if not location[0].startswith(library_paths)),
-        lines[0],
-    )
+    handler_module, file, line = lines[0]
+    packages = list_packages([handler_module])  # the handler may be installed
+    for module, inner_file, inner_line in lines:
+        if find_origin(module, inner_file, packages) is Origin.AUTHOR:
+            file = inner_file
+            line = inner_line
     return f"{Path(file).name}, line {line}"

@@ -1,1 +1,1 @@
-"""Small parts that every layer uses: a cache of limited size, and copies of objects."""
+"""Small parts that every layer uses: caches, copies of objects, and the origin of code."""

@@ -15,6 +15,10 @@ from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.packed import Packed, find_mutable_record
 from grail.contract.language.texts import MAX_TEXT
+from grail.runtime.code_origin import (
+    OURS,
+    find_origin,
+)
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Num, NumberKind
 from grail.verification.paths import (
@@ -108,7 +112,7 @@ def decode_value(type_: Any, row: Terms) -> Any:
         return Num(first, NumberKind.PLAIN if is_plain else kind)
     if issubclass(type_, AppId):
         raise Unreadable("another app")
-    if not issubclass(type_, values.Id) or not type_.__module__.startswith("grail."):
+    if not issubclass(type_, values.Id) or find_origin(type_.__module__) not in OURS:
         raise Unreadable(f"a value of the type {type_.__name__}")
     return SymbolicId(first, type_)
 

@@ -16,6 +16,10 @@ from grail.contract.held import Sats
 from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.contract.maps.hashes import Digest, Hash, Note
 from grail.contract.values import NOBODY, Owner, Text, text_number
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+)
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Num, check_ordinary, is_number
 from grail.verification.paths import (
@@ -150,13 +154,13 @@ def is_sequence(value: object) -> bool:
 def is_dataclass(value: object) -> bool:
     """Return whether a value is an object of an author's dataclass."""
     kind = type(value)
-    if not dataclasses.is_dataclass(kind) or kind.__module__.startswith(_OURS):
+    if not dataclasses.is_dataclass(kind) or find_origin(kind.__module__) in _MODEL_ORIGINS:
         return False
     check_ordinary(kind)
     return True
 
 
-_OURS = "grail.verification.", "grail.contract."
+_MODEL_ORIGINS = Origin.VERIFIER, Origin.COMPILER
 
 
 def get_field_values(record: Any) -> dict[str, Any]:

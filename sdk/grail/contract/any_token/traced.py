@@ -22,6 +22,10 @@ from grail.contract.layout import Layout
 from grail.contract.values import Number, Token, mark_used
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import IN, OWN, FieldRef, Name, NextRef
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+)
 from grail.zk import location
 from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets.bits import Bool, equal
@@ -105,7 +109,7 @@ class AnyTokens:
         """Return the one hash of all tokens. A dict then compares them with `==`, a branch."""
         self.is_used = True
         caller_module = sys._getframe(2).f_globals.get("__name__", "")  # noqa: SLF001 -- of `Token.__hash__`
-        if not caller_module.startswith("grail.contract."):
+        if find_origin(caller_module) is not Origin.COMPILER:
             self.hashed += 1
         return 0
 

@@ -12,6 +12,11 @@ from functools import lru_cache
 from grail.contract import source
 from grail.contract.reflection.instructions import is_at_raise
 from grail.errors import Unsatisfied
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+    list_packages,
+)
 
 
 def is_raised_by_author(error: BaseException) -> bool:
@@ -30,7 +35,7 @@ def is_raised_by_author(error: BaseException) -> bool:
         return False
     module, file = places[-1]
     app_module = next(place for place in places if not source.is_foreign(*place))[0]
-    return not source.is_installed(file) or module.split(".")[0] == app_module.split(".")[0]
+    return find_origin(module, file, list_packages([app_module])) is not Origin.LIBRARY
 
 
 def format_rejection_message(error: Exception) -> str:

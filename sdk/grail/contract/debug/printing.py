@@ -209,7 +209,7 @@ def install_print_guards(code: AppCode) -> None:
     """
     _guard_functions(code.named, code.named)
     # Another app may name and guard these, so this app's id must not rest on their original code.
-    _guard_functions(_list_indirect_functions(code), code.functions)
+    _guard_functions(_list_indirect_functions(code), code.print_guarded)
 
 
 def list_released_code(code: AppCode) -> dict[FunctionType, CodeType]:
@@ -225,7 +225,7 @@ def list_released_code(code: AppCode) -> dict[FunctionType, CodeType]:
 
 
 def _list_indirect_functions(code: AppCode) -> list[FunctionType]:
-    return [function for function in code.functions if function not in code.named]
+    return [function for function in code.print_guarded if function not in code.named]
 
 
 def _guard_functions(functions: Iterable[FunctionType], callees: Iterable[FunctionType]) -> None:

@@ -19,9 +19,15 @@ from typing import Any
 from grail.contract import source
 from grail.contract.declarations.app_values import is_app_type
 from grail.contract.declarations.methods import is_action, is_invariant, names_of
+from grail.contract.language.edition import Edition, get_active_edition, use_edition
 from grail.contract.list_fields import get_own_annotations
 from grail.contract.reflection.instructions import AttributePath, summarize_bytecode
 from grail.contract.reflection.source_text import restore_source
+from grail.runtime.code_origin import (
+    Origin,
+    find_module_origin,
+    list_packages,
+)
 
 SELF_POSITION = 0
 TX_POSITION = 1
@@ -68,7 +74,9 @@ class AppCode:
             if function is None or function in owners or not _may_be_app_logic(function):
                 continue
             if owner is None and source.is_installed(function.__code__.co_filename):
-                continue  # a test runner may add its own functions to the app's module
+                # A test runner may add its own functions to the app's module. The author's are
+                # still among the `functions`, and are checked while they run.
+                continue
             restore_source(function, self.app)
             owners[function] = owner
             pending.append((owner, getattr(function, "__wrapped__", None)))
@@ -80,6 +88,18 @@ class AppCode:
     @cached_property
     def _whole_walk(self) -> _ReferenceWalk:
         return _ReferenceWalk(self, follows_all_members=True).run([*self.named, *self.classes])
+
+    @cached_property
+    def print_guarded(self) -> list[FunctionType]:
+        """The `functions` whose prints are no part of the app.
+
+        Release 0.8 did not find all helpers of an installed app. In those, `print(a - b)` requires
+        `a >= b`, and a guard would change the app's id.
+        """
+        if not any(map(source.is_installed, self.files)):
+            return self.functions
+        with use_edition(min(get_active_edition(), Edition.SEVENTH)):
+            return _ReferenceWalk(self).run([*self.named, *self.classes]).functions
 
     @property
     def reachable(self) -> list[FunctionType]:
@@ -116,6 +136,21 @@ class AppCode:
     def has_dynamic_lookup(self) -> bool:
         """Whether a function uses `getattr` or the like, and so may call what no code names."""
         return self._walk.has_lookup
+
+    @property
+    def reaches_library(self) -> bool:
+        """Whether a call may run a library's code, which `reachable` need not have."""
+        packages = list_packages(source.find_defining_modules(self.classes))
+        modules = set(map(_get_defining_module, self._whole_walk.seen.values()))
+        for function in self.reachable:
+            for imported in summarize_bytecode(function.__code__).imports:
+                package = imported.module.partition(".")[0]
+                if package and package not in sys.modules:
+                    return True  # the walk has imported the author's modules
+                modules.add(imported.module)
+        # pytest rewrites each `assert` into calls of its own functions
+        others = (module for module in modules if not module.startswith("_pytest."))
+        return any(find_module_origin(module, packages) is Origin.LIBRARY for module in others)
 
     @property
     def files(self) -> set[str]:
@@ -356,6 +391,13 @@ def _resolve_attribute_path(value: object, attributes: Sequence[str]) -> object:
             break
         value = (_collect_members(value) if isinstance(value, type) else vars(value)).get(name)
     return value
+
+
+def _get_defining_module(value: object) -> str:
+    if isinstance(value, ModuleType):
+        return value.__name__
+    definition = value if isinstance(value, type | FunctionType) else type(value)
+    return str(definition.__module__)
 
 
 def _get_wrapped_function(value: object) -> object:

@@ -60,9 +60,7 @@ def _is_constant(annotated: Any, name: str, hint: object) -> bool:
     return not any(getattr(kind, "__module__", "").startswith(_FIELD_MODULES) for kind in kinds)
 
 
-_FIELD_MODULES = tuple(
-    f"grail.contract.{module}" for module in ("maps.", "own_tokens.", "list_fields")
-)
+_FIELD_MODULES = "grail.contract.maps.", "grail.contract.own_tokens.", "grail.contract.list_fields"
 
 
 def _unwrap_aliases(hint: Any) -> Any:

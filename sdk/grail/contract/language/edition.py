@@ -79,6 +79,7 @@ class Correction(Enum):
     MERGED_IDENTITY = Edition.SEVENTH, "`is` does not test the compiler's copy of a record or list"
     MESSAGE_TESTS = Edition.SEVENTH, "`if` and `match` do not test the wrapper of a signed message"
     DUCK_TYPING = Edition.CURRENT, "no rule is lost to a caught `AttributeError` or `TypeError`"
+    INSTALLED_PACKAGES = Edition.CURRENT, "all modules of an installed app's package are its code"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -6,6 +6,9 @@ import re
 
 from grail.contract.language.texts import SYMBOLIC_MARK
 from grail.display.user_input import as_given
+from grail.runtime.code_origin import (
+    is_compiler_class,
+)
 
 _CLASSES_BY_PUBLIC_NAME = {
     "U64": "Size PlainNumber Unsigned Quotient RoundedUp Member",
@@ -45,7 +48,7 @@ def type_name(kind: type) -> str:
     abi = getattr(kind, "ABI", None)
     if abi is not None and hasattr(abi, "definition"):  # a class for each enum and record
         return str(abi.written)
-    is_sdk_class = kind.__module__.startswith("grail.contract.")
+    is_sdk_class = is_compiler_class(kind)
     return _PUBLIC_NAMES.get(kind.__name__, kind.__name__) if is_sdk_class else kind.__name__
 
 
@@ -60,7 +63,7 @@ def described(value: object) -> str:
     name = type_name(type(value))
     if name == "tx":
         return name
-    if class_.__module__.startswith("grail.contract.") or hasattr(class_, "holds"):
+    if is_compiler_class(class_) or hasattr(class_, "holds"):
         return _TYPE_PHRASES.get(name, name)
     return f"{as_given(value, 40).replace(SYMBOLIC_MARK, '')} ({name})"
 

@@ -50,7 +50,7 @@ def find_deleting_methods(code: AppCode, methods: Collection[str]) -> Collection
     """Return those of an app's methods that may delete a key; all, if its code does not tell."""
     deleting = {function for function in code.reachable if _may_delete(function.__code__)}
     callees = {name: code.find_called_functions(name, "before") for name in methods}
-    if code.has_dynamic_lookup or deleting.difference(*callees.values()):
+    if code.has_dynamic_lookup or code.reaches_library or deleting.difference(*callees.values()):
         return methods
     return [name for name in methods if deleting.intersection(callees[name])]
 
@@ -99,8 +99,8 @@ def trace_if_deleting(app: type[Pooled], trace: Callable[[type[Pooled]], object]
         for n, declaration in maps_of(app).items()
         if not declaration.shape.is_set and not declaration.shape.removes
     ]
-    codes = _list_code_objects(app) if non_removing else []
-    if not any(map(_may_delete, codes)):
+    codes = _list_code_if_deleting(collect_app_code(app)) if non_removing else []
+    if not codes:
         _trace_results.pop(app, None)
         _soft_deletes.pop(app, None)
     elif codes != _trace_results.get(app, ([], ()))[0]:
@@ -114,6 +114,13 @@ def trace_if_deleting(app: type[Pooled], trace: Callable[[type[Pooled]], object]
 
 def _list_code_objects(app: type[Pooled]) -> list[CodeType]:
     return [function.__code__ for function in collect_app_code(app).reachable]
+
+
+def _list_code_if_deleting(code: AppCode) -> list[CodeType]:
+    """Return an app's code objects, or none if it certainly deletes no key."""
+    codes = [function.__code__ for function in code.reachable]
+    # Only a trace shows what `library.remove(self.orders, key)` does.
+    return codes if any(map(_may_delete, codes)) or code.reaches_library else []
 
 
 def _may_delete(code: CodeType) -> bool:

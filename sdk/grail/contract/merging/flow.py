@@ -43,6 +43,10 @@ from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.traced.refusals import RefusedHere, convert_to_traced_rejection
 from grail.contract.values import Condition, Number, mark_used
 from grail.errors import Unsatisfied
+from grail.runtime.code_origin import (
+    OURS,
+    find_origin,
+)
 from grail.zk import location
 from grail.zk.circuit import Circuit, Field, enforce_zero
 from grail.zk.gadgets.bits import Bool
@@ -57,7 +61,7 @@ def _snapshot_constants(value: object, depth: int = 4) -> object:
     if depth and isinstance(value, list | tuple | set | frozenset | deque | dict):
         parts = value.items() if isinstance(value, dict) else value
         return [_snapshot_constants(part, depth - 1) for part in parts]
-    is_traced = any(base.__module__.startswith("grail.") for base in type(value).__mro__)
+    is_traced = any(find_origin(base.__module__) in OURS for base in type(value).__mro__)
     return None if is_traced or isinstance(value, type | FunctionType | ModuleType) else object()
 
 

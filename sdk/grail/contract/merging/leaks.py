@@ -96,6 +96,7 @@ class LeakDetector:
     def __init__(self) -> None:
         self._seen: dict[int, object] = {}
         self._modules: set[str | None] = set()
+        self._called_modules: set[str] = set()  # apart, since the rest of a library is not watched
         self._watched: list[tuple[object, list[object]]] = []
         self._objects: list[object] = []
         self._referents: list[object] = []
@@ -122,7 +123,7 @@ class LeakDetector:
         """Watch the globals of a function that the app calls, even if it is installed."""
         if id(function.__code__) not in self._seen:
             self._seen[id(function.__code__)] = function.__code__
-            self._modules.add(function.__module__)
+            self._called_modules.add(function.__module__)
             self.add(self._iter_used_globals(function))
 
     def poll_changed_objects(self) -> list[object]:
@@ -176,7 +177,7 @@ class LeakDetector:
         return referents
 
     def _is_user_module(self, module: str) -> bool:
-        return source.is_user_module(module, self._modules)
+        return module in self._called_modules or source.is_user_module(module, self._modules)
 
     def _visit_object(self, obj: Any) -> Iterable[object]:
         kind = type(obj)

@@ -39,7 +39,7 @@ from grail.contract.held import (
 )
 from grail.contract.interfaces.signatures import add_interfaces_to_layout, find_child_classes
 from grail.contract.interfaces.written_bounds import count_bounds
-from grail.contract.language.edition import get_variant, use_edition
+from grail.contract.language.edition import Edition, get_variant, use_edition
 from grail.contract.layout import Layout
 from grail.contract.maps.key_removal import resolve_maps
 from grail.contract.other_apps.rules import check_app_fields
@@ -81,11 +81,14 @@ from grail.contract.plain.numbers import defer_arithmetic
 from grail.contract.plain.refusal import AMOUNT_OVERFLOW, Refusal, convert_to_rejection
 from grail.contract.plain.remembered import Remembered
 from grail.contract.signed.parameter import MessageType
-from grail.contract.source import get_stdlib_module
+from grail.contract.source import get_stdlib_module, is_installed
 from grail.contract.values import MAX_AMOUNT, current_plain_call
 from grail.contract.watching import endless_loops
 from grail.contract.watching.mistakes import raise_if_app_misuse
 from grail.protocol.charms.app import script_fe
+from grail.runtime.code_origin import (
+    is_compiler_class,
+)
 
 NO_SENDER = script_fe(b"")
 """What `tx.sender` is in a question."""
@@ -140,9 +143,7 @@ class PlainApp:
         self._variant = get_variant()
         self.apps = get_app_fields(app)
         self._name_of = name_of
-        sdk_bases = (
-            base for base in app.__mro__[1:] if base.__module__.startswith("grail.contract.")
-        )
+        sdk_bases = (base for base in app.__mro__[1:] if is_compiler_class(base))
         base_replacements: dict[type, type] = {
             base: PlainPool for base in sdk_bases if issubclass(base, Pooled)
         }
@@ -198,7 +199,10 @@ class PlainApp:
         self.rules: Rules = Rules(app, copier.constants, digest, edits.PYTHON_VERSION)
         if saved_rules is not None and saved_rules.code != digest:
             has_debug_code = any(code.has_looks for code in self._walk_code())
-            edits.warn_if_edited(saved_rules, self.portable_rules, has_debug_code=has_debug_code)
+            if not self._matches_older_hash(saved_rules):
+                edits.warn_if_edited(
+                    saved_rules, self.portable_rules, has_debug_code=has_debug_code
+                )
         main_kind = self.kinds[0]
         self.token_fields = [
             index for index, type_ in enumerate(main_kind.classes.values()) if type_ is values.Token
@@ -218,6 +222,15 @@ class PlainApp:
         yield self._digested
         for child in self.children.values():
             yield from child._walk_code()  # noqa: SLF001 -- the same class
+
+    def _matches_older_hash(self, saved: Rules) -> bool:
+        """Return whether 0.8 has pickled these rules. It hashed less of an installed package."""
+        if not any(map(is_installed, self.layout.code.files)):
+            return False
+        with use_edition(Edition.SEVENTH):
+            older = PlainApp(saved.app).portable_rules
+        has_same_syntax = saved.syntax is not None and saved.syntax == older.syntax
+        return has_same_syntax or saved.code == older.code
 
     @cached_property
     def portable_rules(self) -> Rules:

@@ -17,6 +17,10 @@ from typing import NamedTuple
 from grail.contract import source
 from grail.contract.held import Pooled
 from grail.contract.plain.frozen import Code, Constants
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+)
 
 PYTHON_VERSION = sys.version_info[:2]
 
@@ -94,7 +98,7 @@ def warn_if_edited(saved: Rules, current: Rules, *, has_debug_code: bool = False
 
     If the app `has_debug_code`, its bytecode also depends on which prints a release has guarded.
     """
-    if current.app.__module__.startswith("grail.apps."):
+    if find_origin(current.app.__module__) is Origin.SHIPPED_APP:
         return  # users do not edit a shipped app, and a release may only restate its invariants
     is_same_python = saved.python == current.python
     may_differ = has_debug_code or not is_same_python

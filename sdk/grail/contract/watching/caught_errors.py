@@ -15,6 +15,10 @@ from grail.contract.language.edition import Correction
 from grail.contract.language.running import NeedsValue, current_traced_call
 from grail.contract.reflection.instructions import summarize_own_bytecode
 from grail.errors import InvalidInput
+from grail.runtime.code_origin import (
+    LANGUAGE,
+    find_frame_origin,
+)
 from grail.zk import location
 
 DISPLAY_PACKAGES = frozenset(
@@ -67,8 +71,7 @@ def _raise_first_caught(errors: list[InvalidInput]) -> None:
 
 
 def _is_compiler_frame(frame: FrameType) -> bool:
-    module: str = frame.f_globals.get("__name__") or ""
-    return module.startswith(("grail.contract.", "grail.zk."))
+    return find_frame_origin(frame) in LANGUAGE
 
 
 def _is_harmless_catcher(frame: FrameType) -> bool:

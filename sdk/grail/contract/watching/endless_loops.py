@@ -30,6 +30,10 @@ from grail.contract.debug.recompile import (
 )
 from grail.contract.reflection import debuggers
 from grail.errors import TooLarge
+from grail.runtime.code_origin import (
+    OURS,
+    find_origin,
+)
 from grail.storage import settings
 from grail.zk import location
 
@@ -205,7 +209,7 @@ def enforce_loop_timeouts(loops: Loops) -> AbstractContextManager[None]:
 
     Another check keeps its trace function: it repeats a run that has ended, or has its own budget.
     """
-    if not loops or getattr(sys.gettrace(), "__module__", "").startswith("grail."):
+    if not loops or find_origin(getattr(sys.gettrace(), "__module__", "")) in OURS:
         return nullcontext()
 
     def trace_call(frame: FrameType, _event: str, _value: object) -> Any:

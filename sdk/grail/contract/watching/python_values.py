@@ -12,6 +12,10 @@ from grail.contract.forms.enums import Choice
 from grail.contract.list_fields import Cells
 from grail.contract.values import Condition, Number, Text
 from grail.contract.watching.caught_errors import is_displaying
+from grail.runtime.code_origin import (
+    OURS,
+    find_origin,
+)
 
 Line = tuple[str, int]
 
@@ -55,7 +59,7 @@ def find_outside_caller(frame: FrameType) -> FrameType | None:
         module = caller.f_globals.get("__name__") or ""
         if not source.is_foreign(module, caller.f_code.co_filename):
             return None if is_displaying(frame) else caller
-        if module.startswith("grail.") and caller.f_code.co_qualname not in _ATTRIBUTE_HOOKS:
+        if find_origin(module) in OURS and caller.f_code.co_qualname not in _ATTRIBUTE_HOOKS:
             break
     return None
 

@@ -45,6 +45,10 @@ from grail.contract.watching.caught_errors import DISPLAY_PACKAGES
 from grail.contract.watching.stand_ins import EXAMPLE_VALUES, is_nondeterministic
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.fact_list import FieldRef
+from grail.runtime.code_origin import (
+    OURS,
+    find_origin,
+)
 from grail.zk import location
 
 _INTROSPECTION_NAMES = frozenset({"type", "hasattr", "__class__", "is_", "is_not"})
@@ -295,7 +299,7 @@ def _collect_findings(run: Callable[[], object]) -> tuple[list[SuspectNode], lis
         if module.partition(".")[0] in DISPLAY_PACKAGES:
             display_frames.append(frame)
         elif source.is_foreign(module, file):
-            if module.startswith("grail."):
+            if find_origin(module) in OURS:
                 sdk_modules.add(module)
             return None
         else:
@@ -435,7 +439,8 @@ def _is_trusted_value(value: object) -> bool:
         "_operator",
     }:
         return False
-    return module in {"builtins", "grail", "typing", "collections", "_collections", "_abc"}
+    is_plain_data = module in {"builtins", "typing", "collections", "_collections", "_abc"}
+    return is_plain_data or find_origin(module) in OURS
 
 
 @lru_cache(maxsize=32)
