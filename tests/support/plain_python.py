@@ -95,6 +95,12 @@ class Natural:
     def __pow__(self, exponent: int) -> Natural:
         return Natural(self.look() ** exponent, signed=self.signed)
 
+    def __rpow__(self, base: int) -> Natural:
+        exponent = self.look()
+        if exponent < 0 or (abs(base) > 1 and exponent > 1_000):
+            raise Refuses(f"{base} ** {exponent} is no number of an app")
+        return Natural(base**exponent, signed=base < 0)
+
     def __invert__(self) -> Natural:
         return Natural(~operands(self, -1)[1][0], signed=True)
 

@@ -48,6 +48,7 @@ from grail.zk import location
 from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets import bitwise, signed, wide
 from grail.zk.gadgets.bits import Bool, equal, is_zero, select
+from grail.zk.gadgets.constant_power import constrain_power
 from grail.zk.gadgets.integers import MAX_BITS, UInt, square_root
 from grail.zk.gadgets.signed import SInt
 from grail.zk.r1cs import MODULUS
@@ -291,8 +292,11 @@ class Number(Immutable):
     def __rdivmod__(self, other: object) -> tuple[Number, Number]:
         return divide(other, self)
 
+    def __rpow__(self, base: object, modulus: object = None) -> Number:
+        power = constrain_power(powers.require_constant_base(base, modulus), self.uint)
+        return Signed(power) if isinstance(power, SInt) else Number(power)
+
     __pow__ = powers.raise_to_power
-    __rpow__ = powers.reject_symbolic_exponent
     __lshift__, __rlshift__, __rshift__, __rrshift__ = powers.make_shift_operators(
         _require_unsigned_below
     )

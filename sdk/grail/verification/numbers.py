@@ -22,6 +22,7 @@ from grail.verification.paths import (
 )
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
+from grail.zk.gadgets.constant_power import find_max_exponent
 from grail.zk.gadgets.signed import LIMIT
 from grail.zk.gadgets.wide import MAX_UINT
 
@@ -265,8 +266,8 @@ def apply_arithmetic(op: str, left: object, right: object) -> Num:
     if isinstance(right, Num):
         if op in {"lshift", "rshift"}:
             return _shift_by_unknown(op, left, right)
-        if op == "pow" and type(left) is int and left == 2 and current().in_invariant:
-            return _shift_by_unknown("lshift", 1, right)
+        if op == "pow" and type(left) is int:
+            return _raise_to_unknown(left, right)
     if op in {"pow", "lshift", "rshift"}:
         if type(right) is not int or not 0 <= right <= powers.MAX_EXPONENT:
             raise Unreadable("an exponent or a shift that is no small constant")
@@ -292,7 +293,7 @@ def apply_arithmetic(op: str, left: object, right: object) -> Num:
 
 
 MAX_PLAIN_SHIFT = 256
-"""The largest shift by Python's own `int` that the model computes."""
+"""The largest shift or exponent that the model computes, if it is Python's own `int`."""
 
 
 def _shift_by_unknown(op: str, left: object, right: Num) -> Num:
@@ -321,6 +322,31 @@ def _shift_by_unknown(op: str, left: object, right: Num) -> Num:
     else:
         term = apply(value.term, _select_case(bits, shifts, lambda n: t.integer(1 << n)))
     return _check_overflow(term, kind)
+
+
+def _raise_to_unknown(base: int, right: Num) -> Num:
+    """Return `base ** right`, as a table of constants, which keeps the formula linear."""
+    exponent = use_number(right).term
+    if right.kind is NumberKind.PLAIN:
+        kind = NumberKind.PLAIN
+        limit = MAX_PLAIN_SHIFT if abs(base) > 1 else MAX_UINT
+        is_in_range = t.within(exponent, range(limit + 1))
+        if not current().in_invariant:
+            if is_in_range is not t.TRUE:  # Python accepts it, so the model must not reject it
+                raise Unreadable("an exponent that is Python's own int: write U64(..)")
+            current().is_exact = False
+        require_fact(is_in_range)
+    else:
+        kind = NumberKind.SIGNED if base < 0 else NumberKind.UNSIGNED
+        limit = find_max_exponent(base)
+        require_fact(t.at_most(t.ZERO, exponent))
+        require_no_overflow(t.at_most(exponent, t.integer(limit)))
+    if base == -1:
+        exponent = t.mod(exponent, t.integer(2))
+    if abs(base) <= 1:
+        limit = 1  # all later powers of 0 and 1 equal the first
+    cases = range(int(min(max(exponent.low, 0), limit)), int(min(exponent.high, limit)) + 1)
+    return Num(_select_case(exponent, cases, lambda n: t.integer(base**n)), kind)
 
 
 def _select_case(index: Term, cases: range, build_case: Callable[[int], Term]) -> Term:

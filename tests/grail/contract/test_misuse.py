@@ -59,7 +59,7 @@ def true_division(self: Any, tx: Any, x: U64) -> None:
 
 
 def power(self: Any, tx: Any, x: U64) -> None:
-    self.a = 2**x  # here
+    self.a = x**x  # here
 
 
 def float_factor(self: Any, tx: Any, x: U64) -> None:

@@ -1,4 +1,4 @@
-"""`verify` reads shifts by a runtime value, in actions and in invariants."""
+"""`verify` reads shifts and powers with a runtime value, in actions and in invariants."""
 
 import pytest
 from proved_apps import induction, proved, written
@@ -17,6 +17,12 @@ from proved_apps import induction, proved, written
         ("self.a = n", "1 >> (self.a {} 1) < 2", "+", "-"),
         ("self.a = n", "2**{} >> self.a or self.a > 199", 200, 198),
         ("self.a = n\nself.b = 5 >> {}(n)", "self.a < 300", "U64", "int"),
+        ("self.a = 3**n", "self.a != {}", 3**40 - 1, 3**40),
+        ("self.a = n\nself.b = 5 // 10**n", "self.a < {}", 76, 75),
+        ("self.a = n\nself.b = 10**n - 1", "self.b == 10**self.a - {}", 1, 0),
+        ("self.a = 9 + (-2)**n", "self.a != {}", 17, 1),
+        ("self.a = n\nself.b = 1 + (-1)**n + 0**n", "self.a != 999 or self.b == {}", 0, 2),
+        ("self.a = n\nself.b = 5 // 2**{}(n)", "self.a < 300", "U64", "int"),
     ],
 )
 def test_only_the_true_twin_is_proved(action, invariant, true, false):

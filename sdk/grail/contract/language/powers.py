@@ -1,6 +1,7 @@
-"""`**`, `<<` and `>>`, written with `*`, `//` and `%`. An exponent must be a constant.
+"""`**`, `<<` and `>>`, written with `*`, `//` and `%`.
 
 So they have one meaning in circuits and in plain Python, and need no constraints of their own.
+The exception is `constant ** n`, which has the gadget `constant_power`.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ import linecache
 from collections.abc import Callable
 from typing import Any, NoReturn, TypeGuard
 
+from grail.contract.language.edition import Edition, get_active_edition
 from grail.contract.language.running import misused
 from grail.zk import location
 
@@ -26,13 +28,31 @@ RequireBelow = Callable[[Any, int, str], Any]
 
 def raise_to_power(base: Any, exponent: object, modulus: object = None) -> Any:
     """Compute `base ** exponent` by squaring. A result of over 252 bits rejects the call."""
-    if modulus is not None:
-        misused("pow() with a modulus does not work in an app", "write base ** exponent % modulus")
+    _reject_modulus(modulus)
     digits = f"{_require_constant_exponent(exponent, '**'):b}"
     result = base + 0 if exponent else base * 0 + 1
     for digit in digits[1:]:
         result = result * result * base if digit == "1" else result * result
     return result
+
+
+def is_constant_base(base: object) -> TypeGuard[int]:
+    """Return whether this base may have a number of the app as its exponent."""
+    # In a simulation, a bool or an enum's member would compute the power without the app's checks.
+    return type(base) is int and get_active_edition() > Edition.SEVENTH
+
+
+def require_constant_base(base: object, modulus: object = None) -> int:
+    """Return the base of `base ** n` for a number of the app. Raises `InvalidInput`."""
+    _reject_modulus(modulus)
+    if not is_constant_base(base):
+        reject_symbolic_exponent()
+    return base
+
+
+def _reject_modulus(modulus: object) -> None:
+    if modulus is not None:
+        misused("pow() with a modulus does not work in an app", "write base ** exponent % modulus")
 
 
 def make_shift_operators(
@@ -56,10 +76,11 @@ def make_shift_operators(
 
 
 def reject_symbolic_exponent(*_: object) -> NoReturn:
-    """Reject an app's number as an exponent, as in `3 ** n`."""
+    """Reject an app's number as an exponent, as in `amount ** n`."""
     misused(
         "an exponent must be known when the app is compiled",
-        "write 1 << n for 2 ** n; choose among constants: where(n == 1, 3, 9); or use fixed_pow",
+        "raise a constant int to a number of the app: 10 ** U64(n); choose among powers: "
+        "where(n == 1, x, x ** 2); or use fixed_pow",
     )
 
 

@@ -16,6 +16,7 @@ from functools import reduce
 from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.forms.enums import is_user_method
+from grail.contract.language import powers
 from grail.contract.language.edition import Correction, get_variant
 from grail.contract.language.running import current_flow
 from grail.contract.language.texts import format_symbolic
@@ -32,6 +33,7 @@ from grail.errors import Unsatisfied
 from grail.zk import location
 from grail.zk.circuit import Field, circuit_of, enforce_zero
 from grail.zk.gadgets import wide
+from grail.zk.gadgets.constant_power import find_max_exponent
 from grail.zk.gadgets.integers import MAX_BITS, UInt
 from grail.zk.gadgets.signed import LIMIT, SInt
 
@@ -169,6 +171,44 @@ def _make_comparison_method(op: Operator) -> Operator:
         return result
 
     return compare
+
+
+def _raise_to_merged_power(*operands: Any) -> Any:
+    """`Mixed.__rpow__`. Its error makes all merged constants of the method fork.
+
+    Released ids depend on that, as for `10 ** (6 if c else 8)`. So no variable here may hold a
+    merged number: `running._find_suspect_sites` would then fork only that one.
+    """
+    if isinstance(operands[1], Number):  # Python asks a subclass first
+        return NotImplemented
+    power = _try_merged_power(*operands)
+    return powers.reject_symbolic_exponent() if power is None else power
+
+
+def _try_merged_power(exponent: Any, base: object, modulus: object = None) -> Any:
+    """Return `base ** exponent`, or None if a constant among its cases must fork."""
+    if modulus is not None or not powers.is_constant_base(base):
+        return None
+    [exponent] = unmask_operands(exponent)
+    cases = split_by_kind(exponent)
+    if Kind.INT not in cases:
+        return base ** as_number(exponent)
+    is_int, int_exponent = cases[Kind.INT]
+    bounds = int_exponent.sint
+    # Between two ints, Python rejects nothing: it gives a float, or an integer of any size.
+    is_in_range = bounds.low >= 0 and bounds.high < find_max_exponent(base)
+    if not (is_in_range and current_flow.get().plan.request_last_attempt()):
+        return None
+    power = base ** as_number(exponent)
+    magnitude = max(abs(base) ** bounds.high, 1)
+    if base < 0:
+        int_power = SInt(power.sint.field, -magnitude, magnitude)
+    else:
+        int_power = SInt(power.uint.field, 0, magnitude)
+    parts = {Kind.INT: Part(is_int, Signed(int_power))}
+    if len(cases) > 1:
+        parts[Kind.SIGNED if base < 0 else Kind.UNSIGNED] = Part(ONE - is_int, power)
+    return combine_kinds(parts, get_merge_origins(exponent))
 
 
 class Mixed(Signed, Wide):  # type: ignore[misc]
@@ -311,6 +351,7 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
     __and__, __rand__ = _make_arithmetic_methods(operator.and_)
     __or__, __ror__ = _make_arithmetic_methods(operator.or_)
     __xor__, __rxor__ = _make_arithmetic_methods(operator.xor)
+    __rpow__ = _raise_to_merged_power
     __lt__, __le__, __gt__, __ge__, __eq__, __ne__ = map(
         _make_comparison_method,
         (operator.lt, operator.le, operator.gt, operator.ge, operator.eq, operator.ne),

@@ -21,10 +21,12 @@ from itertools import product
 from typing import Any, NoReturn
 
 from grail.contract import values
+from grail.contract.language.powers import require_constant_base
 from grail.contract.language.public_names import mistyped
 from grail.contract.plain.refusal import FailedComparison, Refusal, is_inspecting
 from grail.runtime.copying import Immutable
 from grail.zk import location
+from grail.zk.gadgets.constant_power import find_max_exponent
 from grail.zk.gadgets.signed import LIMIT
 from grail.zk.gadgets.wide import DIVISION_BY_ZERO, MAX_UINT, TOO_LARGE
 
@@ -126,6 +128,15 @@ class PlainNumber(int, Immutable):
 
     def __rdivmod__(self, other: Any) -> Any:
         return other // self, other % self
+
+    def __rpow__(self, base: Any, modulus: Any = None) -> Any:
+        if is_inspecting():
+            return pow(_unwrap_number(base), int(self), _unwrap_number(modulus))
+        base = require_constant_base(base, modulus)
+        exponent = int(finalize_number(to_unsigned(self)))
+        if exponent > find_max_exponent(base):
+            raise Refusal(TOO_LARGE, {"exponent": exponent})
+        return Signed(base**exponent) if base < 0 else Unsigned(base**exponent)
 
     def __array_ufunc__(self, ufunc: Any, method: str, *inputs: Any, **options: Any) -> Any:
         """Make NumPy compute with Python's integers, as in a circuit, and not in 64 bits."""
@@ -476,10 +487,11 @@ def _add_operators() -> None:
         "ne": "other than",
     }.items():
         setattr(PlainNumber, f"__{op_name}__", _make_comparison_method(f"__{op_name}__", relation))
-    for op_name in ("truediv", "pow", "lshift", "rshift"):
+    for op_name in ("truediv", "lshift", "rshift"):
         for name in (f"__{op_name}__", f"__r{op_name}__"):
             setattr(PlainNumber, name, _borrow_compiler_operator(name))
-    setattr(PlainNumber, "__invert__", _borrow_compiler_operator("__invert__"))  # noqa: B010
+    for name in ("__pow__", "__invert__"):
+        setattr(PlainNumber, name, _borrow_compiler_operator(name))
     setattr(Quotient, "__bool__", lambda quotient: bool(quotient != 0))  # noqa: B010
 
 

@@ -287,7 +287,7 @@ def test_an_installed_app_can_call_its_base_class():
 
 MISUSES = [
     "self.x = a / 2",
-    "self.x = 2 ** a",
+    "self.x = U64(2) ** a",
     "self.x = a ** a",
     "self.x = a ** -1",
     "self.x = a >> (a > 1)",
