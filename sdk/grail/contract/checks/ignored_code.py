@@ -13,7 +13,7 @@ from types import FunctionType
 from typing import Any, TypeGuard
 
 from grail.contract import source
-from grail.contract.checks import signed_targets, unsigned_differences
+from grail.contract.checks import signed_targets, unsigned_differences, wrapping_differences
 from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import attributes_of, is_action, is_invariant, place
@@ -77,6 +77,7 @@ def warn_about_suspect_code(code: AppCode) -> None:
         key_removal.find_soft_deletes,
         unsigned_differences.find_underflowing_sign_tests,
         signed_targets.find_unsigned_differences,
+        wrapping_differences.find_unchecked_differences,
     )
     findings = [finding for check in checks for finding in check(code)]
     for (file, line), problem, hint in dict.fromkeys(findings):

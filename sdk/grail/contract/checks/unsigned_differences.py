@@ -71,7 +71,6 @@ def _get_sign_test_operand(node: ast.AST) -> ast.expr | None:
     match node:
         case (
             ast.Call(ast.Name("max"), [value, ast.Constant(0)] | [ast.Constant(0), value])
-            | ast.Call(ast.Name("abs"), [value])
             | ast.Compare(value, [ast.Lt() | ast.LtE()], [ast.Constant(0)])
             | ast.Compare(ast.Constant(0), [ast.Gt() | ast.GtE()], [value])
             | ast.IfExp(ast.Compare(value, [ast.Gt() | ast.GtE()], [ast.Constant(0)]))

@@ -1,0 +1,142 @@
+"""Decides whether conditions in an app's source imply that an expression is not negative.
+
+An expression becomes a linear sum. Each part that is not linear, such as `self.index` or `a // b`,
+is a variable that its text names, and counts as unsigned. This serves warnings, and proves no rule.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable, Mapping, Sequence
+
+LinearSum = Mapping[str, int]
+"""The coefficient of each variable. The constant has the name `CONSTANT`."""
+
+CONSTANT = ""
+
+_MAX_STEPS = 3
+"""The longest chain of inequalities, and of names that stand for a condition, that is followed."""
+
+_OPPOSITES: Mapping[type, type] = {
+    ast.Lt: ast.GtE,
+    ast.LtE: ast.Gt,
+    ast.Gt: ast.LtE,
+    ast.GtE: ast.Lt,
+    ast.Eq: ast.NotEq,
+    ast.NotEq: ast.Eq,
+}
+
+
+class Inequalities:
+    """What follows from some conditions.
+
+    `resolve` returns the object that a name refers to, and `inline` the result of a helper.
+    """
+
+    def __init__(
+        self,
+        conditions: Sequence[ast.expr],
+        resolve: Callable[[ast.expr], object],
+        inline: Callable[[ast.expr], ast.expr | None],
+    ) -> None:
+        self._resolve = resolve
+        self._inline = inline
+        self._nonnegative: list[LinearSum] = []
+        self._variables: set[str] = set()
+        self._definitions: dict[str, ast.expr] = {}
+        for condition in conditions:
+            match condition:
+                case ast.Compare(ast.Name(name), [ast.Eq()], [value]):
+                    self._definitions[name] = value
+        for condition in conditions:
+            self._assume(condition, _MAX_STEPS, is_true=True)
+
+    def is_nonnegative(self, node: ast.expr) -> bool:
+        """Return whether the conditions show that an expression is 0 or more."""
+        return self._can_derive(self._to_sum(node), _MAX_STEPS)
+
+    def _can_derive(self, goal: LinearSum, steps: int) -> bool:
+        negative_names = [name for name, coefficient in goal.items() if coefficient < 0]
+        if not (negative_names and steps):
+            return not negative_names
+        # Some inequality must cancel this term. Taking variables first leaves fewer candidates.
+        name = max(negative_names)
+        for known in self._nonnegative:
+            if known.get(name, 0) < 0 and known.keys() != {CONSTANT}:
+                factors = {1, max(goal[name] // known[name], 1)}
+                if any(self._can_derive(_add(goal, known, -n), steps - 1) for n in factors):
+                    return True
+        return False
+
+    def _assume(self, test: ast.expr, steps: int, *, is_true: bool) -> None:
+        match test:
+            case ast.UnaryOp(ast.Not() | ast.Invert(), operand):
+                self._assume(operand, steps, is_true=not is_true)
+            case ast.BoolOp(op, operands):
+                for operand in operands if isinstance(op, ast.And) == is_true else ():
+                    self._assume(operand, steps, is_true=is_true)
+            case ast.BinOp(left, ast.BitAnd() | ast.BitOr() as operator, right):
+                for operand in (left, right) if isinstance(operator, ast.BitAnd) == is_true else ():
+                    self._assume(operand, steps, is_true=is_true)
+            case ast.Compare(first, ops, others) if is_true:
+                for left, relation, right in zip([first, *others], ops, others, strict=False):
+                    self._assume_relation(left, type(relation), right)
+            case ast.Compare(left, [relation], [right]):
+                self._assume_relation(left, _OPPOSITES.get(type(relation)), right)
+            case _:
+                self._assume_relation(test, ast.NotEq if is_true else ast.Eq, ast.Constant(0))
+                definition = self._definitions.get(ast.unparse(test)) or self._inline(test)
+                if definition is not None and steps:
+                    self._assume(definition, steps - 1, is_true=is_true)
+
+    def _assume_relation(self, left: ast.expr, relation: type | None, right: ast.expr) -> None:
+        a = self._to_sum(left)
+        b = self._to_sum(right)
+        if relation is ast.NotEq and not (a and b):  # an unsigned number other than 0
+            relation = ast.Gt if a else ast.Lt
+        gap = {CONSTANT: int(relation in {ast.Gt, ast.Lt})}
+        if relation in {ast.Gt, ast.GtE, ast.Eq}:
+            self._nonnegative.append(_add(a, _add(b, gap), -1))
+        if relation in {ast.Lt, ast.LtE, ast.Eq}:
+            self._nonnegative.append(_add(b, _add(a, gap), -1))
+
+    def _to_sum(self, node: ast.expr) -> LinearSum:
+        value = node.value if isinstance(node, ast.Constant) else self._resolve(node)
+        if type(value) is int:
+            return {CONSTANT: value} if value else {}
+        match node:
+            case ast.Call(ast.Name("U64" | "U128" | "I64"), [number]):
+                return self._to_sum(number)
+            case ast.BinOp(left, ast.Add() | ast.Sub() as op, right):
+                sign = 1 if isinstance(op, ast.Add) else -1
+                return _add(self._to_sum(left), self._to_sum(right), sign)
+            case ast.BinOp(left, ast.Mult(), right):
+                a = self._to_sum(left)
+                b = self._to_sum(right)
+                for factor, other in ((a, b), (b, a)):
+                    if factor.keys() <= {CONSTANT}:
+                        return _add({}, other, factor.get(CONSTANT, 0))
+        name = ast.unparse(node)
+        if name not in self._variables:
+            self._variables.add(name)
+            self._assume_bounds(node)
+        return {name: 1}
+
+    def _assume_bounds(self, node: ast.expr) -> None:
+        """Add what is known of an operation that is not linear."""
+        match node:
+            case ast.Call(ast.Name("max" | "min" as name), operands):
+                for operand in operands:
+                    self._assume_relation(node, ast.GtE if name == "max" else ast.LtE, operand)
+            case ast.BinOp(_, ast.Mod(), modulus):
+                self._assume_relation(node, ast.Lt, modulus)
+            case ast.BinOp(ast.Constant(), ast.Pow() | ast.LShift()):
+                self._assume_relation(node, ast.Gt, ast.Constant(0))
+
+
+def _add(left: LinearSum, right: LinearSum, factor: int = 1) -> LinearSum:
+    """Return `left + factor * right`."""
+    total = dict(left)
+    for name, coefficient in right.items():
+        total[name] = total.get(name, 0) + factor * coefficient
+    return {name: coefficient for name, coefficient in total.items() if coefficient}
