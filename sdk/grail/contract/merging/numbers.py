@@ -199,7 +199,7 @@ def _try_merged_power(exponent: Any, base: object, modulus: object = None) -> An
     is_in_range = bounds.low >= 0 and bounds.high < find_max_exponent(base)
     if not (is_in_range and current_flow.get().plan.request_last_attempt()):
         return None
-    power = base ** as_number(exponent)
+    power: Any = base ** as_number(exponent)
     magnitude = max(abs(base) ** bounds.high, 1)
     if base < 0:
         int_power = SInt(power.sint.field, -magnitude, magnitude)
