@@ -19,14 +19,21 @@ _MAX_FLAG_CLASSES = 3
 """Each subset of up to this many `IntFlag` classes is tried. Each costs one compilation."""
 
 
-def list_compilers(app: type[Pooled]) -> Iterator[Variant]:
-    """Yield each earlier edition, the newest first, in the variants that may affect this class."""
+def list_compilers(app: type[Pooled], deployed_by: int | None = None) -> Iterator[Variant]:
+    """Yield each earlier edition, the newest first, in the variants that may affect this class.
+
+    If the edition `deployed_by` is known, only that one is yielded; none if it compiles as today's.
+    """
+    editions = list_distinct_editions()
+    if deployed_by is not None:
+        # An edition that is not listed gives the results of the next one.
+        editions = [edition for edition in editions if edition >= deployed_by][-1:]
     codes = _collect_code(app)
     enums = dict.fromkeys(enum for code in codes for enum in code.enums)
     flags = [enum for enum in enums if issubclass(enum, IntFlag)]
     may_test_enums = any(map(_may_test_enum, codes))
     is_reordered = any(map(_is_reordered, {app, *(code.app for code in codes)}))
-    for edition in list_distinct_editions():
+    for edition in editions:
         orders = [True, False] if is_reordered and edition <= Edition.SIXTH else [False]
         subsets = _list_subsets(flags) if edition is Edition.SIXTH else []
         for uses_pickled_order, forked_flags in product(orders, [(), *subsets]):
