@@ -19,7 +19,7 @@ from typing import Any, NoReturn
 
 from grail.errors import RefusalKind, Unsatisfied, escaped
 from grail.native import R
-from grail.zk.refusal_kinds import classify_rule_message, is_overdraft_message
+from grail.zk.refusal_kinds import classify_rule_message, is_overdraft_message, is_shift_message
 
 # the last has methods of lists
 _LANGUAGE_MODULES = (
@@ -36,6 +36,11 @@ _HINTS = {
     RefusalKind.UNKNOWN_TOKEN: "unsupported token: pass a token that a field of the app names. "
     "Its main UTXO holds no others, even with any_token=True. To hold another token, such an app "
     "needs a guarded coin with a Token field: tx.open(self.Box(token=token), {token: amount})",
+}
+
+_SHIFT_HINTS = {
+    ">>": "in the app, write x >> min(n, 127): it has the same result if x fits 127 bits",
+    "<<": "shift by less; in the app, limit n with min() or tx.require",
 }
 
 _deferred_line: ContextVar[tuple[str, int] | None] = ContextVar("deferred", default=None)
@@ -128,10 +133,19 @@ def unsatisfied(
     text = f"{place(file, line)}: {message}" if file else message
     if details:
         text += f" ({', '.join(details)})"
-    hint = _OVERDRAFT_HINT if is_overdraft_message(message) else _HINTS.get(kind, "")
+    hint = _find_hint(message, kind)
     error = Unsatisfied(escaped(text), file=file, line=line, values=values, hint=hint)
     error.kind = kind
     return error
+
+
+def _find_hint(message: str, kind: RefusalKind) -> str:
+    if is_overdraft_message(message):
+        return _OVERDRAFT_HINT
+    for operator, hint in _SHIFT_HINTS.items():
+        if is_shift_message(message, operator):
+            return hint
+    return _HINTS.get(kind, "")
 
 
 def refuse(message: str, values: Mapping[str, int]) -> NoReturn:

@@ -62,6 +62,11 @@ def is_duplicate_bound_message(message: str) -> bool:
     return re.fullmatch("the bounds of .+ name a token twice", message) is not None
 
 
+def is_shift_message(message: str, operator: str) -> bool:
+    """Whether this is the rule that limits the right operand of `<<` or `>>`."""
+    return message.startswith(f"the shift of `{operator}` is too large")
+
+
 def is_reentry_message(message: str) -> bool:
     """Whether this is the rule that no app is called during its own action."""
     return message.endswith(" would be called in the middle of its own action")

@@ -46,6 +46,9 @@ _HINTS_BY_MESSAGE = {
     "tx.open(": "write tx.open(coin, {token: amount})",
     "'Hash'": "a hash can be compared, stored and hashed, but it is not a number",
     "'Bytes32'": "a Bytes32 can be compared, stored and hashed, but it is not a number",
+    "argument of type 'str'": "a method cannot look at a string's characters: check them before "
+    "the call (the app then does not enforce it), or take each part as its own parameter. A string "
+    "can be compared, stored and hashed, and len(text) counts its characters",
     "'str'": "a string can be compared, stored and hashed, and len(text) counts its characters",
     "'app'": "an app as a value has only its `token` and the actions of its interfaces: let an "
     "action return what you need, or name the app in a field that is fixed at the deploy",
