@@ -218,8 +218,15 @@ class ExecutionPath:
                 name: private[name] if name in private else paths.get(name, 0) for name in names
             }
 
+        last_run: tuple[dict[str, int], CircuitRun] | None = None
+
         def run_circuit(paths: Mapping[str, int]) -> CircuitRun:
-            return self.run_once(facts, collect_inputs(paths))
+            nonlocal last_run
+            inputs = collect_inputs(paths)
+            # Other keys or written values often lead to the same inputs, as for absent keys.
+            if last_run is None or last_run[0] != inputs:
+                last_run = inputs, self.run_once(facts, inputs)
+            return last_run[1]
 
         guess = None
         is_whole = not isinstance(self.raw, SlicedBytes)

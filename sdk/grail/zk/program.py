@@ -186,6 +186,7 @@ class Program:
     def combine(self, terms: Mapping[int, int], registers: Sequence[int | None]) -> int:
         """Record a sum whose wire w is in `registers[w]`, and return its register."""
         append_code = self.codes.append
+        find_constant = self.constants.get
         operands = self.operands
         next_register = self.length
         total = None
@@ -199,7 +200,8 @@ class Program:
                 op = _SUB
             elif coefficient != 1:
                 append_code(_MUL)
-                operands += (register, self.constant(coefficient), _UNUSED)
+                factor = find_constant(coefficient) or self.constant(coefficient)
+                operands += (register, factor, _UNUSED)
                 register = next_register
                 next_register = next_register + 1
             if total is not None:

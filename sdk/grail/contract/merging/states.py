@@ -90,6 +90,10 @@ class TrackedAttributes:
     names: tuple[str, ...]
 
 
+# The most frequent types come first: each branch of a merged method tests every variable.
+_TRANSPARENT_TYPES = (CellType, Held, TrackedAttributes, Number, *_ATOMIC_TYPES, Cells, Units)
+
+
 def is_unrounded_quotient(value: object) -> bool:
     """Return whether this is a quotient that `tx.pay_in` may still round up."""
     return isinstance(value, Number) and vars(value).get("_left_over") is not None
@@ -203,6 +207,8 @@ def has_same_keys(left: Contents, right: Contents) -> bool:
 
 def _get_immutable_referents(value: Any) -> Iterable[object] | None:
     """Return what an object that cannot change refers to, or None if it may change."""
+    if isinstance(value, Held):  # first, since each other test would run its `__getattribute__`
+        return None
     if isinstance(value, Masked):
         return [value._number]
     if isinstance(value, Mixed):
@@ -221,7 +227,7 @@ def _get_immutable_referents(value: Any) -> Iterable[object] | None:
         return [value._items] if isinstance(value._items, Cells) else ()
     if isinstance(value, partial):
         return [value.func, *value.args, *value.keywords.values()]
-    if isinstance(value, Held | Cells | Units | TrackedAttributes) or is_unrounded_quotient(value):
+    if isinstance(value, Cells | Units | TrackedAttributes) or is_unrounded_quotient(value):
         return None
     if type(value).__module__.startswith(_SDK_PREFIXES) and not isinstance(value, set):
         return ()
@@ -249,7 +255,7 @@ def belongs_to_sdk(value: object) -> bool:
 
 def is_opaque(value: object) -> bool:
     """Return whether an object may change, but cannot be saved. An iterator is such an object."""
-    if isinstance(value, (*_ATOMIC_TYPES, Number, CellType, Held, Cells, Units, TrackedAttributes)):
+    if isinstance(value, _TRANSPARENT_TYPES):
         return False
     if type(value) is dict:  # if all tokens have one hash, filling a dict is a branch
         return current_any_tokens.get() is not None and any(isinstance(key, Token) for key in value)
@@ -279,7 +285,9 @@ class HeapSnapshot:
         seen = dict[int, object]()
         while pending:
             obj, is_variable, is_one_sided = pending.pop()
-            if isinstance(obj, _ATOMIC_TYPES):
+            if id(obj) in seen:
+                continue
+            if type(obj) is not CellType and isinstance(obj, _ATOMIC_TYPES):
                 if isinstance(obj, _MAY_HIDE_STATE):
                     self.unsaved.append(obj)
             elif type(obj) in {Number, Signed} and not is_unrounded_quotient(obj):
@@ -288,7 +296,7 @@ class HeapSnapshot:
             elif is_opaque(obj):
                 self.has_opaque_variable |= is_variable
                 self.has_nested_opaque |= not is_variable
-            elif id(obj) not in seen:
+            else:
                 seen[id(obj)] = obj
                 is_variable = isinstance(obj, CellType | MaybeAssigned | MaybeNone)
                 is_one_sided |= isinstance(obj, one_sided_types)
