@@ -407,6 +407,23 @@ def retry_merged_if_too_large(
     return compile_with_retry
 
 
+def must_merge(layout: Layout, name: str) -> bool:
+    """Return whether the compiler gives up forking a method, which must not have a plan yet."""
+    if layout.enums or _get_attempt(layout.app).merges_all:
+        return True
+    try:
+        _trace_all_list_lengths(layout, name, trial=True)
+    except InvalidInput as error:
+        return isinstance(error, TooManyWays)
+    return False
+
+
+def list_search_options(app: type[Pooled]) -> list[object]:
+    """Return what decides, besides its code, how a class's methods are traced now."""
+    attempt = _get_attempt(app)
+    return [attempt.merges_all, attempt.is_last, MAX_WAYS, MAX_EXPLORED_PATHS]
+
+
 def can_merge(app: type[Pooled]) -> bool:
     """Return whether `TooLarge` would now lead to another attempt, with all methods merged."""
     attempt = _attempt.get()

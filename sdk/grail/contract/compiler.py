@@ -16,7 +16,7 @@ import hashlib
 import secrets
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import cache, cached_property, partial
 from pathlib import Path
@@ -30,6 +30,7 @@ from grail.contract.keys.key_file import KeyFile, ZkeyProver, make_seed_setup
 from grail.contract.zkapp import TracedAction, ZkApp, program_inputs, trace
 from grail.crypto.schnorr import tagged_hash
 from grail.display import Cell, Table
+from grail.display.progress import show_waiting_line
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect, Unsatisfied
 from grail.protocol.charms.bundle import Bundle
 from grail.runtime.copying import Immutable
@@ -38,6 +39,11 @@ from grail.storage.sdk_files import has_changed_since_import
 from grail.zk import groth16
 
 PACKAGE = Path(__file__).parents[1]
+
+LARGE_CIRCUIT_BYTES = 10_000_000
+"""From this size of a constraint system on, its proving key takes seconds to make."""
+
+_LARGE_KEY_NOTICE = "making a large proving key, once; grail.local(proofs=False) needs none"
 
 Private = Mapping[str, int | Sequence[int]]
 """Private inputs by name. The value is a list if the action declares several inputs under one name.
@@ -120,7 +126,7 @@ class Files:
             facts=traced.facts,
             private=traced.private,
             free=traced.free,
-            digest=raw.digest,
+            digest=None,
             vk=groth16.verifying_key(
                 raw.build_public_r1cs(), self._derive_seed(raw.sha256), sha256=raw.sha256
             ),
@@ -138,7 +144,9 @@ class Files:
         name = f"{tagged_hash('grail/keys', _hash_native_extension() + seed).hex()}.pk"
         pk = None if regenerate else self._cache.load(name)
         if pk is None:
-            pk, _ = groth16.setup(r1cs, seed, sha256=sha256)
+            is_large = len(r1cs) >= LARGE_CIRCUIT_BYTES
+            with show_waiting_line(_LARGE_KEY_NOTICE) if is_large else nullcontext():
+                pk, _ = groth16.setup(r1cs, seed, sha256=sha256)
             self._cache.store(name, pk)
         return pk
 
@@ -184,6 +192,22 @@ class KnownFiles(Files):
         raise Unsatisfied("the transaction breaks a rule of the app")
 
 
+class _LazyDigest:
+    """A field with a circuit's digest. If it is given as None, reading it computes the digest.
+
+    That expands and hashes the witness program, which neither an id nor a call needs.
+    """
+
+    def __get__(self, circuit: CompiledCircuit | None, _owner: type) -> bytes:
+        if circuit is None:
+            raise AttributeError("digest")  # tells `dataclass` that the field has no default
+        digest: bytes | None = vars(circuit)["digest"]
+        return circuit.raw.digest if digest is None else digest
+
+    def __set__(self, circuit: CompiledCircuit, digest: bytes | None) -> None:
+        vars(circuit)["digest"] = digest
+
+
 @dataclass(frozen=True)
 class CompiledCircuit(Immutable):
     """The circuit of one action, with its verifying key. Large parts are loaded when needed.
@@ -199,9 +223,9 @@ class CompiledCircuit(Immutable):
     facts: tuple[str, ...]
     private: tuple[str, ...]
     free: tuple[tuple[str, str], ...]
-    digest: bytes
-    vk: bytes
-    _files: Files
+    digest: _LazyDigest = _LazyDigest()
+    vk: bytes  # type: ignore[misc]  # mypy takes the descriptor for a default
+    _files: Files  # type: ignore[misc]
     key_file: KeyFile | None = None
 
     @property

@@ -65,6 +65,8 @@ class Layout:
     is_open = False
     """Whether a method can have an app as a value."""
     deploys: Sequence[type] = ()
+    length_rank: int | None = None
+    """For a forecast, the only length of list parameters to trace. 0 stands for the longest."""
 
     def __init__(
         self, app: type[Pooled], journal: Journal | None = None, own: Collection[str] | None = None

@@ -6,7 +6,9 @@ This is the first half of a compilation. It is never cached: its result is the k
 from __future__ import annotations
 
 import hashlib
+import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
+from copy import copy
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -50,8 +52,9 @@ from grail.contract.layout import Layout
 from grail.contract.maps import key_removal
 from grail.contract.maps.journal import Journal
 from grail.contract.maps.recorder import build_journal
-from grail.contract.merging.plan import use_temporary_plans
+from grail.contract.merging.plan import Plan, plans_by_layout, use_temporary_plans
 from grail.contract.parameters import parameters
+from grail.contract.plain.app import PlainApp
 from grail.contract.plain.leftovers import remove_simulated_values
 from grail.contract.plain.outline import (
     describe_method,
@@ -78,8 +81,13 @@ class TracedApp:
         own: Collection[str] | None,
         skipped: Collection[str],
         compile_dependencies: Callable[[Layout], Mapping[str, CompiledClass]],
+        *,
+        plans: Mapping[str, Plan] | None = None,
     ) -> None:
-        """Trace the app. A caller that sets `skipped` must check the source itself."""
+        """Trace the app. A caller that sets `skipped` must check the source itself.
+
+        The methods in `plans` merge as these say, without an attempt to fork.
+        """
         class_name(app.__name__)
         refresh_class_caches(app)
         limits.check_classes(app)
@@ -96,11 +104,9 @@ class TracedApp:
             declared_map.shape
             for declared_map in key_removal.resolve_maps(self.layout, must_remove).values()
         ]
-        codes = printing.list_released_code(self.layout.code)
-        if edition.Correction.SAME_EVERYWHERE.applies:
-            with traced_code.swap_function_code(codes):
-                codes = codes | printing.compile_without_pytest(self.layout.code.reachable)
-        traced_code.replacements_by_layout[self.layout] = codes
+        select_traced_code(self.layout)
+        if plans:
+            plans_by_layout[self.layout] = copy_plans(plans)
         self.others = compile_dependencies(self.layout)
         self.app_rules = {
             name: other.description.compiled.bundle.about or b""
@@ -347,6 +353,38 @@ class TracedApp:
             return None
         terms = tuple((name, "u64") for name in fields_of(self.escrow))
         return CoinClass(self.escrow.__name__, terms, (U64.name,) * len(terms))
+
+
+def select_traced_code(layout: Layout) -> None:
+    """Let traces run an app's functions without their prints and without pytest's asserts."""
+    codes = printing.list_released_code(layout.code)
+    if edition.Correction.SAME_EVERYWHERE.applies:
+        with traced_code.swap_function_code(codes):
+            codes = codes | printing.compile_without_pytest(layout.code.reachable)
+    traced_code.replacements_by_layout[layout] = codes
+
+
+def copy_plans(plans: Mapping[str, Plan]) -> dict[str, Plan]:
+    """Return plans that another trace may amend."""
+    return {
+        name: Plan(**{option: copy(value) for option, value in vars(plan).items()})
+        for name, plan in plans.items()
+    }
+
+
+def summarize_version(app: type[Pooled]) -> object:
+    """Return a value that changes with a class's code and constants, and the compiler's options."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            plain = PlainApp(app)
+            fingerprint = plain.fingerprint
+    except Exception:  # noqa: BLE001 -- such as a constant that refuses to be copied
+        return object()
+    codes = [function.__code__ for function in plain.layout.code.reachable]
+    # A full search also tells plain runs which maps remove keys. A trace since may have undone it.
+    shapes = [declaration.shape for declaration in key_removal.resolve_maps(plain.layout).values()]
+    options = edition.get_variant(), list_size_limits(), branches.list_search_options(app)
+    return codes, fingerprint, shapes, options
 
 
 def is_readable_by_apps(app: type[Pooled]) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from typing import Any
 
 from grail.display.notebook import shell
@@ -105,6 +105,22 @@ def showing(what: str, steps: int, *, shown: bool) -> Iterator[Step]:
         yield bar
     finally:
         bar.close()
+
+
+@contextmanager
+def show_waiting_line(text: str) -> Iterator[None]:
+    """Show a line at once in a terminal or a notebook, until the `with` block ends."""
+    if _is_in_notebook():
+        with closing(CellLine()) as line:
+            line.say(text)
+            yield
+    elif sys.stderr.isatty():
+        from tqdm import tqdm
+
+        with tqdm(desc=text, leave=False, bar_format="{desc}"):
+            yield
+    else:
+        yield
 
 
 TransferCallback = Callable[[int, int], None]

@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from contextvars import Context
-from types import FrameType
 from typing import Any
 
 from grail.calls import user_warnings
+from grail.client.maps.first_entries import check_entries_alone, compress_with_entries
+from grail.contract.call import DEPLOY
 from grail.contract.checks import ignored_code, pitfalls, record_writes, same_meaning
+from grail.contract.checks.budget import OutOfBudget, limit_work
 from grail.contract.description import Description
-from grail.contract.held import collect_app_code
+from grail.contract.held import place
+from grail.contract.maps.journal import MAX_ENTRIES, Numbers, pack_entries
 from grail.contract.plain.app import PlainApp
 from grail.contract.pooled_compiler import (
     add_other_errors,
     check_without_keys,
     describe,
+    forecast_limits,
     packed_description,
     trace_rules,
 )
@@ -26,22 +30,22 @@ from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.watching.stand_ins import preserve_random_state
 from grail.display import Listed
 from grail.display.progress import showing
-from grail.errors import GrailError, InvalidInput
+from grail.errors import GrailError, InvalidInput, TooLarge
 from grail.simulation.world import Deployed, World
-from grail.zk.circuit import Circuit, size_check
 
 Row = tuple[str, str, str]
 
-BUDGET = 130_000
-"""The work of the check at a deploy, which takes about 0.2 s. The work is counted and not
-timed, so that a class gets the same warning on every machine, whatever its load."""
+FirstEntries = Mapping[str, Mapping[Numbers, Numbers]]
+"""The entries that a deploy has given to each map."""
 
-_STATEMENTS_WORK, _SINGLE_CONSTRAINT_WORK = 2_500, 18
-"""The work for the statements between two calls of `size_check`, and for a constraint outside a
-block. Each constraint also counts once, and so does each instruction of an app that has loops."""
+BUDGET = 130_000
+"""The work of the check at a deploy, which takes about 0.2 s."""
+
+FORECAST_BUDGET = 16 * BUDGET
+"""The work of forecasting the limits of a class whose trial runs exceed `BUDGET`."""
 
 _checked_versions: set[object] = set()
-"""The versions of classes that this process has checked at a deploy."""
+"""The versions of classes that this process has checked at a deploy, or has warned about."""
 
 
 class Checked(Listed[Row]):
@@ -71,12 +75,8 @@ class DeployWarning(UserWarning):
     """A class runs in the simulation, but could not be deployed on a real network."""
 
 
-class _OutOfBudget(BaseException):
-    """Ends a check. It is no `Exception`, which the compiler would take for the app's error."""
-
-
 def warn_if_undeployable(app: Deployed) -> None:
-    """Give a `DeployWarning` for a compile error that is found within `BUDGET`.
+    """Give a `DeployWarning` for a compile error that a quick check or a forecast finds.
 
     Each version of a class is checked once. Classes that differ only in the constants that they
     read are one version, so that a sweep pays for one check.
@@ -95,13 +95,54 @@ def warn_if_undeployable(app: Deployed) -> None:
         pitfalls.issue_warnings(pitfalls.find_swapped_parameters(plain.layout.app))
         pitfalls.issue_warnings(pitfalls.find_swapped_results(plain.layout.app, {}))
     if (error := Context().run(_find_compile_error_quickly, rules.app)) is not None:
-        hint = f". Hint: {error.hint}" if error.hint not in str(error) else ""
-        message = f"{rules.app.__name__} runs here, but could not be deployed: {error}{hint}"
-        user_warnings.warn(DeployWarning(message))
+        _checked_versions.add(_make_warning_key(app))
+        _warn_of_error(app, error)
     else:
         for plain in (app.plain, *app.plain.children.values()):
             pitfalls.issue_warnings(record_writes.find_lost_writes(plain.layout))
     ignored_code.warn_about_suspect_code(app.plain.layout.code)
+
+
+def warn_of_too_many_writes(app: Deployed, action: str, count: int) -> None:
+    """Warn once of a call with more than `MAX_ENTRIES` writes and events, unless its deploy warned.
+
+    A deploy misses this in a class that uses other apps, and after only a constant has changed.
+    """
+    key = _make_warning_key(app)
+    if key not in _checked_versions:
+        _checked_versions.add(key)
+        error = InvalidInput(
+            f"{place(app.plain.methods[action].function)}: {action} makes {count:,} writes and "
+            f"events in one call, expected at most {MAX_ENTRIES}",
+            hint="write and emit less in one action, and do the rest in another call",
+        )
+        _warn_of_error(app, error)
+
+
+def warn_of_large_entries(app: Deployed, entries: FirstEntries) -> None:
+    """Give a `DeployWarning` if the first entries alone are too large for an app's description."""
+    try:
+        check_entries_alone(_pack_first_entries(app, entries))
+    except TooLarge as error:
+        _warn_of_error(app, error)
+
+
+def _pack_first_entries(app: Deployed, entries: FirstEntries) -> dict[str, bytes]:
+    return {
+        shape.name: pack_entries(shape, entries[shape.name].items())
+        for shape in app.outline.maps
+        if entries.get(shape.name)
+    }
+
+
+def _make_warning_key(app: Deployed) -> object:
+    return DeployWarning, app.plain.rules.app.__qualname__, app.plain.rules.code
+
+
+def _warn_of_error(app: Deployed, error: GrailError) -> None:
+    hint = f". Hint: {error.hint}" if error.hint not in str(error) else ""
+    message = f"{app.plain.rules.app.__name__} runs here, but could not be deployed: {error}{hint}"
+    user_warnings.warn(DeployWarning(message))
 
 
 def _explain_duplicates(plain: PlainApp) -> Iterator[pitfalls.Finding]:
@@ -129,10 +170,10 @@ def report_all_errors(app: Any) -> Iterator[None]:
         yield
     except InvalidInput as first_error:
         with (
-            suppress(_OutOfBudget),
+            suppress(OutOfBudget),
             preserve_random_state(),
             debuggers.suspend_breakpoints(),
-            _limit_to_budget(app),
+            limit_work(app, BUDGET),
         ):
             add_other_errors(first_error, app, compiles_others=False)
         raise
@@ -140,64 +181,27 @@ def report_all_errors(app: Any) -> Iterator[None]:
 
 def _find_compile_error_quickly(app: Any) -> GrailError | None:
     try:
-        with (  # noqa: SIM117
+        with (
             warnings.catch_warnings(action="ignore"),
             preserve_random_state(),
             debuggers.suspend_breakpoints(),
         ):
-            with report_all_errors(app), _limit_to_budget(app):
-                check_without_keys(app)
+            _check_or_forecast(app)
     except GrailError as error:
         return error
-    except _OutOfBudget:
-        return None
     except Exception as crash:  # noqa: BLE001 -- the class still runs here
         message = f"the compiler fails with {type(crash).__name__}: {crash}"
         return GrailError(message, hint="sim.check() shows its traceback")
     return None
 
 
-@contextmanager
-def _limit_to_budget(app: Any) -> Iterator[None]:
-    """Raise `_OutOfBudget` once a block has traced too much, or the app's loops run too long."""
-    budget_left, work_by_circuit = BUDGET, dict[Circuit, int]()
-
-    def charge_work(work: int) -> None:
-        nonlocal budget_left
-        if (budget_left := budget_left - work) < 0:
-            raise _OutOfBudget
-
-    def count_statements(circuit: Circuit) -> None:
-        charge_work(_STATEMENTS_WORK)
-        for previous, counted_work in (
-            [*work_by_circuit.items()][-1:] if circuit not in work_by_circuit else ()
-        ):
-            charge_work(_measure_work(previous) - counted_work)  # the rest of the circuit before
-        charge_work(_measure_work(circuit) - work_by_circuit.get(circuit, 0))
-        work_by_circuit[circuit] = _measure_work(circuit)
-
-    def count_step(*_: object) -> Any:
-        charge_work(1)
-        return count_step
-
-    def trace_frame(frame: FrameType, *_: object) -> Any:
-        if frame.f_code.co_filename not in files_with_loops:
-            return None
-        frame.f_trace_opcodes = True  # in Python 3.11, `while True: pass` begins no new line
-        return count_step
-
-    codes = (function.__code__ for function in collect_app_code(app).reachable)
-    files_with_loops = {code.co_filename for code in codes if summarize_bytecode(code).has_loop}
-    token = size_check.set(count_statements)
-    try:
-        with debuggers.use_trace_function(trace_frame) if files_with_loops else nullcontext():
-            yield
-    finally:
-        size_check.reset(token)
-
-
-def _measure_work(circuit: Circuit) -> int:
-    return len(circuit.constraints) + _SINGLE_CONSTRAINT_WORK * len(circuit.constraints.single)
+def _check_or_forecast(app: Any) -> None:
+    with suppress(OutOfBudget):
+        with report_all_errors(app), limit_work(app, BUDGET):
+            check_without_keys(app)
+        return
+    with suppress(OutOfBudget), limit_work(app, FORECAST_BUDGET, counts_bounded_loops=False):
+        forecast_limits(app)
 
 
 def is_edited(app: Deployed, app_class: Any = None) -> bool:
@@ -243,7 +247,7 @@ def is_replaced(world: World, app: Deployed) -> bool:
 
 def find_deploy_error(world: World, app: Deployed) -> InvalidInput | None:
     """Compile an app's class. Returns why it could not be deployed, with the name of the app."""
-    result = _try_compile(app)
+    result = _try_compile(app, _collect_first_entries(world).get(app.key, {}))
     if not isinstance(result, InvalidInput):
         return None
     replaced_note = ", which a newer app has replaced," if is_replaced(world, app) else ""
@@ -252,10 +256,16 @@ def find_deploy_error(world: World, app: Deployed) -> InvalidInput | None:
     )
 
 
-def _try_compile(app: Deployed) -> Description | InvalidInput:
+def _collect_first_entries(world: World) -> dict[bytes, FirstEntries]:
+    return {step[1]: step[4] for step in world.steps if step[0] == DEPLOY}
+
+
+def _try_compile(app: Deployed, entries: FirstEntries) -> Description | InvalidInput:
     try:
         description = describe(app.plain.rules.app)
         packed_description(description)  # as a deploy does; it also fills the cache on disk
+        if description.maps and (packed_entries := _pack_first_entries(app, entries)):
+            compress_with_entries(description, packed_entries)
     except InvalidInput as error:
         return error
     return description
@@ -275,10 +285,11 @@ def compile_all_apps(world: World) -> Checked:
     rows = []
     unreached = list[Row]()
     errors = list[tuple[str, InvalidInput]]()
+    first_entries = _collect_first_entries(world)
     with showing("check", len(world.apps), shown=True) as step:
         for app in (state.app for state in world.apps.values()):
             step(name := world.app_name(app))
-            result = _try_compile(app)
+            result = _try_compile(app, first_entries.get(app.key, {}))
             if not isinstance(result, InvalidInput):
                 message = f"compiles to {len(result.compiled.circuits)} circuits"
                 unreached_sides = same_meaning.list_unreached_goals(app.plain.rules.app, result)

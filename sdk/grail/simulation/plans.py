@@ -12,6 +12,7 @@ from grail.contract.any_token.amounts import insert_before_sats
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.held import CARRIER
 from grail.contract.maps.hashes import NOTE_PART
+from grail.contract.maps.journal import MAX_ENTRIES
 from grail.contract.plain.around import (
     PendingPayments,
     ResolvedApp,
@@ -30,6 +31,7 @@ from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput, Unsatisfied
 from grail.simulation.arguments import Coins, find_coin_key
 from grail.simulation.changes import BalanceChange, Effect, NewBalances, compute_balances
+from grail.simulation.compiling import warn_of_too_many_writes
 from grail.simulation.log import Row
 from grail.simulation.other_apps import (
     build_call_context,
@@ -306,7 +308,12 @@ class Plan:
             )
         if tx.maps or tx.events or tx.answer is not None or other_gets or held_shares:
             answer = None if tx.answer is None else state.app.plain.encode_result(tx)
-            journal = [*map(get_map_writes, tx.maps)], tx.events, answer, other_gets
+            writes = [*map(get_map_writes, tx.maps)]
+            entry_count = sum(map(len, writes)) + len(tx.events)
+            # With a list of escrows, the compiler lowers their number instead of failing.
+            if entry_count > MAX_ENTRIES and not tx.escrows:
+                warn_of_too_many_writes(self.state.app, self.name, entry_count)
+            journal = writes, tx.events, answer, other_gets
             is_hidden = not self._are_numbers and self.pays_own_fee and self.is_private
             if is_hidden or held_shares:
                 journal = *journal, is_hidden, held_shares

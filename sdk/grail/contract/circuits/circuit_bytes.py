@@ -85,10 +85,12 @@ class CircuitBytes(Immutable):
         return self.forms.get("circuit", lambda: native.Circuit(self.r1cs, self.program), size)
 
     def __eq__(self, other: object) -> bool:
-        return self is other or (isinstance(other, CircuitBytes) and self.digest == other.digest)
+        if not isinstance(other, CircuitBytes):
+            return False
+        return self is other or (self.sizes == other.sizes and self.digest == other.digest)
 
     def __hash__(self) -> int:
-        return hash(self.digest)
+        return hash(self.sizes)  # the digest is costly, and only `==` needs it
 
 
 class TracedBytes(CircuitBytes):

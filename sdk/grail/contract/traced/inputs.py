@@ -286,10 +286,14 @@ class TracedInputs(Call):
     def _read_list_argument(self, name: str, list_type: ListType) -> list[object]:
         """Return a list with the length of this execution path."""
         read_input = self._facts.private_field
+        lengths = list_type.lengths
+        if (rank := self._layout.length_rank) is not None:
+            index = max(len(lengths) - 1 - rank, 0)
+            lengths = lengths[index : index + 1]
         count = self._decode_count_from_path(
-            len(list_type.lengths), f"{name} must have {list_type.length_text}"
+            len(lengths), f"{name} must have {list_type.length_text}"
         )
-        length = list_type.lengths[count - 1]
+        length = lengths[count - 1]
         self.lengths[name] = length
         self._enforce_count(read_input(make_length_input_name(name)) - length, count)
         self._encoded += count

@@ -1,0 +1,86 @@
+"""Limits the work of a quick check.
+
+The work is counted and not timed, so a class gets the same result on every machine, at any load.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+from types import FrameType, FunctionType
+from typing import Any
+
+from grail.contract import source
+from grail.contract.held import Pooled, collect_app_code
+from grail.contract.reflection import debuggers
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.watching.endless_loops import find_unbounded_loops
+from grail.zk.circuit import Circuit, size_check
+
+_STATEMENTS_WORK = 2_500
+"""The work for the statements between two calls of `size_check`."""
+
+_SINGLE_CONSTRAINT_WORK = 18
+"""The work for a constraint outside a block. Each constraint also counts once, and so does each
+instruction of an app that has loops."""
+
+
+class OutOfBudget(BaseException):
+    """Ends a check. It is not an `Exception`, which the compiler would take for the app's error."""
+
+
+@contextmanager
+def limit_work(
+    app: type[Pooled], budget: int, *, counts_bounded_loops: bool = True
+) -> Iterator[None]:
+    """Raise `OutOfBudget` once a block has traced too much, or the app's loops run too long.
+
+    Counting the steps of loops needs a trace function, which doubles the time of the SDK's code.
+    """
+    budget_left = budget
+    work_by_circuit: dict[Circuit, int] = {}
+
+    def charge_work(work: int) -> None:
+        nonlocal budget_left
+        if (budget_left := budget_left - work) < 0:
+            raise OutOfBudget
+
+    def count_statements(circuit: Circuit) -> None:
+        charge_work(_STATEMENTS_WORK)
+        for previous, counted_work in (
+            [*work_by_circuit.items()][-1:] if circuit not in work_by_circuit else ()
+        ):
+            charge_work(_measure_work(previous) - counted_work)  # the rest of the circuit before
+        charge_work(_measure_work(circuit) - work_by_circuit.get(circuit, 0))
+        work_by_circuit[circuit] = _measure_work(circuit)
+
+    def count_step(*_: object) -> Any:
+        charge_work(1)
+        return count_step
+
+    def trace_frame(frame: FrameType, *_: object) -> Any:
+        if frame.f_code.co_filename not in files_with_loops:
+            return None
+        frame.f_trace_opcodes = True  # in Python 3.11, `while True: pass` begins no new line
+        return count_step
+
+    files_with_loops = {
+        function.__code__.co_filename
+        for function in collect_app_code(app).reachable
+        if summarize_bytecode(function.__code__).has_loop
+        and (counts_bounded_loops or _may_loop_forever(function))
+    }
+    token = size_check.set(count_statements)
+    try:
+        with debuggers.use_trace_function(trace_frame) if files_with_loops else nullcontext():
+            yield
+    finally:
+        size_check.reset(token)
+
+
+def _may_loop_forever(function: FunctionType) -> bool:
+    return source.parse_function(function) is None or bool(find_unbounded_loops([function]))
+
+
+def _measure_work(circuit: Circuit) -> int:
+    return len(circuit.constraints) + _SINGLE_CONSTRAINT_WORK * len(circuit.constraints.single)

@@ -1,0 +1,148 @@
+"""Finds a limit that a large class exceeds, in a fraction of the time of a compilation.
+
+The compiler forks before it merges, and begins with the shortest lists, because ids depend on that
+order. A forecast makes no id. So it traces each action once: merged, and with its longest lists.
+Forking may succeed where merging fails, so it confirms a method's error before it raises it.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator, Sequence
+
+from grail.contract import branches, source
+from grail.contract.branches import TracedPaths, list_successful_calls
+from grail.contract.call import DEPLOY
+from grail.contract.checks import limits, size_bounds
+from grail.contract.declarations.list_parameters import ListType
+from grail.contract.held import actions_of, place
+from grail.contract.layout import Layout
+from grail.contract.maps.journal import MapShape
+from grail.contract.maps.recorder import build_journal
+from grail.contract.merging.plan import plans_by_layout
+from grail.contract.parameters import parameters
+from grail.contract.traced.call import TracedCall
+from grail.errors import InvalidInput, TooLarge
+from grail.protocol.charms.bundle import MAX_ACTIONS
+
+_LIMITED_OPERATIONS = frozenset({"emit", "open", "close", "collect", "to", "hash", "sha256"})
+"""The names in an app's source that may fill the journal, fork, or take megabytes."""
+
+
+def _iter_names(tree: ast.AST) -> Iterator[str]:
+    for node in ast.walk(tree):
+        match node:
+            case ast.Name(id=name) | ast.Attribute(attr=name) | ast.keyword(arg=str(name)):
+                yield name
+
+
+class LimitForecast:
+    """One forecast. It changes the plans of its layout, which must serve no compilation."""
+
+    def __init__(self, layout: Layout, maps: Sequence[MapShape]) -> None:
+        self._layout = layout
+        self._maps = maps
+        self._actions = {DEPLOY: layout.app.start, **actions_of(layout.app)}
+        self._length_counts = {name: self._count_lengths(name) for name in self._actions}
+        self._paths: dict[str, TracedPaths] = {name: [] for name in self._actions}
+        self._untraced = {name: list(range(count)) for name, count in self._length_counts.items()}
+        """For each action, the values of `Layout.length_rank` that are left."""
+
+    def run(self) -> None:
+        """Raise `InvalidInput` or `TooLarge` for the first limit that the class exceeds."""
+        # The budget may run out, so the likeliest causes come first.
+        suspects = filter(self._may_approach_limit, self._actions)
+        for name in sorted(suspects, key=self._length_counts.__getitem__, reverse=True):
+            while self._untraced[name] and not list_successful_calls(self._paths[name]):
+                self._trace_next_length(name)  # a rule may reject the longest lists
+        if self._may_exceed_totals():
+            for name, ranks in self._untraced.items():
+                while ranks:
+                    self._trace_next_length(name)
+            self._check_totals(is_short=self._has_journal())
+
+    def _may_approach_limit(self, action: str) -> bool:
+        """Return False for an action that only computes. Those are slow to trace, and they fit."""
+        code = self._layout.code
+        if self._length_counts[action] > 1 or self._layout.forms or code.has_dynamic_lookup:
+            return True
+        limited_names = _LIMITED_OPERATIONS | {shape.name for shape in self._maps}
+        functions = code.find_called_functions("start" if action == DEPLOY else action, "before")
+        trees = map(source.parse_function, functions)
+        return any(tree is None or limited_names.intersection(_iter_names(tree)) for tree in trees)
+
+    def _count_lengths(self, action: str) -> int:
+        hints = [hint for _, hint in parameters(self._actions[action], self._layout.app)]
+        return max((len(hint.lengths) for hint in hints if isinstance(hint, ListType)), default=1)
+
+    def _trace_next_length(self, action: str) -> None:
+        self._layout.length_rank = self._untraced[action].pop(0)
+        self._paths[action] += self._trace_method(action)
+        self._check_totals(is_short=True)  # an action that is not traced yet may emit events
+
+    def _trace_method(self, name: str) -> TracedPaths:
+        """Trace a method merged. If that fails, search as the compiler does, and raise as it."""
+        layout = self._layout
+        paths: TracedPaths = []
+        branches.enable_merging(layout, name)
+        try:
+            paths = branches.find_execution_paths(layout, name, trial=True)
+            self._check_calls(name, list_successful_calls(paths))
+        except InvalidInput:
+            del plans_by_layout[layout][name]
+            if paths and self._exceeds_limit_if_forked(name, list_successful_calls(paths)[0]):
+                raise
+            if branches.must_merge(layout, name):
+                raise
+        else:
+            return paths
+        paths = branches.find_execution_paths(layout, name, trial=True)
+        self._check_calls(name, list_successful_calls(paths))
+        return paths
+
+    def _exceeds_limit_if_forked(self, name: str, merged_call: TracedCall) -> bool:
+        """Try one forked path. That usually confirms an error, and saves tracing all others."""
+        if self._layout.enums or merged_call.answered:
+            return False  # such a method never forks, or has a search for its number of escrows
+        call = TracedCall(self._layout, branches.Trial(), trial=True)
+        try:
+            call.run(name)
+        except Exception:  # noqa: BLE001 -- the compiler's search tells what the app's error means
+            return False
+        try:
+            self._check_calls(name, [call])
+        except InvalidInput:
+            return True
+        return False
+
+    def _check_calls(self, name: str, calls: Sequence[TracedCall]) -> None:
+        """Raise `InvalidInput` if one call of an action writes, pays or opens too much."""
+        runs = [(f"{place(self._actions[name])}: {name}", call.recorder) for call in calls]
+        build_journal(self._maps, runs, len(self._layout.kinds[0].fields))
+        limits.check_execution_paths(self._layout.app, self._actions, {name: calls})
+
+    def _check_totals(self, *, is_short: bool) -> None:
+        app = self._layout.app
+        size_bounds.check_trial_sizes(app, self._actions, self._paths, is_short=is_short)
+        if not any(self._untraced.values()):  # the error states the number of paths
+            runs = {name: list_successful_calls(paths) for name, paths in self._paths.items()}
+            try:
+                limits.check_execution_paths(app, self._actions, runs)
+            except InvalidInput as error:
+                # The compiler's attempt has counted one length only. This type makes it retry.
+                raise TooLarge(*error.args, hint=error.hint) from None
+
+    def _may_exceed_totals(self) -> bool:
+        """Return whether the class would exceed a limit if all lists were the longest."""
+        assumed_paths: TracedPaths = []
+        for name, paths in self._paths.items():
+            assumed_paths += paths * (1 + len(self._untraced[name]))
+        size = size_bounds.bound_size(assumed_paths)
+        excess = size_bounds.describe_excess(size, is_short=self._has_journal())
+        skipped_count = sum(not paths for paths in self._paths.values())
+        path_count = len(list_successful_calls(assumed_paths)) + skipped_count
+        return bool(excess) or path_count > MAX_ACTIONS
+
+    def _has_journal(self) -> bool:
+        calls = (call for paths in self._paths.values() for call in list_successful_calls(paths))
+        return bool(self._maps) or any(call.recorder.entries for call in calls)
