@@ -33,6 +33,10 @@ from grail.display import Cell, Table
 from grail.display.progress import show_waiting_line
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect, Unsatisfied
 from grail.protocol.charms.bundle import Bundle
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+)
 from grail.runtime.copying import Immutable
 from grail.runtime.old_names import old_names
 from grail.storage.sdk_files import has_changed_since_import
@@ -444,7 +448,7 @@ def assemble_app(
 
 def manifest_name(app: type, seed: bytes = DEVNET_SETUP) -> str:
     """Return an app's cache key: a hash of all sources, or "" for an app outside `grail.apps`."""
-    if not app.__module__.startswith("grail.apps."):
+    if find_origin(app.__module__) is not Origin.SHIPPED_APP:
         return ""
     app_key = f"{app.__module__}.{app.__qualname__}\0".encode() + seed
     return f"{hashlib.sha256(compiler_digest() + app_key).hexdigest()}.app"
@@ -474,7 +478,11 @@ def _list_compiler_sources() -> Sequence[Path]:
     sources = {path for folder in folders for path in (PACKAGE / folder).rglob("*.py")}
     # The compiler never imports the audit, so an edit of the audit keeps the cached circuits.
     audit_sources = set((PACKAGE / "contract/audit").rglob("*.py"))
-    return (PACKAGE / "codec.py", *sorted(sources - audit_sources))
+    return (
+        PACKAGE / "codec.py",
+        PACKAGE / "runtime/code_origin.py",
+        *sorted(sources - audit_sources),
+    )
 
 
 @cache

@@ -31,6 +31,10 @@ from grail.contract.watching.stand_ins import preserve_random_state
 from grail.display import Listed
 from grail.display.progress import showing
 from grail.errors import GrailError, InvalidInput, TooLarge
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+)
 from grail.simulation.world import Deployed, World
 
 Row = tuple[str, str, str]
@@ -88,7 +92,7 @@ def warn_if_undeployable(app: Deployed) -> None:
         (name, *method.parameters.items()) for name, method in app.outline.methods.items()
     ]
     version = rules.app.__qualname__, rules.code, *parameters
-    if version in _checked_versions or rules.app.__module__.startswith("grail.apps."):
+    if version in _checked_versions or find_origin(rules.app.__module__) is Origin.SHIPPED_APP:
         return
     _checked_versions.add(version)
     for plain in (app.plain, *app.plain.children.values()):

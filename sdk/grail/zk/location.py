@@ -19,14 +19,14 @@ from typing import Any, NoReturn
 
 from grail.errors import RefusalKind, Unsatisfied, escaped
 from grail.native import R
+from grail.runtime.code_origin import (
+    LANGUAGE,
+    find_origin,
+)
 from grail.zk.refusal_kinds import classify_rule_message, is_overdraft_message, is_shift_message
 
-# the last has methods of lists
-_LANGUAGE_MODULES = (
-    "grail.zk.",
-    "grail.contract.",
-    "collections.abc",
-)
+_STANDARD_HELPERS = frozenset({"collections.abc", "copy", "enum"})
+"""Standard modules that run as a part of the language. The first has methods of lists."""
 
 _OVERDRAFT_HINT = "insufficient balance: the call takes more out of the app than the app holds"
 
@@ -78,7 +78,7 @@ def raised_at(error: BaseException) -> tuple[str, int]:
 def is_language_frame(frame: FrameType) -> bool:
     """Return whether a frame belongs to the SDK's language, and not to an app."""
     name: str = frame.f_globals.get("__name__", "")
-    return name.startswith(_LANGUAGE_MODULES) or name in {"copy", "enum"}
+    return find_origin(name) in LANGUAGE or name in _STANDARD_HELPERS
 
 
 def place(file: str, line: int) -> str:

@@ -36,6 +36,11 @@ from grail.contract.list_fields import Cells
 from grail.contract.merging.numbers import Masked, Mixed
 from grail.contract.merging.plan import Origins
 from grail.contract.values import Condition, Id, Number, Signed, Token
+from grail.runtime.code_origin import (
+    LANGUAGE,
+    Origin,
+    find_origin,
+)
 from grail.zk.circuit import Field
 
 Contents = dict[Any, Any]
@@ -50,7 +55,7 @@ _ATOMIC_TYPES = (
     *(ModuleType, Enum, Fraction, Decimal, Condition, Id),
 )
 _MAY_HIDE_STATE = frozenset, type, ModuleType, Enum
-_SDK_PREFIXES = "grail.contract.", "grail.zk.", "grail.protocol."
+_SDK_ORIGINS = *LANGUAGE, Origin.PROTOCOL
 _IMMUTABLE_TYPE = 1 << 8
 """The flag of a class that is written in C."""
 
@@ -218,7 +223,7 @@ def _get_immutable_referents(value: Any) -> Iterable[object] | None:
     if isinstance(value, Unmergeable):
         return value.unwrap_value()[:1]
     if isinstance(value, FunctionType):
-        is_sdk_function = (value.__module__ or "").startswith(_SDK_PREFIXES)
+        is_sdk_function = find_origin(value.__module__) in _SDK_ORIGINS
         return () if is_sdk_function else (value.__closure__, value.__defaults__)
     if isinstance(value, MethodType | BuiltinFunctionType):
         return [value.__self__]
@@ -229,7 +234,7 @@ def _get_immutable_referents(value: Any) -> Iterable[object] | None:
         return [value.func, *value.args, *value.keywords.values()]
     if isinstance(value, Cells | Units | TrackedAttributes) or is_unrounded_quotient(value):
         return None
-    if type(value).__module__.startswith(_SDK_PREFIXES) and not isinstance(value, set):
+    if find_origin(type(value).__module__) in _SDK_ORIGINS and not isinstance(value, set):
         return ()
     if isinstance(value, tuple):
         return value
@@ -250,7 +255,7 @@ def _adds_no_state(class_: type) -> bool:
 
 def belongs_to_sdk(value: object) -> bool:
     """Return whether this is `tx`, a number or the like, whose attributes no state saves."""
-    return type(value).__module__.startswith(_SDK_PREFIXES)
+    return find_origin(type(value).__module__) in _SDK_ORIGINS
 
 
 def is_opaque(value: object) -> bool:

@@ -19,6 +19,9 @@ from grail.contract.language.running import NeedsValue
 from grail.contract.values import Number
 from grail.display.user_input import nearest
 from grail.errors import InvalidInput
+from grail.runtime.code_origin import (
+    is_compiler_class,
+)
 from grail.zk import location
 
 _TIME_HINT = "an app counts time in blocks: write tx.height"
@@ -104,7 +107,7 @@ def _diagnose_error(error: Exception) -> tuple[str, str]:
 
 
 def _is_app_value(value: object) -> bool:
-    return any(base.__module__.startswith("grail.contract.") for base in type(value).__mro__)
+    return any(is_compiler_class(base) for base in type(value).__mro__)
 
 
 def _diagnose_missing_attribute(owner: object, name: str) -> tuple[str, str]:
