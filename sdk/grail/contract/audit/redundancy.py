@@ -72,7 +72,7 @@ class RedundancyFinder:
             reason = ""
             if not self._has_valid_difference(mutant, extremes):
                 reason = (
-                    self._find_later_check(mutant, samples)
+                    self._find_later_check(mutation, mutant, samples)
                     or self._explain_idle_comparison(mutation, accepted)
                     or self._find_stricter_rule(rule, mutation)
                 )
@@ -136,9 +136,11 @@ class RedundancyFinder:
         failure = self._search.checker.find_failure(self._chain, state, StepInput(None), result)
         return failure is None or failure.raised
 
-    def _find_later_check(self, mutant: AuditChain, samples: Iterable[Sample]) -> str:
+    def _find_later_check(self, mutation: Mutation, mutant: AuditChain, samples: Iterable[Sample]) -> str:
         """Name the line that rejects the calls which the rule has rejected, if there are any."""
-        previous = self._create_mutant(*self._removed)
+        # Without its redundant sides, `tx.require((a > 0) & (b > 0))` would reject nothing.
+        parts = set(ast.walk(mutation.old)) - {mutation.old}
+        previous = self._create_mutant(*(each for each in self._removed if each.old not in parts))
         for step, state in samples:
             first = find_rejection(previous, state, step)
             later = first and find_rejection(mutant, state, step)
