@@ -200,10 +200,15 @@ class Market(grail.PooledApp):
             tx.require(price.at >= self.seen_at[i], "a newer price was used")
             self.seen_at[i] = price.at
             is_accepted = self._record_price(i, price)
-            higher = where(price.value > self.last_price[i], price.value, self.last_price[i])
+            ceiling = self._compute_ceiling(price.value, self.last_price[i])
             low.append(where(is_accepted, price.value, 0))
-            high.append(where(is_accepted, price.value, higher * FAR))
+            high.append(where(is_accepted, price.value, ceiling))
         return Prices(low, high)
+
+    @staticmethod
+    def _compute_ceiling(suspect: U64, last: U64) -> U128:
+        """The highest price that a suspect one may stand for."""
+        return where(suspect > last, suspect, last) * FAR
 
     def _record_price(self, i: int, price: Price) -> bool:
         """Store a price unless it is suspect, and return whether it was stored."""
@@ -317,6 +322,19 @@ class Market(grail.PooledApp):
         )
 
     @grail.invariant
+    def strangers_gain_nothing(self, step: Step) -> bool:
+        """An account pays only its owner for nothing in return, except for a liquidator's bonus."""
+        if step.action in {"withdraw", "withdraw_without_debt", "borrow"}:
+            return bool(step.sender == step.args.account.owner)
+        flows = step.flows(step.sender)
+        if step.action != "liquidate":
+            return max(flows) <= 0
+        # If debt and collateral are the same token, the bonus is all that changes hands.
+        i = self.reserves.index(step.args.token)
+        repaid = (step.before.borrowed[i] - self.borrowed[i]) * self.borrow_index[i] // RAY + 1
+        return bool(min(flows) < 0 or max(flows) * 100 <= repaid * (BONUS - 100))
+
+    @grail.invariant
     def prices_move_in_steps(self, step: Step) -> bool:
         """A price is stored if it is near the last one, or near a suspect one of a week ago."""
         if step.action not in {"withdraw", "borrow", "liquidate"}:
@@ -349,6 +367,29 @@ class Market(grail.PooledApp):
             pairs = zip(self.reserves[1:], self.suspect_until, strict=True)
             return all(until == 0 for token, until in pairs if token == step.args.token)
         return step.action != "borrow" or sum(self.suspect_until) == 0
+
+    @grail.invariant
+    def suspect_prices_are_not_trusted(self, step: Step) -> bool:
+        """No liquidation trades at a suspect price, and a withdrawal assumes the worst one."""
+        if step.action == "liquidate":
+            traded = step.args.token, step.args.collateral
+            pairs = zip(self.reserves[1:], self.suspect_until, strict=True)
+            return all(until == 0 for token, until in pairs if token in traded)
+        if step.action != "withdraw":
+            return True
+        args = step.args
+        [now] = [each for each in step.coins(self.Account) if each.serial == args.account.serial]
+        trusted_prices = [10**8]
+        suspect_debt = 0
+        for i, price in enumerate((args.price1, args.price2)):
+            trusted_prices.append(0 if self.suspect_until[i] else price.value)
+            if self.suspect_until[i]:
+                worst_price = FAR * max(price.value, self.last_price[i])
+                # Random calls seldom owe a suspect token, so the bound is also checked directly.
+                if self._compute_ceiling(price.value, self.last_price[i]) < worst_price:
+                    return False
+                suspect_debt += worst_price * now.borrowed[i + 1] * self.borrow_index[i + 1] * 100
+        return _room(self, now, trusted_prices, BORROW) >= suspect_debt
 
     @grail.invariant
     def prices_are_fresh(self, step: Step) -> bool:

@@ -8,8 +8,6 @@ import grail
 NO_PROMISE_NEEDS = {
     # An argument of `start`, which no invariant can see.
     "average_price_lender": ["self.min_debt = min_debt"],
-    # The search finds no call after so deep a fall. test_added_guards.py makes one.
-    "lending_market": ["other <= price * factor"],
 }
 
 
