@@ -38,6 +38,8 @@ class Club(grail.PooledApp):
         credit = self.credit
         assert read_credit(credit, who=who) == credit[who][1]
         assert (who in self.members) == bool(step.action)
+        assert (who in credit) == bool(credit[who]) == bool(step.action)
+        assert len(self.members) == len(credit) >= len(step.before.members)
         for card in step.opened(self.Card):
             assert step.allows(who, "leave", card=card)
         if step.action == "leave":
@@ -60,6 +62,49 @@ def test_a_new_users_calls_do_not_grow_with_the_users():
     count_function_calls(range(1, 5))  # fills the caches
     few = count_function_calls(range(5, 10))
     assert count_function_calls(range(10, 200)) < few + 100
+
+
+class Registry(grail.PooledApp):
+    amounts: Map[U64, Map[U64, U64]] = Map()
+    groups: Map[U64, Set[U64]] = Map()
+    flags: Set[U64] = Set()
+
+    @action
+    def put(self, tx, outer: U64, inner: U64):  # noqa: ARG002
+        self.amounts[outer][inner] = inner
+        self.groups[outer].add(inner)
+        self.flags.add(inner)
+
+    @action
+    def drop(self, tx, outer: U64, inner: U64):  # noqa: ARG002
+        self.amounts[outer].pop(inner, 0)
+        self.groups[outer].discard(inner)
+        self.flags.discard(inner)
+
+    @invariant
+    def counts_match_the_entries(self, step):
+        for app in self, step.before:
+            counted = measure_registry(app)
+            _ = [*app.amounts, *app.groups, *app.flags]  # from now on, they are decoded
+            assert measure_registry(app) == counted
+
+
+def measure_registry(app):
+    keys = range(3)
+    return (
+        [len(app.amounts), len(app.groups), len(app.flags)],
+        [(key in app.amounts, key in app.groups) for key in keys],
+        [(len(app.amounts[key]), len(app.groups[key])) for key in keys],
+    )
+
+
+def test_sizes_that_are_counted_equal_those_of_the_decoded_maps():
+    alice = grail.simulate(invariants=True).wallet("alice")
+    registry = alice.deploy(Registry)
+    random = Random(0)
+    for _ in range(80):
+        change = random.choice((registry.put, registry.drop))
+        alice.use(change(random.randrange(3), random.randrange(2)))
 
 
 def test_layers_act_as_a_dict_and_leave_earlier_versions_unchanged():

@@ -10,7 +10,9 @@ from typing import Any, Self
 from grail.contract.audit.view_values import is_optional_type
 from grail.contract.maps.declared import Declared
 from grail.contract.maps.journal import Numbers
+from grail.contract.plain.map_sizes import MapSizes
 from grail.contract.plain.maps import Content
+from grail.contract.plain.stored import Snapshot
 
 Decode = Callable[[Any, int], Any]
 """Converts a stored number of the given type."""
@@ -70,6 +72,12 @@ class MapDecoder:
     def has_inner_maps(self, level: int) -> bool:
         """Return whether a level's values are maps or sets."""
         return self._bounds[level + 1] < len(self.declared.keys)
+
+    def measure_sizes(self) -> MapSizes | None:
+        """Return the sizes of a simulation's map, unless an invariant may have edited it."""
+        if self.is_decoded or not isinstance(self.content, Snapshot):
+            return None
+        return self.content.measure_sizes(self.declared.shape)
 
     def decode_key(self, level: int, key: Numbers) -> object:
         """Return a level's part of a stored key."""
@@ -170,6 +178,9 @@ class LazyEntries:
         return key if stored is None else self._decoder.decode_key(self._level, stored)
 
     def __contains__(self, key: object) -> bool:
+        if self._is_nested and (sizes := self._decoder.measure_sizes()):
+            prefix = self._encode_key(key)
+            return prefix is not None and sizes.count_stored_keys(prefix) > 0
         if self._decoder.is_decoded or self._is_nested:
             return key in self._entries or self._normalize_key(key) in self._entries
         row = self._decoder.content.get(self._encode_key(key) or ())
@@ -187,7 +198,8 @@ class LazyEntries:
         is_flat = not self._level and not self._is_nested
         if is_flat and not decoder.is_decoded and not decoder.declared.shape.is_set:
             return len(decoder.content)
-        return len(self._entries)  # a set also stores the keys that it has lost
+        sizes = decoder.measure_sizes()  # a set also stores the keys that it has lost
+        return sizes.get_length(self._prefix) if sizes else len(self._entries)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):

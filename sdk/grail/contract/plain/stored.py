@@ -8,7 +8,8 @@ from itertools import islice
 from typing import Any
 from weakref import ref
 
-from grail.contract.maps.journal import Numbers
+from grail.contract.maps.journal import MapShape, Numbers
+from grail.contract.plain.map_sizes import MapSizes
 
 Content = Mapping[Numbers, Numbers]
 """The entries of a map, in the numbers that a chain stores. A set's value is 1, or 0 if removed.
@@ -36,12 +37,13 @@ class _UndoLog(list[tuple[Numbers, Numbers | None]]):
 
 
 class Stored(dict[Numbers, Numbers]):
-    """The entries of a map that many calls use. It keeps its keys sorted once a call needs that.
+    """The entries of a map that many calls use. It keeps its order and sizes once they are read.
 
     Only `write` may change it.
     """
 
     _sorted: list[Numbers] | None = None
+    _sizes: MapSizes | None = None
     _undo: ref[_UndoLog] | None = None
 
     def sorted_keys(self) -> Sequence[Numbers]:
@@ -50,10 +52,23 @@ class Stored(dict[Numbers, Numbers]):
             self._sorted = sorted(self)
         return self._sorted
 
+    def measure_sizes(self, shape: MapShape) -> MapSizes:
+        """Return the sizes of the map and its inner maps. Only the first call reads all entries."""
+        if self._sizes is None:
+            sizes = MapSizes(shape)
+            for key, values in self.items():
+                sizes.record_write(key, None, values)
+            self._sizes = sizes
+        return self._sizes
+
     def write(self, writes: Content) -> None:
         """Store what a call has written. After an interrupt, a second call completes the first."""
         if self._undo is not None:
             self._record_undo(writes)
+        if (sizes := self._sizes) is not None:
+            self._sizes = None
+            for key, values in writes.items():
+                sizes.record_write(key, self.get(key), values)
         if (keys := self._sorted) is not None:
             self._sorted = None
             for key, values in writes.items():
@@ -67,6 +82,7 @@ class Stored(dict[Numbers, Numbers]):
             else:
                 self.pop(key, None)
         self._sorted = keys
+        self._sizes = sizes
 
     def open_undo_log(self) -> _UndoLog:
         """Return the log of the writes to come. It is kept only while a snapshot refers to it."""
@@ -134,6 +150,14 @@ class Snapshot(Mapping[Numbers, Numbers]):
         if self._sorted is None:
             self._sorted = sorted(self)
         return self._sorted
+
+    def measure_sizes(self, shape: MapShape) -> MapSizes:
+        """Return the sizes of the map and its inner maps. They are valid until the next write."""
+        entries = self._log.entries
+        sizes = MapSizes(shape, entries.measure_sizes(shape))
+        for key, values in self._refresh_overrides().items():
+            sizes.record_write(key, entries.get(key), values)
+        return sizes
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Stored, ({**self},)
