@@ -35,10 +35,13 @@ from grail.verification.paths import Unreadable, explore, require_fact
 from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.steps import SymbolicStep, translate_invariant
+from grail.verification.steps import SymbolicStep, list_invariant_paths, translate_invariant
 
 MAX_QUERIES = 150
 """The budget of solver queries for one invariant, with an effort of 1."""
+
+MAX_BRANCH_QUERIES = 20
+"""The budget for reaching the branches of one invariant, with an effort of 1."""
 
 HARD = 15
 """The cost, in queries, of one that the solver does not refute."""
@@ -213,6 +216,24 @@ def solve_counterexamples(
                     budget -= 1
                 if budget < 0:
                     return
+
+
+def solve_branches(proof: Induction, name: str, depth: int) -> Iterator[list[StepInput]]:
+    """Yield sequences of at most `depth` steps that take different paths through an invariant."""
+    budget = MAX_BRANCH_QUERIES * proof.effort
+    readable = [action for action in proof.actions if action not in proof.unreadable]
+    for order in islice(_iter_action_sequences(readable, [*readable, WAITING], depth), budget):
+        with suppress(Unreadable, OverflowError, RecursionError):
+            for path, (calls, step) in explore(partial(_run_sequence, proof, order)):
+                for branch in list_invariant_paths(proof.model, name, step, path.known):
+                    answer = solver.solve([*path.facts, *branch.facts])
+                    if answer.example is not None:
+                        with suppress(InvalidInput, ValueError):  # such as an invalid string
+                            yield list(_concretize_steps(calls, step, answer.example))
+                    budget -= 1
+                    has_given_up = answer.example is None and not answer.is_impossible
+                    if has_given_up or not budget:
+                        return
 
 
 def solve_deploys(proof: Induction) -> Iterator[StepInput]:

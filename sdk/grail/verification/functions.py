@@ -15,6 +15,7 @@ from typing import Any
 
 from grail.contract import values
 from grail.contract.audit.vacuity.names import ActionName
+from grail.contract.audit.wording import Reworded
 from grail.contract.bytes32.traced import Bytes32
 from grail.contract.functions import fixed_point, hashing, text_length
 from grail.contract.language.texts import MAX_LONG_TEXT
@@ -211,7 +212,7 @@ def _iter_hash_elements(part: Any) -> Iterator[tuple[str, Term]]:
     elif part.type is Bytes32:
         yield from (("", half(part.term, t.integer(1 << 128))) for half in (t.div, t.mod))
     elif hasattr(part.type, "SIZE"):
-        raise Unreadable("the hash of a long text")
+        raise Unreadable(Reworded("the hash of a long text", "the hash of a long string"))
     else:
         type_name = part.type.__name__ if part.type in {values.Owner, values.Token} else ""
         yield type_name, part.term

@@ -12,6 +12,7 @@ from functools import cache, cached_property, lru_cache
 from typing import NamedTuple
 
 from grail.contract import branches
+from grail.contract.audit.wording import Reworded
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.held import actions_of
 from grail.errors import InvalidInput
@@ -33,7 +34,10 @@ HEIGHT = t.variable("tx.height", HEIGHTS)
 BLOCKS = t.variable("step.blocks", HEIGHTS)
 
 GAVE_UP = "the solver gave up"
-FAILS = "it fails from a state that the proved invariants allow"
+FAILS = Reworded(
+    "it fails from a state that the proved invariants allow",
+    "the proof fails for a state that may be unreachable",
+)
 
 MAX_GOALS = 64
 

@@ -15,6 +15,7 @@ from typing import Any, NewType, NoReturn
 
 from grail.contract import source
 from grail.contract.audit.vacuity.names import ActionName
+from grail.contract.audit.wording import Reworded
 from grail.verification import functions, loops, objects, operators, paths, reach, stored
 from grail.verification.coins import SymbolicListField
 from grail.verification.containers import SymbolicDict, as_container, build_dict, build_set
@@ -125,7 +126,7 @@ def _build_opaque_string(parts: Sequence[object]) -> Modelled:
         if isinstance(part, Num):
             part.in_doubt = True
         elif type(part) not in {Cond, SymbolicId, Modelled} and not is_constant(part):
-            raise Unreadable("this value in a text")
+            raise Unreadable(Reworded("this value in a text", "this value in a string"))
     return Modelled()
 
 

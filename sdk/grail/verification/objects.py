@@ -15,6 +15,7 @@ from typing import Any
 from grail.contract import source
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.views import View
+from grail.contract.audit.wording import Reworded
 from grail.contract.held import check_assignable
 from grail.contract.plain.coins import PlainPool
 from grail.contract.reflection.dataclass_defaults import is_missing
@@ -91,7 +92,12 @@ def _call_from_invariant(call: Caller, /, *args: object, **kwargs: object) -> An
         current().owned.pop(id(sequence), None)
     result = call(*args, **kwargs)
     if any(map(_is_text, arguments)) and any(map(_is_text, _flatten_values(result))):
-        raise Unreadable("a text that a method may hand back as one of the app")
+        raise Unreadable(
+            Reworded(
+                "a text that a method may hand back as one of the app",
+                "a string that a method may return as a runtime value",
+            )
+        )
     return as_plain(result)
 
 

@@ -8,6 +8,7 @@ from enum import Enum, Flag
 from typing import Any
 
 from grail.contract.audit.vacuity.names import ActionName
+from grail.contract.audit.wording import Reworded
 from grail.contract.held import SATS
 from grail.contract.values import NOBODY
 from grail.verification import loops, numbers
@@ -37,7 +38,7 @@ def plain_bool(test: Term) -> Cond | bool:
 def apply_binary(op: str, a: Any, b: Any, /) -> Any:
     """Apply an arithmetic or a bitwise operator."""
     if op == "mod" and isinstance(a, str | bytes) and isinstance(b, Enum):
-        raise Unreadable("the text of a member")
+        raise Unreadable(Reworded("the text of a member", "an enum member as a string"))
     if is_constant(a) and is_constant(b):
         try:
             return getattr(operator, op)(a, b)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from contextvars import ContextVar
 from typing import TypeVar
 
+from grail.contract.audit.wording import Reworded, fill_template
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 
@@ -23,7 +24,8 @@ class Unreadable(Exception):
     place = ""
 
     def __str__(self) -> str:
-        return f"{self.place}: cannot read {self.args[0]}".removeprefix(": ")
+        template = Reworded("{}cannot read {}", "{}verify does not support {}")
+        return fill_template(template, self.place and f"{self.place}: ", self.args[0])
 
 
 class Refused(Exception):
@@ -94,7 +96,12 @@ def explore(
         if not choices:
             return results
         choices[-1] = False
-    raise Unreadable(f"more than {MAX_PATHS:,} ways through the branches")
+    raise Unreadable(
+        Reworded(
+            f"more than {MAX_PATHS:,} ways through the branches",
+            f"more than {MAX_PATHS:,} execution paths",
+        )
+    )
 
 
 def count_step() -> int:

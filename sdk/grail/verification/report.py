@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from textwrap import indent
 from typing import Any
 
+from grail.contract.audit.wording import Reworded, drop_display_texts, get_display_text
 from grail.display import Cell, Html, Renderable, html_table, tag
 from grail.verification.program import Counterexample, Story
 
@@ -15,12 +16,17 @@ PROVED = "proved"
 BROKEN = "broken"
 NOT_DECIDED = "not decided"
 
+NO_ACTION = "the passing of blocks"
+
 _MARKS = {PROVED: "[ok]", BROKEN: "[FAIL]", NOT_DECIDED: "[?]"}
 """They tell the verdicts apart where there is no colour, as in a CI log."""
 
 ASSUMES = (
     "the class compiles, its circuits do what it does, and the operators check their proofs",
-    "the model of Python and the solver have no fault",
+    Reworded(
+        "the model of Python and the solver have no fault",
+        "the solver and our model of Python have no bugs",
+    ),
 )
 
 
@@ -53,11 +59,11 @@ class Verdict(Renderable):
         """Yield the lines that say why it is not proved."""
         steps: dict[str, list[str]] = {}
         for action, reason in () if self.story else self.actions.items():
-            steps.setdefault(reason, []).append(action or "waiting")
+            steps.setdefault(get_display_text(reason), []).append(action or NO_ACTION)
         for reason, names in steps.items():
             if reason != PROVED:
                 yield reason if len(steps) == 1 else f"{', '.join(names)}: {reason}"
-        yield from filter(None, [self.note])
+        yield from filter(None, [get_display_text(self.note)])
         texts = dict(zip(self.state, self._state_texts, strict=False))
         for name, number in self.state.items():
             yield f"  {name} = {texts.get(name, format(number, '_'))}"
@@ -82,10 +88,10 @@ class Verdict(Renderable):
         """Return plain values that can be written as JSON."""
         return {
             "verdict": self.verdict,
-            "actions": dict(self.actions),
+            "actions": drop_display_texts(dict(self.actions)),
             "story": self.story and str(self.story),
             "state": dict(self.state) or None,
-            "note": self.note or None,
+            "note": str(self.note) or None,
         }
 
 
@@ -128,7 +134,9 @@ class Verdicts(Renderable):
             return f"{self.app} has no @invariant, so nothing is proved. Its audit() proposes some"
         counts = Counter(each.verdict for each in self.promises.values())
         parts = (f"{counts[each]} {each}" for each in (PROVED, BROKEN, NOT_DECIDED) if counts[each])
-        unused = (f"no call of {each} was found to succeed" for each in self.unused)
+        unused = (
+            f"no successful call of {each} was found, so no proof covers it" for each in self.unused
+        )
         return "\n".join((f"{self.app}'s invariants: {', '.join(parts)}", *unused))
 
     def _head(self) -> Sequence[str]:
@@ -146,7 +154,7 @@ class Verdicts(Renderable):
 
     def _format_assumptions(self) -> list[str]:
         first = "A proof holds for all inputs and any number of calls. It assumes that"
-        lines = first, f"- {ASSUMES[0]};", f"- {ASSUMES[1]}."
+        lines = first, f"- {ASSUMES[0]};", f"- {get_display_text(ASSUMES[1])}."
         return ["\n".join(lines)] if len(self._list_unproved()) < len(self.promises) else []
 
     def __str__(self) -> str:
@@ -173,7 +181,7 @@ class Verdicts(Renderable):
             "promises": {name: each.as_dict() for name, each in self.promises.items()},
             "unused": list(self.unused),
             "samples": self.samples,
-            "assumes": list(ASSUMES),
+            "assumes": list(map(str, ASSUMES)),
             **({"warnings": list(self.warnings)} if self.warnings else {}),
             **({"skipped": list(self.skipped)} if self.skipped else {}),
         }

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -251,6 +252,19 @@ def _convert_event_value(value: object) -> Any:
     if type(value) not in {Num, Cond, SymbolicId, int, bool} and value is not NOBODY:
         raise Unreadable("this value of an event")
     return as_plain(numbers.number(value) if type(value) is int else value)
+
+
+def list_invariant_paths(
+    model: Model, invariant: str, step: SymbolicStep, known: Collection[Term]
+) -> list[paths.SymbolicPath]:
+    """Return each execution path of an invariant, as far as the model can follow it."""
+
+    def run() -> None:
+        paths.current().known.update(known)
+        with suppress(paths.Refused, paths.Unreadable), begin_run(model):
+            call(getattr(model.chain.app, invariant), step.attribute("after"), step)
+
+    return [path for path, _ in paths.explore(run, in_invariant=True)]
 
 
 def translate_invariant(

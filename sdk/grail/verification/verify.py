@@ -17,6 +17,7 @@ from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
+from grail.contract.audit.wording import Reworded, fill_template
 from grail.contract.call import DEPLOY, check_asserts
 from grail.contract.declarations.invariants import explain_skipped_invariants, has_invariant
 from grail.contract.held import Pooled, actions_of, attributes_of
@@ -31,7 +32,7 @@ from grail.verification.induction import FAILS, GAVE_UP, Induction, Outcome
 from grail.verification.model import Model
 from grail.verification.paths import Unreadable
 from grail.verification.program import build_counterexample
-from grail.verification.report import BROKEN, NOT_DECIDED, PROVED, Verdict, Verdicts
+from grail.verification.report import BROKEN, NO_ACTION, NOT_DECIDED, PROVED, Verdict, Verdicts
 from grail.verification.smt import solver
 
 SAMPLES = 12
@@ -39,6 +40,8 @@ SAMPLES = 12
 
 MAX_COUNTEREXAMPLES = 8
 """The number of sampled call sequences that are tried for one broken invariant."""
+
+_OUR_BUG = Reworded("a fault of Grail Pro", "a bug in Grail Pro")
 
 AcceptedCalls = Mapping[str, Sequence[tuple[SearchNode, StepInput]]]
 """The calls that have succeeded, by action."""
@@ -83,11 +86,11 @@ def verify(
     invariants = {
         invariant.name: invariant for invariant in list_invariants(app) if invariant.name in names
     }
+    checker = VacuityChecker(search.chain)
 
     def make_undecided_report(reason: str) -> Verdicts:
         steps = dict.fromkeys((DEPLOY, *actions_of(app), ""), reason)
         verdicts = {name: Verdict(name, NOT_DECIDED, steps) for name in names}
-        checker = VacuityChecker(search.chain)
         checker.observe_calls(search.accepted or sample_calls(search))
         warnings = ignored + issue_warnings(checker.list_doubts())
         return Verdicts(app.__name__, verdicts, warnings=warnings, skipped=skipped)
@@ -98,7 +101,9 @@ def verify(
             proof = Induction(Model(chain), names, effort)
             accepted = sample_calls(search)
             count = check_model(proof, invariants, accepted)
-        except (Unreadable, samples.ModelMismatch) as error:
+        except samples.ModelMismatch as error:
+            return make_undecided_report(error.args[0])
+        except Unreadable as error:
             return make_undecided_report(str(error))
         violations = _find_violations(chain, invariants, accepted)
         outcomes = proof.prove(step)
@@ -107,25 +112,30 @@ def verify(
             step(name)
             if violations[name] and not any(outcomes[name].values()):
                 return make_undecided_report(
-                    f"a fault of Grail Pro: a sample call contradicts a proof of {name}"
+                    fill_template("{}: a sample call contradicts a proof of {}", _OUR_BUG, name)
                 )
             verdicts[name] = _decide_verdict(
-                proof, invariants[name], outcomes[name], violations[name], depth
+                proof, invariants[name], outcomes[name], violations[name], depth, checker=checker
             )
         unsampled = [action for action in proof.actions if not accepted.get(action)]
         if not accepted:
             unsampled.append(DEPLOY)
         unused = tuple(action for action in unsampled if not proof.can_succeed(action))
-    warnings = ignored + _check_vacuity(search, proof)
+        checker.observe_calls(accepted)
+    warnings = ignored + _check_vacuity(checker, proof, depth)
     return Verdicts(app.__name__, verdicts, unused, count, warnings, skipped)
 
 
-def _check_vacuity(search: Search, proof: Induction) -> tuple[str, ...]:
+def _check_vacuity(checker: VacuityChecker, proof: Induction, depth: int) -> tuple[str, ...]:
     """Warn of invariants that check less than they seem to, and return the messages."""
-    checker = VacuityChecker(search.chain)
-    checker.observe_calls(search.accepted)
-    if not search.chain.plain.uses_others:  # the solver cannot deploy those
+    if not proof.model.chain.plain.uses_others:  # the solver cannot deploy those
         checker.observe_deploys(counterexamples.solve_deploys(proof))
+        # An author's own test may reach a branch that random calls miss.
+        for name in checker.list_partly_run_invariants():
+            for steps in counterexamples.solve_branches(proof, name, depth):
+                checker.observe_sequence(steps)
+                if name not in checker.list_partly_run_invariants():
+                    break
     for name, used in proof.model.used_names.items():
         checker.add_names(name, used)
     return issue_warnings(checker.list_doubts())
@@ -174,7 +184,9 @@ def check_model(
         except StepRejected:  # the call needs a payment by another app
             continue
         except samples.ModelMismatch as error:
-            message = f"a fault of Grail Pro in a sample of {call.action or 'waiting'}: {error}"
+            message = fill_template(
+                "{} in a sample of {}: {}", _OUR_BUG, call.action or "waiting", str(error)
+            )
             raise samples.ModelMismatch(message) from None
         count += call.action not in proof.unreadable
     return count
@@ -201,6 +213,8 @@ def _decide_verdict(
     outcome: Outcome,
     violations: Sequence[list[StepInput]],
     depth: int,
+    *,
+    checker: VacuityChecker,
 ) -> Verdict:
     actions = {action: failure.reason if failure else PROVED for action, failure in outcome.items()}
     if not any(outcome.values()):
@@ -215,7 +229,7 @@ def _decide_verdict(
     failing = [action for action, why in actions.items() if depth and why in {FAILS, GAVE_UP}]
     solved = counterexamples.solve_counterexamples(proof, invariant.name, failing, depth)
     broken = _confirm_counterexample(
-        proof.model.chain, invariant, verdict, chained(violations, solved)
+        proof.model.chain, invariant, verdict, chained(violations, solved), checker
     )
     if broken is not None:
         return broken
@@ -231,13 +245,21 @@ def _add_failing_state(proof: Induction, verdict: Verdict, outcome: Outcome) -> 
             state = {name: value.number for name, value in values.items()}
             texts = tuple(value.text for value in values.values())
             hint = "if no calls lead here, add an invariant that excludes it"
-            note = f"{action or 'waiting'} fails as below; {hint}"
+            note = Reworded(
+                f"{action or 'waiting'} fails as below; {hint}",
+                f"{action or NO_ACTION} breaks it with the values below. "
+                "If the app cannot reach them, add an invariant that excludes them",
+            )
             return replace(verdict, state=state, note=note, _state_texts=texts)
     return verdict
 
 
 def _confirm_counterexample(
-    chain: AuditChain, invariant: Invariant, verdict: Verdict, candidates: Iterable[list[StepInput]]
+    chain: AuditChain,
+    invariant: Invariant,
+    verdict: Verdict,
+    candidates: Iterable[list[StepInput]],
+    checker: VacuityChecker,
 ) -> Verdict | None:
     """Return a verdict whose counterexample plain Python, and ideally a simulation, confirms."""
     confirmed = filter(
@@ -246,6 +268,7 @@ def _confirm_counterexample(
     )
     refused = None
     for steps in islice(confirmed, MAX_COUNTEREXAMPLES + 2):
+        checker.observe_sequence(steps)
         violation = counterexamples.find_violation(chain, invariant, steps)
         note = ""
         if violation:

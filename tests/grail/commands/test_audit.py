@@ -47,7 +47,7 @@ def test_a_changed_copy_without_its_rule_fails_with_a_story() -> None:
     assert done.returncode == 1
     assert (
         "Safe breaks an invariant: "
-        "Only the pool's owners take more out of the pool than they paid in" in done.stdout
+        "Only the app's owners take out more than they paid in" in done.stdout
     )
     assert "calls take(amount=" in done.stdout
 

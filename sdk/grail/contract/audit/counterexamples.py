@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from grail.contract.audit import collecting, losses
 from grail.contract.audit.messages import MessageArgument
@@ -23,10 +23,47 @@ from grail.contract.audit.steps import (
 )
 from grail.contract.audit.theft_code import TheftPlan
 from grail.contract.audit.violations import Violation
+from grail.contract.audit.wording import Reworded
 from grail.contract.maps.hashes import Note
 from grail.contract.parameters import format_keywords
 from grail.contract.secret import Secret
 from grail.display import amount
+
+
+class _Wording(NamedTuple):
+    """The phrases in which a step's line differs between JSON and a display."""
+
+    deployed: str
+    late: str
+    old: str
+    forged: str
+    untrusted_key: str
+    countable_units: tuple[str, ...]
+
+    def format_amount(self, number: int, unit: str) -> str:
+        is_singular = number == 1 and unit in self.countable_units
+        return amount(number, unit.removesuffix("s") if is_singular else unit)
+
+
+_RELEASED = _Wording(
+    deployed="before anybody uses it",
+    late=", with a height of {} ago",
+    old=" of {} ago",
+    forged="a stranger's {:,}",
+    untrusted_key="a strange key",
+    countable_units=(),
+)
+
+_DISPLAYED = _Wording(
+    deployed="at deployment, before any call",
+    late=", with tx.height {} behind the chain",
+    old=" ({} old)",
+    forged="{:,} from an untrusted oracle",
+    untrusted_key="an untrusted key",
+    countable_units=("sats", "shares", "blocks"),
+)
+
+_WORDINGS = _RELEASED, _DISPLAYED
 
 
 def format_violation(chain: AuditChain, violation: Violation) -> Iterator[str]:
@@ -48,7 +85,10 @@ def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
     when = "one transaction" if len(calls) == 1 else f"{len(calls)} transactions of one block"
     capital = f"a capital of {amount(plan.capital, unit)}" if plan.capital else "no capital"
     needs = f"a pool and {capital}" if plan.reserves else capital
-    yield f"with {needs}, zoe gains {amount(plan.profit, unit)} in {when}"
+    gain = f"zoe gains {amount(plan.profit, unit)} in {when}"
+    funds = f"{amount(plan.capital, unit)} of her own" if plan.capital else "no funds of her own"
+    market = " and another exchange for these tokens" if plan.reserves else ""
+    yield Reworded(f"with {needs}, {gain}", f"{gain}, using {funds}{market}")
     yield theft.cause
 
 
@@ -65,17 +105,27 @@ def format_loss(chain: AuditChain, loss: losses.Loss) -> tuple[str, ...]:
     last = loss.moves[-1]
     if loss.name == losses.REPEAT:
         return *lines, f"{last.step.sender} can repeat {last.step.action}, which pays each time"
-    gain = _format_flow(chain, last.result.state.net_flows[ZOE])
+    gain = _format_flow(chain, _DISPLAYED, last.result.state.net_flows[ZOE])
     return *lines, f"zoe, a new user, {gain} for nothing"
 
 
 def format_step(chain: AuditChain, step: StepInput, result: StepResult) -> str:
     """Describe a call and its payments, or the blocks that pass."""
+    return Reworded(*(_format_step(chain, words, step, result) for words in _WORDINGS))
+
+
+def summarize_step(chain: AuditChain, step: StepInput, result: StepResult) -> str:
+    """Describe a step's payments, or the step itself if it has none."""
+    flows = Reworded(*("; ".join(_format_flows(chain, words, step, result)) for words in _WORDINGS))
+    return flows or format_step(chain, step, result)
+
+
+def _format_step(chain: AuditChain, words: _Wording, step: StepInput, result: StepResult) -> str:
     if not step.action:
-        special = {0: "before anybody uses it", 1: "1 block passes"}
+        special = {0: words.deployed, 1: "1 block passes"}
         summary = special.get(step.blocks, f"{step.blocks:,} blocks pass")
         incoming = (
-            _format_amount(n, unit)
+            words.format_amount(n, unit)
             for n, unit in zip(step.incoming, chain.units, strict=False)
             if n
         )
@@ -84,73 +134,69 @@ def format_step(chain: AuditChain, step: StepInput, result: StepResult) -> str:
         assert result.other is not None
         chain = result.state.others[field].chain
         result = result.other
-    arguments = _format_arguments(chain, step)
-    late = f", with a height of {_format_amount(step.late, 'blocks')} ago" if step.late else ""
+    arguments = _format_arguments(chain, words, step)
+    late = words.late.format(words.format_amount(step.late, "blocks")) if step.late else ""
     if isinstance(step, CallWithoutPayments) and result.state.waiting:
         late += ", and leaves the waiting payments out"
     return "; ".join(
         [
             f"{step.sender} calls {step.action}({arguments}){late}",
-            *format_flows(chain, step, result),
+            *_format_flows(chain, words, step, result),
         ]
     )
 
 
-def _format_arguments(chain: AuditChain, step: StepInput) -> str:
-    values = {name: _format_value(chain, value) for name, value in step.args.items()}
+def _format_arguments(chain: AuditChain, words: _Wording, step: StepInput) -> str:
+    values = {name: _format_value(chain, words, value) for name, value in step.args.items()}
     action = step.action.rpartition(".")[2]  # `chain` is that of the called app
     return ", ".join(format_keywords(chain.get_parameter_groups(action), values))
 
 
-def format_flows(chain: AuditChain, step: StepInput, result: StepResult) -> list[str]:
+def _format_flows(
+    chain: AuditChain, words: _Wording, step: StepInput, result: StepResult
+) -> list[str]:
     """Describe what each person gets and pays in a step. The sender comes first."""
     names: dict[Any, Any] = {**chain.named, step.sender: step.sender}
     people = sorted(result.gets, key=lambda owner: owner != step.sender)
-    return [
-        f"{names.get(owner) or get_owner_name(owner)} {_format_flow(chain, result.gets[owner])}"
+    flows = {
+        owner: _format_flow(chain, words, result.gets[owner])
         for owner in people
         if any(result.gets[owner])
-    ]
+    }
+    return [f"{names.get(owner) or get_owner_name(owner)} {flow}" for owner, flow in flows.items()]
 
 
-def _format_flow(chain: AuditChain, numbers: Sequence[int]) -> str:
+def _format_flow(chain: AuditChain, words: _Wording, numbers: Sequence[int]) -> str:
     units = list(zip(numbers, chain.units, strict=True))
-    gets = " and ".join(_format_amount(number, unit) for number, unit in units if number > 0)
-    pays = " and ".join(_format_amount(-number, unit) for number, unit in units if number < 0)
+    gets = " and ".join(words.format_amount(number, unit) for number, unit in units if number > 0)
+    pays = " and ".join(words.format_amount(-number, unit) for number, unit in units if number < 0)
     if not gets:
         return f"pays {pays}"
     return f"gets {gets} for {pays}" if pays else f"gets {gets}"
 
 
-def _format_amount(number: int, unit: str) -> str:
-    is_singular = number == 1 and unit in {"sats", "shares", "blocks"}
-    return amount(number, unit.removesuffix("s") if is_singular else unit)
-
-
-def _format_value(chain: AuditChain, value: Value) -> str:
+def _format_value(chain: AuditChain, words: _Wording, value: Value) -> str:
     match value:
         case CoinRef(kind=kind, serial=serial):
             return f"{chain.layout.classes[kind].__name__} {serial}"
         case OtherCoinRef(field=field, ref=ref):
-            return f"{field}'s {_format_value(chain.others[field][0], ref)}"
+            return f"{field}'s {_format_value(chain.others[field][0], words, ref)}"
         case OtherDeployment(chain=other, step=step):
-            return f"{other.app.__name__}({_format_arguments(other, step)})"
+            return f"{other.app.__name__}({_format_arguments(other, words, step)})"
         case PriceArgument(value=price, age=age, key=key):
-            signed = "a stranger's " if key == UNTRUSTED_KEY else ""
-            return f"{signed}{price:,}" + (
-                f" of {_format_amount(age, 'blocks')} ago" if age else ""
-            )
+            text = words.forged.format(price) if key == UNTRUSTED_KEY else f"{price:,}"
+            return text + words.old.format(words.format_amount(age, "blocks")) if age else text
         case EscrowArgument(owner=owner, holds=holds, numbers=(_, *numbers)):
             units = [f"{n:,} {unit}" for n, unit in zip(holds, chain.units, strict=True) if n]
             who = f"{owner}, placed by {value.placed_by}" if value.placed_by else owner
             return f"({who}: {', '.join([*units, *(f'{number:,}' for number in numbers)])})"
         case MessageArgument(shape=shape, key=key):
             fields = ", ".join(
-                f"{name}={_format_value(chain, n)}" for name, n in value.fields.items()
+                f"{name}={_format_value(chain, words, n)}" for name, n in value.fields.items()
             )
             return (
                 f"{shape.name}({fields}) signed with "
-                f"{'a strange key' if key == UNTRUSTED_KEY else key}"
+                f"{words.untrusted_key if key == UNTRUSTED_KEY else key}"
             )
         case Secret(number=number):
             return f"the secret {number:,}"
@@ -159,7 +205,7 @@ def _format_value(chain: AuditChain, value: Value) -> str:
         case InitialEntries(text=text):
             return text
         case list():
-            return f"[{', '.join(_format_value(chain, item) for item in value)}]"
+            return f"[{', '.join(_format_value(chain, words, item) for item in value)}]"
         case tuple():
-            return f"({', '.join(_format_value(chain, item) for item in value)})"
+            return f"({', '.join(_format_value(chain, words, item) for item in value)})"
     return str(value) if isinstance(value, NamedId | bool) else f"{value:,}"

@@ -8,26 +8,21 @@ another call sequence.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from grail.contract.audit.boundaries import find_rejection
 from grail.contract.audit.invariant import has_worth_method
-from grail.contract.audit.leaves import NUMBER_TYPES
 from grail.contract.audit.named_values import ZOE
+from grail.contract.audit.redemptions import count_shares, generate_redemptions, redeem_shares
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     AuditState,
     SearchNode,
     StepInput,
-    StepRejected,
     StepResult,
-    Value,
     is_gain,
 )
-from grail.contract.held import actions_of
-from grail.contract.values import Owner
 
 
 @dataclass(frozen=True)
@@ -158,7 +153,7 @@ def _is_end_of_bought_role(flagged: FlaggedStep) -> bool:
 
 
 def _has_no_shareholder(flagged: FlaggedStep) -> bool:
-    return not _count_shares(flagged.chain, flagged.node.state) and flagged.is_entitled()
+    return not count_shares(flagged.chain, flagged.node.state) and flagged.is_entitled()
 
 
 def _is_reward_token(flagged: FlaggedStep) -> bool:
@@ -182,10 +177,10 @@ def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
     if has_worth_method(chain.app) or not flagged.is_entitled():
         return False
     states = flagged.node.state, flagged.result.state
-    supplies = [_count_shares(chain, state) for state in states]
-    for call in _generate_redemptions(chain):
-        before, after = (_redeem_shares(chain, state, call, min(supplies)) for state in states)
-        if before and after and (total := _redeem_shares(chain, states[1], call, supplies[1])):
+    supplies = [count_shares(chain, state) for state in states]
+    for call in generate_redemptions(chain):
+        before, after = (redeem_shares(chain, state, call, min(supplies)) for state in states)
+        if before and after and (total := redeem_shares(chain, states[1], call, supplies[1])):
             keeps_value = all(map(int.__le__, before, after))
             return keeps_value and _spares_locked_shares(chain, states[1], total)
     # A payout of 0 fails a redemption, so a fee from a nearly empty reserve cannot be measured.
@@ -197,7 +192,7 @@ def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
 def _spares_locked_shares(chain: AuditChain, state: AuditState, payout: Sequence[int]) -> bool:
     """Return whether the payout for all users' shares leaves the part of `locked_shares`."""
     locked = getattr(chain.app, "locked_shares", 0)
-    supply = _count_shares(chain, state)
+    supply = count_shares(chain, state)
     # ERC-4626 adds one virtual unit to the assets.
     return not locked or all(
         paid * (supply + locked) <= (held + 1) * supply
@@ -210,37 +205,6 @@ def _may_mint_to_owner(flagged: FlaggedStep) -> bool:
     return flagged.sender in flagged.owners or any(
         user in flagged.owners and gets[0] > 0 for user, gets in flagged.result.gets.items()
     )
-
-
-def _count_shares(chain: AuditChain, state: AuditState) -> int:
-    return state.pool.fields[chain.names[0].index("shares")]
-
-
-def _generate_redemptions(chain: AuditChain) -> Iterator[tuple[StepInput, str]]:
-    """Yield each call that may redeem shares, with the parameter for their number."""
-    for action in actions_of(chain.app):
-        types = chain.types_of(action)
-        numbers = [name for name, type_ in types.items() if type_ in NUMBER_TYPES]
-        # The other parameters are usually minimum amounts and a receiver.
-        arguments: dict[str, Value] = dict.fromkeys(numbers, 0)
-        arguments |= {name: ZOE for name, type_ in types.items() if type_ is Owner}
-        if len(arguments) == len(types):
-            for name in numbers:
-                yield StepInput(ZOE, action, arguments), name
-
-
-def _redeem_shares(
-    chain: AuditChain, state: AuditState, call: tuple[StepInput, str], shares: int
-) -> Sequence[int]:
-    """Return the tokens and sats that a holder gets for these shares; () if the call fails."""
-    step, parameter = call
-    with_holder = replace(state, net_flows={ZOE: (shares, *chain.zero_amounts[1:])})
-    with suppress(StepRejected):
-        result = chain.execute(replace(step, args={**step.args, parameter: shares}), with_holder)
-        minted, *payout = result.gets[ZOE]
-        if shares and minted == -shares and is_gain(payout):
-            return payout
-    return ()
 
 
 class Exemption(NamedTuple):

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import NamedTuple
-
 from grail.contract.audit import collecting, losses, thief
-from grail.contract.audit.invariant import NO_LOCK, Step, has_worth_method
-from grail.contract.audit.search import Search
-from grail.contract.audit.steps import is_gain
+from grail.contract.audit.invariant import NO_LOCK, has_worth_method
+from grail.contract.audit.wording import Reworded, fill_template
 from grail.contract.held import Pooled, is_invariant
 
-_WORTH = (
+_WORTH = Reworded(
+    "if the shares own more or less than the pool holds, as with loans or fees, return their total "
+    "from a method worth()",
     "If the shares own more or less than the app holds, as with loans or fees, return their total "
-    "from a method worth()."
+    "value from a method worth().",
+)
+
+_IF_INTENDED = Reworded("if {}, state when:", "If this is intended ({}), override the invariant.")
+
+_HOW_TO_OVERRIDE = Reworded(
+    "to replace this promise, write an @invariant {}",
+    "To do so, write an @invariant {}. It replaces the built-in check. Start from this one:",
 )
 
 _INTENTS = {
@@ -33,81 +38,11 @@ _INTENTS = {
 }
 
 
-class _Override(NamedTuple):
-    """A weaker invariant, which limits an effect to some actions."""
-
-    effect: str
-    has_effect: Callable[[Step], bool]
-    absence: str
-    """The code for `not has_effect(step)`."""
-
-
-_FREE_PAYOUT = _Override(
-    "pay a caller who pays nothing",
-    lambda step: is_gain(step.flows(step.sender)),
-    "min(step.flows(step.sender)) < 0 or max(step.flows(step.sender)) == 0",
-)
-
-_PAYOUT = _Override(
-    "pay their caller",
-    lambda step: max(step.flows(step.sender)) > 0,
-    "max(step.flows(step.sender)) <= 0",
-)
-
-_OVERRIDES = {
-    losses.UNPAID: _FREE_PAYOUT,
-    losses.PROFIT: _FREE_PAYOUT,
-    losses.REPEAT: _FREE_PAYOUT,
-    "owners_keep_the_pool": _PAYOUT,
-    "owners_keep_their_coins": _PAYOUT,
-    "owners_keep_their_role": _Override(
-        "change the owners",
-        lambda step: step.after.all_owners != step.before.all_owners,
-        "self.all_owners == step.before.all_owners",
-    ),
-    "shares_keep_their_worth": _Override(
-        "mint shares",
-        lambda step: step.after.shares > step.before.shares,
-        "self.shares <= step.before.shares",
-    ),
-}
-
-
 def list_intent_hints(app: type[Pooled], name: str) -> tuple[str, ...]:
     """Return the lines below the alarm of a built-in invariant. The app's own have none."""
     if is_invariant(getattr(app, name, None)):
         return ()
-    hints = (
-        f"If this is intended ({_INTENTS[name]}), override the invariant.",
-        f"To do so, write an @invariant {name}. Paste this one, and add your own limits:",
-    )
+    hints = fill_template(_IF_INTENDED, _INTENTS[name]), fill_template(_HOW_TO_OVERRIDE, name)
     if name == "shares_keep_their_worth" and not has_worth_method(app):
         return _WORTH, *hints
     return hints
-
-
-def write_declaration(search: Search, name: str) -> str:
-    """Return a method that overrides a built-in invariant, and allows the calls of this search."""
-    body = [f'"""Intended: {_INTENTS[name]}."""', "return True"]
-    if override := _OVERRIDES.get(name):
-        actions = [n for n in ("", *search.generator.actions) if _has_effect(search, n, override)]
-        body = [f'"""No actions {override.effect}."""']
-        if actions:
-            quoted = ", ".join(f'"{action}"' for action in actions)
-            body = [
-                f'"""Only these actions {override.effect}."""',
-                f"if step.action in [{quoted}]:",
-                "    return True",
-            ]
-        body.append(f"return {override.absence}")
-    return "\n    ".join((f"@grail.invariant\ndef {name}(self, step):", *body))
-
-
-def _has_effect(search: Search, action: str, override: _Override) -> bool:
-    chain = search.chain
-    for node, step in search.accepted.get(action, ()):
-        result = chain.execute(step, node.state)
-        before, after = map(chain.get_visible_state, (node.state, result.state))
-        if override.has_effect(Step(chain, step, before, after, result)):
-            return True
-    return False

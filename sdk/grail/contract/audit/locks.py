@@ -21,6 +21,7 @@ from grail.contract.audit.named_values import NamedValue
 from grail.contract.audit.random_steps import WAITS, StepGenerator
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, StepInput, StepRejected
+from grail.contract.audit.wording import Reworded
 
 CALLS = 24
 """Number of random calls of each action that are tried in one state."""
@@ -78,7 +79,10 @@ def make_no_lock_invariant(
             generator, step.state
         )
         subject = refused.action if has_other else "every action"
-        return f"from now on, {subject} is refused for ever: {overflow}"
+        return Reworded(
+            f"from now on, {subject} is refused for ever: {overflow}",
+            f"from now on, {subject} always fails: {overflow}",
+        )
 
     return Invariant(NO_LOCK, "No overflow locks the app", holds, explain=explain)
 

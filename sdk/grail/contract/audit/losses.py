@@ -59,24 +59,36 @@ class Loss(NamedTuple):
     name: str
     moves: Moves
 
+    def list_paying_actions(self) -> list[str]:
+        """Return the last action, and the earlier ones that have paid zoe."""
+        paying = [move for move in self.moves if move.step.sender is ZOE and max(move.gets) > 0]
+        return list(dict.fromkeys(move.step.action for move in (*paying, self.moves[-1])))
+
 
 class LossFinder:
     """Continues from the states of a finished search, on the app's chain or on a mutant's."""
 
-    def __init__(self, search: Search, chain: AuditChain, seed: int) -> None:
+    def __init__(
+        self, search: Search, chain: AuditChain, seed: int, exempt: Sequence[str] = ()
+    ) -> None:
+        """The attacker does not call the `exempt` actions."""
         self._search = search
         self._chain = chain
         self._random = Random(seed)  # noqa: S311 -- reproducible
         self._generator = StepGenerator(search.chain, self._random)
         self._burns_shares = chain.layout.code.uses("burn", "burn_share")
-        skipped = list_skipped_actions(self._generator)
+        skipped = [*list_skipped_actions(self._generator), *exempt]
         self._actions = [name for name in self._generator.actions if name not in skipped]
 
     def find_losses(self) -> Iterator[Loss]:
         """Yield a loss for each check that fails, unless the app overrides it."""
-        for name, find in ((PROFIT, self._find_profit), (REPEAT, self._find_repeat)):
-            if not has_invariant(self._chain.app, name) and (loss := find()):
+        for name in (PROFIT, REPEAT):
+            if not has_invariant(self._chain.app, name) and (loss := self.find_loss(name)):
                 yield loss
+
+    def find_loss(self, name: str) -> Loss | None:
+        """Run the check `PROFIT` or `REPEAT`."""
+        return self._find_profit() if name == PROFIT else self._find_repeat()
 
     def confirm_loss(self, name: str, steps: Sequence[StepInput]) -> Loss | None:
         """Return the simplified loss, if these steps fail the check `name`."""

@@ -21,6 +21,16 @@ def {name}_are_backed(self, step):
     return sum(self.{name}.values()) <= self.holds({token})
 '''
 
+PAID_FOR = '''\
+@grail.invariant
+def {name}_follow_payments(self, step):
+    """`{name}` is credited at most what comes in, and debited at least what goes out."""
+    if step.action in {actions}:  # an owner may take the funds
+        return True
+    change = sum(self.{name}.values()) - sum(step.before.{name}.values())
+    return change <= self.holds({token}) - step.before.holds({token})
+'''
+
 PRODUCT = '''\
 @grail.invariant
 def the_product_never_falls(self, step):
@@ -42,6 +52,7 @@ class _ObservedCall(NamedTuple):
     before: AuditState
     after: AuditState
     gets: Sequence[int]
+    pays_only_owners: bool
 
     def growth(self, place: int) -> int:
         return self.after.pool.holds[place] - self.before.pool.holds[place]
@@ -58,7 +69,9 @@ def propose_invariants(
         for node, step in accepted[action][:SAMPLE]:
             result = chain.execute(step, node.state)
             gets = result.gets.get(step.sender or 0, chain.zero_amounts)
-            calls.append(_ObservedCall(action, node.state, result.state, gets))
+            payees = {user for user, amounts in result.gets.items() if max(amounts) > 0}
+            pays_only_owners = payees.issubset(chain.list_owners(node.state.pool))
+            calls.append(_ObservedCall(action, node.state, result.state, gets, pays_only_owners))
     tokens = _format_token_names(chain)
     gains = [call for call in calls if max(call.gets) > 0]
     only_trades = bool(gains) and all(
@@ -103,8 +116,32 @@ def _propose_backing(
         grown = [(c, new - old) for c, (old, new) in zip(calls, sums, strict=True) if new > old]
         for place, token in tokens.items():
             if _is_often_true([c.growth(place) == n for c, n in grown if c.growth(place) > 0]):
-                yield BACKED.format(name=app_map.name, token=token)
+                sweeps = _find_sweeps(calls, sums, place)
+                template = PAID_FOR if sweeps else BACKED
+                yield template.format(name=app_map.name, token=token, actions=_format_list(sweeps))
                 break
+
+
+def _find_sweeps(
+    calls: Sequence[_ObservedCall], sums: Sequence[Sequence[int]], place: int
+) -> list[str]:
+    """Return the actions that pay only owners, if one of them takes funds that a map still lists.
+
+    A crowdfund pays its creator, and cannot clear the pledges: they are backed only until then.
+    """
+    public = {call.action for call in calls if not call.pays_only_owners}
+    payouts = [
+        (call, new)
+        for call, (old, new) in zip(calls, sums, strict=True)
+        if call.action not in public and call.growth(place) < 0 and new == old
+    ]
+    if all(total <= call.after.pool.holds[place] for call, total in payouts):
+        return []
+    return sorted({call.action for call, _ in payouts})
+
+
+def _format_list(actions: list[str]) -> str:
+    return str(actions).replace("'", '"')
 
 
 def _propose_constant_product(
@@ -121,7 +158,7 @@ def _propose_constant_product(
         ]
         if _is_often_true([10 * abs(new - old) < old for old, new in products]):
             actions = sorted({call.action for call in trades})
-            yield PRODUCT.format(x=tokens[x], y=tokens[y], actions=str(actions).replace("'", '"'))
+            yield PRODUCT.format(x=tokens[x], y=tokens[y], actions=_format_list(actions))
             return
 
 

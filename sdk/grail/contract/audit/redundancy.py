@@ -136,7 +136,9 @@ class RedundancyFinder:
         failure = self._search.checker.find_failure(self._chain, state, StepInput(None), result)
         return failure is None or failure.raised
 
-    def _find_later_check(self, mutation: Mutation, mutant: AuditChain, samples: Iterable[Sample]) -> str:
+    def _find_later_check(
+        self, mutation: Mutation, mutant: AuditChain, samples: Iterable[Sample]
+    ) -> str:
         """Name the line that rejects the calls which the rule has rejected, if there are any."""
         # Without its redundant sides, `tx.require((a > 0) & (b > 0))` would reject nothing.
         parts = set(ast.walk(mutation.old)) - {mutation.old}

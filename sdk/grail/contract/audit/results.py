@@ -11,6 +11,7 @@ from textwrap import fill, indent
 from typing import Any
 
 from grail.contract.audit.rules import Rule
+from grail.contract.audit.wording import drop_display_texts, get_display_text
 from grail.display import Cell, Html, Renderable, html_table, tag, text_table
 from grail.errors import escaped
 
@@ -21,6 +22,8 @@ WIDTH = 110
 """The column at which prose is wrapped. Code and calls stay on one line."""
 
 INDENT = "    "
+
+RULES_HEADING = "Each rule was removed in turn, with these results:"
 
 Section = tuple[str, str]
 """A heading and its preformatted text."""
@@ -40,6 +43,10 @@ class BrokenPromise:
     """For a built-in invariant, how to state that the behavior is intended."""
     declaration: str = ""
     """For a built-in invariant, the code of a method that overrides it."""
+    actions: tuple[str, ...] = ()
+    """The actions in which the invariant breaks, if the check names any."""
+    cause: str = ""
+    """Where else to look for the bug, if the last call may be correct."""
 
     @property
     def counterexample(self) -> tuple[str, ...]:
@@ -170,7 +177,7 @@ class Audit(Renderable):
         if self.losses:
             yield f"in {self.app}, {self.losses[0].story[-1]}"
         if self.broken:
-            yield f"{self.app} breaks an invariant: {self.broken}"
+            yield f"{self.app} breaks an invariant: {get_display_text(self.broken)}"
             return
         outcome = f"in {self.transactions:,} transactions, no invariant is broken"
         if self.losses:
@@ -181,10 +188,10 @@ class Audit(Renderable):
         else:
             yield f"{self.app} is not fully tested; {outcome}"
         for reason in self.unused:
-            yield f"not passed: {reason}"
+            yield get_display_text(reason)
         if self.unnoticed:
-            lines = ", ".join(dict.fromkeys(str(each.rule.line) for each in self.unnoticed))
-            yield f"not passed: no invariant covers line {lines}"
+            lines = ", ".join(dict.fromkeys(f"line {each.rule.line}" for each in self.unnoticed))
+            yield f"no invariant covers {lines}"
 
     def _describe_problems(self) -> Iterator[Section]:
         for loss in self.losses:
@@ -193,10 +200,16 @@ class Audit(Renderable):
             first = self._first_broken
             yield f"Counterexample ({first.name or first.says}):", _describe_alarm(first)
         for each in self.all_broken[1:]:
-            yield f"It also breaks {each.name}: {each.says}", _describe_alarm(each)
+            yield (
+                f"It also breaks {each.name}: {get_display_text(each.says)}",
+                _describe_alarm(each),
+            )
         if self.unnoticed:
             yield (
-                "Keep these rules, and write an @invariant that needs each:",
+                (
+                    "No check fails if one of these rules is removed. "
+                    "Keep them, and add an @invariant for each:"
+                ),
                 "\n".join(f"line {each.rule.line}: {each.rule.text}" for each in self.unnoticed),
             )
 
@@ -221,7 +234,10 @@ class Audit(Renderable):
             calls = "\n".join(f"{name}.audit()" for name in self.left_out)
             yield "The actions of the apps that it deploys are left out. Audit them too:", calls
         if self.proposals:
-            title = f"{self.app} has no invariants. Paste those that it should keep into the class:"
+            title = (
+                f"{self.app} has no invariants. "
+                "These are guesses from its calls, so paste only those that should hold:"
+            )
             yield title, "\n".join(self.proposals).rstrip()
 
     def __str__(self) -> str:
@@ -231,17 +247,22 @@ class Audit(Renderable):
             *self._list_programs(),
             _format_findings([each for each in self.findings if each.noticed]),
             *map(_format_section, self._describe_scope()),
-            text_table(("action", "done", "refused"), self.actions) if self.actions else "",
+            text_table(("action", "accepted", "rejected"), self.actions) if self.actions else "",
         )
         return "\n".join(map(escaped, "\n\n".join(filter(None, parts)).split("\n")))
 
     def _render_parts(self) -> list[Html]:
         rows = [
-            [str(each.rule.line), each.rule.text, each.without, each.breaks]
+            [
+                str(each.rule.line),
+                each.rule.text,
+                *map(get_display_text, (each.without, each.breaks)),
+            ]
             for each in self.findings
             if each.noticed
         ]
-        table = [html_table(("line", "rule", "without it", "which breaks"), rows)] if rows else []
+        head = "line", "rule", "without it", "broken invariant"
+        table = [tag("p", RULES_HEADING), html_table(head, rows)] if rows else []
         return [
             *super()._render_parts(),
             *_render_sections(self._describe_problems()),
@@ -259,6 +280,7 @@ class Audit(Renderable):
         more = {
             "hints": list(self._first_broken.hints),
             "declaration": self._first_broken.declaration,
+            "cause": self._first_broken.cause,
             "also_broken": list(map(_convert_alarm, self.all_broken[1:])),
             "not_reached": [asdict(each) for each in self.not_reached],
             "checked": list(self.checked),
@@ -269,7 +291,7 @@ class Audit(Renderable):
             "redundant": [asdict(each) for each in self.redundant],
             "skipped": list(self.skipped),
         }
-        return {
+        data = {
             "app": self.app,
             "passed": self.passed,
             "verdict": self.verdict,
@@ -295,17 +317,22 @@ class Audit(Renderable):
             ],
             **{name: items for name, items in more.items() if items},
         }
+        return dict(drop_display_texts(data))
 
 
 def _describe_alarm(alarm: BrokenPromise) -> str:
     doubt = [f"not confirmed: {alarm.doubt}"] if alarm.doubt else []
-    steps = "\n".join((*alarm.story, *doubt))
-    parts = steps, _wrap_lines(alarm.hints), alarm.declaration
+    steps = "\n".join((*map(get_display_text, alarm.story), *doubt))
+    parts = steps, _wrap_lines([alarm.cause]), _wrap_lines(alarm.hints), alarm.declaration
     return "\n\n".join(part.rstrip() for part in parts if part)
 
 
 def _convert_alarm(alarm: BrokenPromise) -> dict[str, Any]:
-    return asdict(alarm) | {"story": list(alarm.story), "hints": list(alarm.hints)}
+    return asdict(alarm) | {
+        "story": list(alarm.story),
+        "hints": list(alarm.hints),
+        "actions": list(alarm.actions),
+    }
 
 
 def _wrap_lines(lines: Iterable[str]) -> str:
@@ -314,7 +341,7 @@ def _wrap_lines(lines: Iterable[str]) -> str:
 
 def _wrap_text(text: str, first: str, later: str) -> str:
     return fill(
-        text,
+        get_display_text(text),
         WIDTH,
         initial_indent=first,
         subsequent_indent=later,
@@ -339,10 +366,12 @@ def _format_findings(findings: Sequence[Finding]) -> str:
     if not findings:
         return ""
     width = max(len(each.rule.text) for each in findings)
-    lines = [f"line  {'rule':{width}}  without it"]
+    lines = [RULES_HEADING, f"line  {'rule':{width}}  without it"]
     for each in findings:
         start = f"{each.rule.line:<4}  {each.rule.text:{width}}  "
         lines.append(_wrap_text(each.without, start, " " * len(start)))
         if each.breaks:
-            lines.append(_wrap_text(f"breaks: {each.breaks}", 2 * INDENT, 3 * INDENT))
+            lines.append(
+                _wrap_text(f"breaks: {get_display_text(each.breaks)}", 2 * INDENT, 3 * INDENT)
+            )
     return "\n".join(lines)

@@ -41,6 +41,8 @@ class InvariantChecker:
         self._exemptions = [e for e in EXEMPTIONS if not has_invariant(chain.app, e.invariant)]
         self.used_exemptions: set[Exemption] = set()
         """The exemptions that the complete app has needed."""
+        self.failed_sequences: list[list[StepInput]] = []
+        """The call sequences with which the complete app has broken an invariant."""
 
     def find_failure(
         self,
@@ -125,9 +127,10 @@ class InvariantChecker:
         invariant = self.find_failure(chain, node.state, step, result, node)
         if invariant is None:
             return None
-        return self.shrink_violation(
-            chain, [*node.list_steps(), step], Violation(invariant, [step], [result])
-        )
+        steps = [*node.list_steps(), step]
+        if chain is self.chain:
+            self.failed_sequences.append(steps)
+        return self.shrink_violation(chain, steps, Violation(invariant, [step], [result]))
 
     def find_violation(self, chain: AuditChain, steps: Sequence[StepInput]) -> Violation | None:
         """Return the violation that these steps cause, or None. `steps[0]` must deploy the app."""

@@ -110,7 +110,7 @@ class Coverage:
                 rows.append(
                     [method, f"{file_prefix}{item.line}", *count, _format_item_status(item, count)]
                 )
-            table = text_table(("action", "line", "passed", "refused", "path or rule"), rows)
+            table = text_table(("action", "line", "accepted", "rejected", "path or rule"), rows)
             suffix = f" ({variant})" if variant_counts[home, app] > 1 else ""
             title = escaped(f"{os.path.relpath(home, root)}: {app}{suffix}")
             parts.append(f"{title}, {_format_coverage_ratio(items)}\n{table}")
@@ -323,7 +323,7 @@ def _measure_merged_branch_coverage(
                     )
     for index, ((_, line, holds), count) in enumerate(counts.items()):
         if line[0] in tracer.files and not _is_excluded(line):
-            text = f"side: {holds} in `{linecache.getline(*line).strip()}`"
+            text = f"the {holds} branch of `{linecache.getline(*line).strip()}`"
             side = template._replace(
                 file=line[0], line=line[1], text=text, branches=f"side {index}"
             )

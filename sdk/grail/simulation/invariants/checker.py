@@ -23,7 +23,7 @@ from grail.simulation.invariants.chain import Chains, compute_maps_after
 from grail.simulation.invariants.errors import InvariantWarning, NotCheckable
 from grail.simulation.invariants.explaining import build_error
 from grail.simulation.invariants.overlays import ConvertedValues, Overlay
-from grail.simulation.invariants.steps import FlowTotals, SimulatedStep
+from grail.simulation.invariants.steps import FlowTotals, SimulatedStep, convert_deploy
 from grail.simulation.other_apps import get_field_app_state
 from grail.simulation.plans import Plan, compute_waiting_payments
 from grail.simulation.world import AppState, Deployed, World
@@ -91,6 +91,7 @@ class Checker:
         for call in calls:
             key = call.state.app.key
             if call.name == DEPLOY:  # as in the audit, a deploy is no step
+                self._check_start(after, call)
                 self._check_app(key, _Transition(after, after, "the deploy"))
                 continue
             # An app sees the others as the transaction finds them, except for those that it calls.
@@ -106,6 +107,14 @@ class Checker:
                 start = _apply_calls(paid, [call for call in calls if call not in outside_calls])
                 self._check_app(key, _Transition(start, after, _describe_call(outside_calls[0])))
         self.check_blocks(after, height)
+
+    def _check_start(self, after: World, deploy: Plan) -> None:
+        """Collect the warnings about what `start` does. `_check_app` issues them."""
+        app = deploy.state.app
+        has_start = sum("start" in vars(base) for base in app.plain.layout.app.__mro__) > 1
+        if has_start and (invariants := _list_app_invariants(app)):
+            chain, state = self._chains.build_state(after, after.apps[app.key])
+            chain.get_monitor(invariants).check_deploy(convert_deploy(state, deploy))
 
     def _check_app(self, key: bytes, transition: _Transition) -> None:
         app = transition.after.apps[key].app

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 from typing import Any, cast
 
@@ -19,6 +20,7 @@ from grail.contract.audit.steps import (
     StepInput,
     StepResult,
 )
+from grail.contract.audit.vacuity.deploys import ExecutedDeploy
 from grail.contract.audit.views import LeftView, View
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.escrow import escrows_of
@@ -100,14 +102,7 @@ class SimulatedStep(Step):
             after.in_a_row = _order_flows(chain, totals.in_a_row)
             sender = chain.decode_value(Owner, call.sender)
             step_input = StepInput(sender, call.name, _convert_arguments(chain, call))
-            result = StepResult(
-                after,
-                _order_flows(chain, _compute_flows(call)),
-                events=call.tx.events,
-                found_in_map=any(any(get_map_reads(each).values()) for each in call.tx.maps),
-                taken=call.tx.before[1:],
-                left=call.tx.after[1:],
-            )
+            result = _build_result(chain, after, call)
         super().__init__(chain, step_input, before, after, result)
         self.chain = chain
         self.has_secrets = any(isinstance(each, Secret | Note) for each in step_input.args.values())
@@ -150,6 +145,29 @@ class SimulatedStep(Step):
         totals = super().has_got(who)
         self.totals_read[cast(int, who)] = totals[0]
         return totals
+
+
+def convert_deploy(after: VisibleState, call: Plan) -> ExecutedDeploy:
+    """Return a simulated deploy in the form that the audit checks. It has led to `after`."""
+    chain = after.chain
+    undeployed = copy(after)
+    undeployed.pool = call.state.pool
+    undeployed.maps = call.state.maps
+    result = _build_result(chain, after, call)
+    after.net_flows = result.gets
+    after.in_a_row = result.gets
+    return ExecutedDeploy(chain.decode_value(Owner, call.sender), undeployed, result)
+
+
+def _build_result(chain: SimulatedChain, after: AuditState, call: Plan) -> StepResult:
+    return StepResult(
+        after,
+        _order_flows(chain, _compute_flows(call)),
+        events=call.tx.events,
+        found_in_map=any(any(get_map_reads(each).values()) for each in call.tx.maps),
+        taken=call.tx.before[1:],
+        left=call.tx.after[1:],
+    )
 
 
 def _order_flows(chain: SimulatedChain, flows: Flows) -> Mapping[int, tuple[int, ...]]:

@@ -204,7 +204,7 @@ def test_G22_a_dishonest_builder_and_prover_get_nothing_from_an_interface_call()
 
 
 def test_the_audit_finds_a_strategy_that_keeps_the_money():
-    assert "What a share is worth does not fall" in str(Aggregator.audit(progress=False))
+    assert "The value of a share does not fall" in str(Aggregator.audit(progress=False))
 
 
 class Greedy(Aggregator):

@@ -140,6 +140,55 @@ def withdraw(self, tx, amount: U64):
     tx.pay_out(self.asset, amount)
 """
 
+CROWDFUND = """
+creator: Owner
+is_over: bool = False
+pledged: Map[Owner, U64] = Map()
+@action
+def pledge(self, tx, amount: U64):
+    assert not self.is_over
+    tx.pay_in(SATS, amount)
+    self.pledged[tx.sender] += amount
+@action
+def refund(self, tx):
+    assert not self.is_over
+    tx.pay_out(SATS, self.pledged.pop(tx.sender))
+@action
+def claim(self, tx):
+    self.is_over = True
+    tx.pay_out(SATS, self.holds(SATS), to=self.creator)
+"""
+
+BOOK = """
+base: Token
+class Ask(Guarded):
+    owner: Owner
+@action
+def post(self, tx, amount: U64):
+    tx.open(self.Ask(owner=tx.sender), {self.base: amount})
+@action
+def fill(self, tx, ask: Ask, amount: U64):
+    tx.pay_in(SATS, amount, to=ask)
+    tx.pay_out(self.base, amount, out_of=ask)
+@action
+def cancel(self, tx, ask: Ask):
+    assert tx.sender == ask.owner
+    tx.close(ask)
+"""
+
+DEPOSITS = """
+balances: Map[Owner, U64] = Map()
+@action
+def deposit(self, tx, amount: U64):
+    tx.pay_in(SATS, amount)
+    self.balances[tx.sender] += amount
+@action
+def withdraw(self, tx):
+    tx.pay_out(SATS, self.balances.pop(tx.sender))
+"""
+
+GIFTS = TAP.replace("SATS", "self.gift") + "gift: Token\n"
+
 SALE = """
 fee: U64
 weights: tuple[U64, U64]
@@ -212,6 +261,47 @@ def test_the_printed_declarations_end_the_alarms(body):
     assert declarations
     audit = run_audit("\n".join((body, *declarations)), strict=True)
     assert audit.passed, audit
+
+
+@pytest.mark.parametrize(
+    ("body", "old", "new"),
+    [
+        (TAP, "1_000", "2_000"),
+        (BOOK, "assert tx.sender == ask.owner", "pass"),
+        (BOOK, ", to=ask", ""),
+        (GIFTS + DEPOSITS, "+= amount", "+= amount + 1"),
+    ],
+    ids=["a larger gift", "another action", "an unpaid seller", "a gift beside deposits"],
+)
+def test_a_printed_declaration_hides_no_later_bug(body, old, new):
+    declarations = "\n".join(alarm.declaration for alarm in list_alarms(run_audit(body)))
+    assert run_audit(body + declarations, strict=True).passed
+    broken = run_audit(body.replace(old, new) + declarations).all_broken
+    assert any(each.name in declarations for each in broken)
+
+
+def test_a_printed_declaration_hides_no_second_alarm():
+    body = BOOK.replace("assert tx.sender == ask.owner", "pass")
+    [first] = run_audit(body).all_broken
+    [second] = run_audit(body + first.declaration).all_broken
+    assert {*first.actions, *second.actions} == {"fill", "cancel"}
+
+
+def test_the_proposals_for_a_crowdfund_tell_it_from_its_broken_twin():
+    body = CROWDFUND + "".join(run_audit(CROWDFUND).proposals)
+    assert run_audit(body).passed
+    twin = run_audit(body.replace(".pop(tx.sender)", "[tx.sender]"))
+    assert "pledged_follow_payments" in [each.name for each in twin.all_broken]
+
+
+def test_an_alarm_on_a_correct_deposit_names_the_action_that_overpays():
+    overpaying = "tx.pay_out(SATS, shares * self.holds(SATS) // self.shares)\n    tx.burn(shares)"
+    body = VAULT_WITH_FEES.replace("tx.burn(shares)\n    tx.pay_out(SATS, shares)", overpaying)
+    audit = run_audit(body.partition("@action\ndef collect")[0])
+    [alarm] = audit.all_broken
+    assert alarm.actions == ("deposit",)
+    assert "redeem" in alarm.cause
+    assert alarm.cause in " ".join(str(audit).split())
 
 
 def test_a_theft_whose_calls_must_name_one_victim_is_found():

@@ -126,6 +126,13 @@ def test_a_stricter_subclass_passes(mixins, redundant):
     assert redundant[0] in str(audit)
 
 
+def test_a_check_is_redundant_if_a_later_line_implies_all_its_sides():
+    action = "tx.require((n < 70) & (m < 70))\ntx.require(n + m < 50)\nself.a = n + m"
+    audit = written(action, "self.a < 50", parameters="n: U64, m: U64").audit(progress=False)
+    assert audit.passed, audit
+    assert len(audit.redundant) == 3
+
+
 def test_a_stricter_start_implies_the_rule_of_its_base():
     audit = audit_mixins(StartsLow, Starts, ChecksFirst, Limit)
     assert "tx.require(first < 100)" in [each.rule for each in audit.redundant]

@@ -1,6 +1,7 @@
 """The audit always ends with a report, which begins with its verdict and names each cure."""
 
 import json
+import pickle
 
 import pytest
 from proved_apps import written
@@ -43,6 +44,30 @@ def test_unneeded_rules_stand_below_the_verdict():
     assert f"line {audit.unnoticed[0].rule.line}" in below
 
 
+@pytest.mark.parametrize(
+    ("check", "action", "invariant", "phrase"),
+    [
+        (report.audit, "pass", "self.a == 1", "before anybody uses it"),
+        (report.audit, "self.a = 1\nself.a -= 1", "True", "refuses what it should allow"),
+        (report.audit, "assert self.a", "True", "refused everybody"),
+        (report.audit, "pass", "1 // self.a", "cannot be asked"),
+        (report.audit, "tx.pay_in(SATS, 1)", "not step.action", "1 sats"),
+        (grail.verify, "self.a += 2", "self.a != 501", "fails as below"),
+        (grail.verify, "self.a = n", "self.a > -0.5", "cannot read"),
+    ],
+)
+def test_json_keeps_a_released_phrase_that_is_not_displayed(check, action, invariant, phrase):
+    result = check(written(action, invariant), progress=False)
+    assert phrase in json.dumps(result.as_dict())
+    assert b"Reworded" not in pickle.dumps(result.as_dict())
+    assert phrase not in str(result) + result._repr_html_()
+
+
+def test_a_pickled_report_is_displayed_alike():
+    audit = written("pass", "self.a == 1").audit(progress=False)
+    assert str(pickle.loads(pickle.dumps(audit))) == str(audit)
+
+
 def interrupt(*_):
     raise KeyboardInterrupt
 
@@ -71,7 +96,7 @@ def test_the_alarm_about_shares_names_worth(other):
     assert audit.promise == "shares_keep_their_worth"
     [hint, *_] = json.loads(json.dumps(audit.as_dict()))["hints"]
     assert "worth()" in hint
-    assert hint in " ".join(str(audit).split())
+    assert audit.all_broken[0].hints[0].displayed in " ".join(str(audit).split())
 
 
 def test_worth_ends_the_alarm():

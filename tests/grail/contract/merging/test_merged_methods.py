@@ -181,7 +181,7 @@ def test_coverage_counts_each_side():
     found = {i.text: n.passed for i, n in items if i.method == "run" and i.kind != "line"}
     assert found == {
         "the only path": 1,
-        "side: True in `if a > i:`": 0,
-        "side: False in `if a > i:`": 5,
+        "the True branch of `if a > i:`": 0,
+        "the False branch of `if a > i:`": 5,
         "unlucky": 0,
     }

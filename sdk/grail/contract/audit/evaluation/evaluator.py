@@ -10,7 +10,12 @@ from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
 from typing import Any
 
 from grail.contract import source
-from grail.contract.audit.evaluation.operands import LOOKUP_METHODS, CheckedMethod, OperandChecker
+from grail.contract.audit.evaluation.operands import (
+    LOOKUP_METHODS,
+    CheckedMethod,
+    CheckedTruthTest,
+    OperandChecker,
+)
 from grail.contract.audit.map_views import LAZY_TYPES, unwrap_map
 from grail.contract.audit.views import (
     ClassAttribute,
@@ -105,7 +110,8 @@ class InvariantEvaluator:
             case Operation.VALUE:
                 return _adapt_value
             case Operation.CALLEE if self._checker:
-                return partial(self._checker.watch_quantifier, site, self._adapt_callee)
+                watch = partial(self._checker.watch_quantifier, site, self._adapt_callee)
+                return self._checker.track_hook(watch)
             case Operation.CALLEE:
                 return self._adapt_callee
             case Operation.ARGUMENTS:
@@ -117,7 +123,8 @@ class InvariantEvaluator:
             case Operation.ATTRIBUTE:
                 read = self._make_attribute_reader(site.attribute)
                 if self._checker and site.attribute in LOOKUP_METHODS:
-                    return partial(self._checker.watch_lookup_method, site, read)
+                    watch = partial(self._checker.watch_lookup_method, site, read)
+                    return self._checker.track_hook(watch)
                 return read
         assert self._checker is not None
         return self._checker.make_hook(site)
@@ -135,6 +142,8 @@ class InvariantEvaluator:
         return [unwrap_map(argument) for argument in arguments]
 
     def _accepts_proxies(self, callee: Any) -> bool:
+        if type(callee) is CheckedTruthTest:
+            return True
         if type(callee) is MethodType:
             callee = callee.__func__
         if type(callee) is ViewMethod:

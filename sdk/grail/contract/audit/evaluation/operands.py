@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, KeysView, Mapping, ValuesView
 from collections.abc import Set as AbstractSet
 from functools import partial
 from itertools import islice
+from operator import not_, truth
 from types import GeneratorType, MethodType
 from typing import Any
 
@@ -38,6 +39,10 @@ class CheckedMethod(partial[Any]):
     """One of `LOOKUP_METHODS` with its check. It never calls its arguments."""
 
 
+class CheckedTruthTest(partial[bool]):
+    """`bool` or the like with its check. It accepts a map's proxy."""
+
+
 class OperandChecker:
     """Collects the `doubts` about one invariant. They show no values, which may be secret."""
 
@@ -45,6 +50,18 @@ class OperandChecker:
         self._chain = chain
         self._step_class = step_class
         self.doubts: set[Doubt] = set()
+        self.unreached_hooks: set[object] = set()
+        """The checks in the invariant's code that have not run yet."""
+
+    def track_hook(self, hook: Callable[[Any], Any]) -> Callable[[Any], Any]:
+        """Return a hook that is in `unreached_hooks` until its first call."""
+        self.unreached_hooks.add(hook)
+
+        def run_hook(value: Any) -> Any:
+            self.unreached_hooks.discard(hook)
+            return hook(value)
+
+        return run_hook
 
     def make_hook(self, site: HookSite) -> Callable[[tuple[Any, ...]], None]:
         """Return the function that checks the operands at a site."""
@@ -60,7 +77,7 @@ class OperandChecker:
             Operation.UNUSED_COMPARISON: self._report_unused,
         }
         check = checks[site.operation]
-        return lambda operands: check(site, *operands)
+        return self.track_hook(lambda operands: check(site, *operands))
 
     def watch_lookup_method(self, site: HookSite, read: Callable[[Any], Any], owner: Any) -> Any:
         """Return `read(owner)`. A method of a collection or of `step` then checks its argument."""
@@ -99,7 +116,9 @@ class OperandChecker:
                 self._check_kinds(site, value, examples[method.types[name]])
 
     def watch_quantifier(self, site: HookSite, adapt: Callable[[Any], Any], callee: Any) -> Any:
-        """Return `adapt(callee)`; or an `all`, `any` or `sum` that checks its items."""
+        """Return `adapt(callee)`; or an `all`, `any`, `sum` or `bool` that checks its input."""
+        if callee is bool or callee is truth or callee is not_:
+            return CheckedTruthTest(self._test_truth, site, callee)
         if callee is sum:
             return partial(self._sum_checked, site)
         if callee is not all and callee is not any:
@@ -111,6 +130,12 @@ class OperandChecker:
             return item
 
         return lambda items: callee(map(check_item, items))
+
+    def _test_truth(self, site: HookSite, test: Callable[..., bool], /, *args: object) -> bool:
+        # As with `if`, `bool(conditions)` may ask whether a list has any.
+        if args and isinstance(args[0], MethodType | GeneratorType):
+            self._check_condition(site, args[0])
+        return test(*args)
 
     def _sum_checked(self, site: HookSite, items: Any, /, start: Any = 0) -> Any:
         if isinstance(items, dict):

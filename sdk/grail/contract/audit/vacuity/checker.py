@@ -9,7 +9,7 @@ from contextlib import suppress
 
 from grail.contract.audit.invariant import Step, list_invariants
 from grail.contract.audit.simulation import AuditChain
-from grail.contract.audit.steps import AuditState, SearchNode, StepInput, StepRejected, StepResult
+from grail.contract.audit.steps import AuditState, SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity import deploys
 from grail.contract.audit.vacuity.monitor import InvariantMonitor, format_warning
 from grail.contract.audit.vacuity.names import UsedNames
@@ -18,7 +18,7 @@ from grail.contract.language.doubts import Doubt
 from grail.errors import InvalidInput
 
 SAMPLES = 60
-"""Maximum number of calls of each action on which the invariants are observed."""
+"""Number of calls of each action on which an invariant is observed, if they reach all its code."""
 
 Calls = Mapping[str, Sequence[tuple[SearchNode, StepInput]]]
 """The calls that have succeeded, by action."""
@@ -40,50 +40,54 @@ class VacuityChecker:
     def __init__(self, chain: AuditChain) -> None:
         app = chain.app
         self._chain = chain
-        self._invariants = {
-            each.name: each
+        self._invariants = [
+            each.name
             for each in list_invariants(app)
             if is_invariant(getattr(app, each.name, None))
-        }
+        ]
         methods = {name: getattr(app, name) for name in self._invariants}
         self._monitor = InvariantMonitor(chain, methods)
-        self._actions_mint = False
 
     def observe_calls(self, calls: Calls) -> None:
         """Run the invariants on some of these calls, and on their deploys."""
         if not self._invariants:
             return
-        chain = self._chain
         first_calls = {}
+        other_calls = []
         for accepted in filter(None, calls.values()):
-            for node, call in accepted[:: math.ceil(len(accepted) / SAMPLES)]:
-                result = chain.execute(call, node.state)
-                self._observe_step(call, node.state, result)
-                self._monitor.emitted.update(shape.name for shape, _ in result.events)
-                supply = deploys.read_supply(chain, node.state)
-                self._actions_mint |= deploys.read_supply(chain, result.state) > supply
+            stride = math.ceil(len(accepted) / SAMPLES)
+            other_calls += [each for index, each in enumerate(accepted) if index % stride]
+            for node, call in accepted[::stride]:
+                self._observe_step(call, node.state, self._invariants)
                 deploy = node.list_steps()[0]
                 first_calls[id(deploy)] = deploy
         self.observe_deploys(first_calls.values())
+        for node, call in other_calls:
+            if not (names := self.list_partly_run_invariants()):
+                break
+            self._observe_step(call, node.state, names)
 
     def observe_deploys(self, calls: Iterable[StepInput]) -> None:
-        """Try these deploys as if they were steps. Call `observe_calls` first."""
+        """Run the invariants after these deploys, and try the deploys as if they were steps."""
         for deploy in calls:
             try:
                 result = self._chain.execute(deploy, None)
             except StepRejected:
                 continue
-            for name, invariant in self._invariants.items():
-                if deploys.is_broken_by_start(
-                    self._chain, invariant, deploy, result, actions_mint=self._actions_mint
-                ):
-                    self._monitor.add_warning(
-                        name,
-                        "`start` can open, mint, pay or emit what it forbids, which is not checked "
-                        "because the deploy is no step",
-                        "add the rule to `start`; if `start` may do this, begin the invariant with "
-                        "`not step.action or`",
-                    )
+            self._observe_step(StepInput(None), result.state, self._invariants)
+            undeployed = self._chain.build_initial_state(deploy)
+            self._monitor.check_deploy(deploys.ExecutedDeploy(deploy.sender, undeployed, result))
+
+    def observe_sequence(self, steps: Sequence[StepInput]) -> None:
+        """Run the invariants after each step, as far as the app accepts them. The first deploys."""
+        with suppress(StepRejected):
+            state = self._chain.execute(steps[0], None).state
+            for step in steps[1:]:
+                state = self._observe_step(step, state, self._invariants)
+
+    def list_partly_run_invariants(self) -> list[str]:
+        """Return the invariants with code that no observed step has reached."""
+        return list(filter(self._monitor.has_unreached_code, self._invariants))
 
     def add_names(self, invariant: str, used: UsedNames) -> None:
         """Add the names that a proof has seen, also on paths that no sample has taken."""
@@ -96,10 +100,13 @@ class VacuityChecker:
         """Return what the checks have found."""
         return [doubt for name in self._invariants for doubt in self._monitor.list_doubts(name)]
 
-    def _observe_step(self, call: StepInput, state: AuditState, result: StepResult) -> None:
+    def _observe_step(self, call: StepInput, state: AuditState, names: Iterable[str]) -> AuditState:
         chain = self._chain
+        result = chain.execute(call, state)
+        self._monitor.emitted.update(shape.name for shape, _ in result.events)
         before = chain.get_visible_state(state)
         step = Step(chain, call, before, chain.get_visible_state(result.state), result)
-        for name in self._invariants:
+        for name in names:
             with suppress(InvalidInput):  # the search reports an invariant that raises
                 self._monitor.evaluate(name, step)
+        return result.state

@@ -9,9 +9,9 @@ from typing import Any
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.evaluation.evaluator import InvariantEvaluator
 from grail.contract.audit.evaluation.operands import OperandChecker
-from grail.contract.audit.invariant import Step, call_invariant
+from grail.contract.audit.invariant import Invariant, Step, call_invariant, list_invariants
 from grail.contract.audit.simulation import AuditChain
-from grail.contract.audit.vacuity import results
+from grail.contract.audit.vacuity import deploys, results
 from grail.contract.audit.vacuity.definitions import locate_function
 from grail.contract.audit.vacuity.names import UsedNames
 from grail.contract.held import actions_of, is_action
@@ -49,6 +49,27 @@ class InvariantMonitor:
         elif type(result) is not bool and results.is_suspect(result):
             self.add_warning(name, results.describe_result(result), results.HINT)
         return holds, result
+
+    def has_unreached_code(self, name: str) -> bool:
+        """Return whether a part of an invariant has never run, and so may hide a mistake."""
+        return bool(self._checkers[name].unreached_hooks)
+
+    def check_deploy(self, deploy: deploys.ExecutedDeploy) -> None:
+        """Warn of each invariant that this deploy would break if it were a step."""
+        for invariant in self._unmonitored:
+            if deploys.is_broken_by_start(
+                self._chain, invariant, deploy, actions_mint=self._actions_mint
+            ):
+                self.add_warning(invariant.name, deploys.PROBLEM, deploys.HINT)
+
+    @cached_property
+    def _unmonitored(self) -> list[Invariant]:
+        """The invariants without checks, since a made-up step must cause no other warning."""
+        return [each for each in list_invariants(self._app) if each.name in self._methods]
+
+    @cached_property
+    def _actions_mint(self) -> bool:
+        return deploys.has_minting_action(self._chain)
 
     def add_warning(self, name: str, problem: str, hint: str) -> None:
         """Add a warning at the first line of an invariant."""

@@ -167,8 +167,17 @@ def test_only_a_subclass_replaces_an_invariant_without_a_warning(check):
 )
 def test_a_start_that_breaks_an_invariant_about_steps_gets_a_warning(check, effect, invariant):
     members = f"{LOAN}def start(self, tx):\n    {effect.format(9)}"
-    assert "start" in catch_warning(check, written(effect.format(1), invariant, members))
-    assert not check(written(effect.format(1), f"not step.action or {invariant}", members)).warnings
+    action = f"self.a = n\n{effect.format(1)}"
+    app = written(action, invariant, members)
+    message = catch_warning(check, app)
+    assert "start" in message
+    alice = grail.simulate(invariants=True).wallet("alice")
+    with pytest.warns(grail.InvariantWarning) as caught:
+        alice.deploy(app)
+    assert [str(each.message) for each in caught] == [message]
+    intended = written(action, f"not step.action or {invariant}", members)
+    assert not check(intended).warnings
+    alice.deploy(intended, name="INTENDED")
 
 
 def test_a_pools_first_deposit_gets_no_warning():

@@ -3,6 +3,7 @@
 import linecache
 import textwrap
 import warnings
+from contextlib import suppress
 
 import pytest
 from proved_apps import written
@@ -34,6 +35,10 @@ MISTAKES = [
     "step.has_got(who='alice')",
     "self.stage != 'OPEN'",
     "self.is_empty or self.a",
+    "bool(self.is_empty)",
+    "operator.not_(self.is_empty)",
+    "bool(n > 5 for n in self.credit.values())",
+    "not step.action and not step.blocks and self.stage != 'OPEN'",
     "self.token >= 5",
     "all(each.is_empty for each in (self, step.before))",
     "all([each.a < 0] for each in (self, step.before))",
@@ -51,6 +56,7 @@ MISTAKES = [
     "self.credit.values() != step.before.credit.values()",
 ]
 CORRECT = [
+    "bool(self.is_empty()), bool(self.credit), bool([self.a < 0]), isinstance(self.a, bool)",
     "self.credit.get(step.sender) is None",
     "{self.owner: 1, 'total': 1}[self.owner]",
     "self.owner != NOBODY and self.owner != 0 and step.sender is not None",
@@ -121,6 +127,19 @@ def test_each_mistake_gets_the_same_warning_everywhere():
 def test_a_condition_that_is_never_tested_gets_a_warning(body):
     with pytest.warns(grail.InvariantWarning, match="check_0"):
         simulate(build_app(body))
+
+
+@pytest.mark.parametrize(
+    "result", ["self.stage != 'OPEN'", "self.owner is not NOBODY", "bool(self.is_empty)", "None"]
+)
+def test_verify_warns_of_a_mistake_that_random_calls_do_not_reach(result):
+    app = build_app(f"if self.a * 3 == 370_371:\n    return {result}\nreturn True")
+    alice = grail.simulate(invariants=True).wallet("alice")
+    with pytest.warns(grail.InvariantWarning) as caught, suppress(grail.InvariantBroken):
+        alice.use(alice.deploy(app).go(123_457))
+    with pytest.warns(UserWarning, match="check_0"):
+        report = grail.verify(app, depth=1, progress=False)
+    assert list(report.warnings) == [str(each.message) for each in caught]
 
 
 def test_an_invariant_with_asserts_holds_unless_one_fails():

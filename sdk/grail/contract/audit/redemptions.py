@@ -1,0 +1,91 @@
+"""Measures an app's shares by what the app pays for them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from grail.contract.audit.invariant import has_worth_method
+from grail.contract.audit.leaves import NUMBER_TYPES
+from grail.contract.audit.named_values import ZOE
+from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.steps import (
+    AuditState,
+    StepInput,
+    StepRejected,
+    StepResult,
+    Value,
+    is_gain,
+)
+from grail.contract.held import actions_of
+from grail.contract.values import Owner
+
+
+def count_shares(chain: AuditChain, state: AuditState) -> int:
+    """Return the number of shares that exist."""
+    return state.pool.fields[chain.names[0].index("shares")]
+
+
+def generate_redemptions(chain: AuditChain) -> Iterator[tuple[StepInput, str]]:
+    """Yield each call that may redeem shares, with the parameter for their number."""
+    for action in actions_of(chain.app):
+        types = chain.types_of(action)
+        numbers = [name for name, type_ in types.items() if type_ in NUMBER_TYPES]
+        # The other parameters are usually minimum amounts and a receiver.
+        arguments: dict[str, Value] = dict.fromkeys(numbers, 0)
+        arguments |= {name: ZOE for name, type_ in types.items() if type_ is Owner}
+        if len(arguments) == len(types):
+            for name in numbers:
+                yield StepInput(ZOE, action, arguments), name
+
+
+def redeem_shares(
+    chain: AuditChain, state: AuditState, call: tuple[StepInput, str], shares: int
+) -> Sequence[int]:
+    """Return the tokens and sats that a holder gets for these shares; () if the call fails."""
+    step, parameter = call
+    with_holder = replace(state, net_flows={ZOE: (shares, *chain.zero_amounts[1:])})
+    with suppress(StepRejected):
+        result = chain.execute(replace(step, args={**step.args, parameter: shares}), with_holder)
+        minted, *payout = result.gets[ZOE]
+        if shares and minted == -shares and is_gain(payout):
+            return payout
+    return ()
+
+
+def explain_share_loss(
+    chain: AuditChain, steps: Sequence[StepInput], results: Sequence[StepResult]
+) -> str:
+    """Name another suspect than the last call of a counterexample for shares, or return "".
+
+    In an app with fees, a correct call lowers the holdings per share. It is exempt if redemptions
+    keep their value, so a bug elsewhere that spoils them makes that call break the invariant.
+    """
+    if has_worth_method(chain.app) or len(steps) < 2:
+        return ""
+    states = [result.state for result in results]
+    supplies = [count_shares(chain, state) for state in states]
+    for call in generate_redemptions(chain):
+        redeem = call[0].action
+        redeemable = [
+            index
+            for index, state in enumerate(states[:-1])
+            if redeem_shares(chain, state, call, supplies[index])
+        ]
+        if not redeemable:
+            continue
+        first_failure = redeemable[-1] + 1
+        if first_failure < len(steps) - 1 and all(supplies[first_failure:-1]):
+            suspect = steps[first_failure].action or "blocks pass"
+            return (
+                f"The last call may be correct: since step {first_failure + 1} ({suspect}), "
+                f"{redeem} cannot redeem all shares. Check that step first."
+            )
+        before, after = (redeem_shares(chain, s, call, min(supplies[-2:])) for s in states[-2:])
+        if supplies[-1] > supplies[-2] and any(map(int.__gt__, before, after)):
+            return (
+                f"{steps[-1].action} issues shares for less than {redeem} pays for them. "
+                "The bug may be in either action."
+            )
+    return ""
