@@ -182,5 +182,8 @@ class Arbitrageur:
 
 
 def _is_trade_size_capped(market: Market, side: int, fill: Fill) -> bool:
-    larger_fill = market.tried(side, fill.paid + fill.paid // 20 + 2)
+    larger_offer = fill.paid + fill.paid // 20 + 2
+    if market.has_quoted_at_least(side, larger_offer):  # accepted amounts form one range
+        return False
+    larger_fill = market.tried(side, larger_offer)
     return larger_fill is None or larger_fill.paid < larger_fill.offered

@@ -10,11 +10,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from grail.client.exchanges.market import Fill
+from grail.client.exchanges.declarations import FeeUnits, StatedFee, find_stated_fee
+from grail.client.exchanges.market import ROUNDING_UNITS, Fill
 from grail.comparison import fees
 from grail.comparison.arbitrage import minimize_payment
 from grail.comparison.arbitrageur import MAX_TRADES, Arbitrageur
+from grail.comparison.holdings import describe_other_holdings
 from grail.comparison.market import Order
+from grail.comparison.step_hook import OnStep, StepHook
 from grail.comparison.venue import Venue, copy_without_history
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
@@ -39,7 +42,8 @@ class ExchangeSetup:
     """An exchange to compare. `base` is the side of the priced token.
 
     `market` is the first price in the market, and `value` that of the reserves then. `index` is
-    that of the exchange's `Market`.
+    that of the exchange's `Market`, and `funds` the sats of a new wallet. `counts_all_holdings` is
+    True if nothing says which holdings are reserves.
     """
 
     world: World
@@ -48,6 +52,8 @@ class ExchangeSetup:
     market: float
     value: float
     index: int = 0
+    funds: int = 0
+    counts_all_holdings: bool = False
 
 
 class Played(NamedTuple):
@@ -56,13 +62,17 @@ class Played(NamedTuple):
     columns: Columns
     refused: dict[str, int]
     warnings: dict[str, str]
+    has_liquidity_changes: bool = False
 
 
 class Backtest:
     """An exchange in a market. Prices and values are in units of the token that is not `base`."""
 
-    def __init__(self, entry: ExchangeSetup) -> None:
+    def __init__(self, entry: ExchangeSetup, on_step: OnStep | None = None) -> None:
         self.venue = venue = Venue(copy_without_history(entry.world), entry.contract, entry.index)
+        self.hook = None if on_step is None else StepHook(on_step, venue, entry.funds)
+        self.liquidity_factor = 1.0  # by which the hook has grown the reserves
+        self.has_liquidity_changes = False
         self.base = entry.base
         self.market_price = entry.market
         self.initial_reserves = venue.market.reserves
@@ -78,19 +88,25 @@ class Backtest:
             self.arbitrageur.compute_reserves_value(0),
             self.arbitrageur.compute_reserves_value(1),
         )
-        self.fee: fees.StatedFee | fees.MeasuredFee
-        if trades := fees.find_fee_declaration(venue.state.app.plain.kinds[0].plain):
-            self.fee = fees.StatedFee(venue, trades)
-        else:
-            self.fee = fees.MeasuredFee(venue, sizes)
+        stated_fee = find_stated_fee(venue.state.app.plain, venue.name)
+        self.fee = stated_fee or fees.MeasuredFee(venue, sizes)
+
+    def check_holdings(self) -> None:
+        """Warn if trial calls show that the exchange holds more than its reserves."""
+        if evidence := describe_other_holdings(self.venue):
+            self.warnings["holdings"] = (
+                f"holds tokens that are not reserves: {evidence}. The results count them as the "
+                "liquidity providers' money. Declare what the providers own in Trades(..): "
+                'reserves=("FIELD0", "FIELD1") or reserves="_METHOD"'
+            )
 
     def check_stated_fee(self) -> None:
         """Compare a stated fee with trial trades in the present state."""
-        if isinstance(self.fee, fees.StatedFee) and "stated" not in self.warnings:  # noqa: SIM102
+        if isinstance(self.fee, StatedFee) and "stated" not in self.warnings:  # noqa: SIM102
             if mismatch := next(filter(None, self._iter_fee_mismatches(self.fee)), ""):
                 self.warnings["stated"] = f"{mismatch}: check fee= in its Trades(..)"
 
-    def _iter_fee_mismatches(self, fee: fees.StatedFee) -> Iterator[str]:
+    def _iter_fee_mismatches(self, fee: StatedFee) -> Iterator[str]:
         for divisor in (1_000, 10_000):
             yield fees.describe_round_trip_mismatch(
                 fee, self.venue, 0, int(self.arbitrageur.compute_reserves_value(0) / divisor)
@@ -123,8 +139,10 @@ class Backtest:
         """Move the market. The arbitrageur trades first, and again after each trader."""
         venue = self.venue
         value_before = self.value_reserves(venue.market.reserves)
-        venue.mine()
+        venue.mine(keep_history=self.hook is not None)
         self.market_price, self.arbitrageur.price = market_price, self._orient_price(market_price)
+        if self.hook is not None:
+            value_before *= self._run_hook(self.hook)
         untraded_value = self.value_reserves(venue.market.reserves)
         growth = self.growth
         self.take_arbitrage()
@@ -142,6 +160,37 @@ class Backtest:
         # A rebalancing portfolio makes the same trades at the market's price, and so loses nothing.
         without_fees = self.value_reserves(venue.market.reserves) * growth / self.growth
         self.rebalancing_loss += (untraded_value - without_fees) / value_before
+
+    def _run_hook(self, hook: StepHook) -> float:
+        """Run the hook, and return the factor by which it has changed the reserves' value.
+
+        Such a change is a deposit or a withdrawal, so the measures are time-weighted returns: those
+        of a provider who stays from the first step to the last.
+        """
+        before = self.venue.market.reserves
+        hook.run(self.market_price)
+        after = self.venue.market.reserves
+        if after == before:
+            return 1.0
+        if not any(after):
+            raise InvalidInput(
+                f"on_step has removed all reserves of {self.venue.name}, so it has no return",
+                hint="leave some liquidity in it, or add the new liquidity in the same step",
+            )
+        factor = self.value_reserves(after) / self.value_reserves(before)
+        self.liquidity_factor *= factor
+        self.has_liquidity_changes = True
+        imbalance = self.value_reserves(
+            [abs(new - old * factor) for old, new in zip(before, after, strict=True)]
+        )
+        rounding = self.value_reserves((ROUNDING_UNITS, ROUNDING_UNITS))
+        if imbalance > rounding + abs(factor - 1) * self.value_reserves(before) / 1_000:
+            self.warnings["hook"] = (
+                "had the ratio of its reserves changed by on_step, as by a swap or a one-sided "
+                "deposit. That counts as liquidity added or removed at the market price, so the "
+                "results leave out what the providers gained or lost in those calls"
+            )
+        return factor
 
     def take_arbitrage(self) -> None:
         """Trade for as long as the exchange's price, with its fee, beats the market's."""
@@ -177,8 +226,8 @@ class Backtest:
         Its fee buys a share of the reserves, at the exchange's price after the trade.
         """
         venue = self.venue
-        if isinstance(self.fee, fees.StatedFee):
-            fee: fees.FeeUnits | None = self.fee.compute_fee(venue, side, fill)
+        if isinstance(self.fee, StatedFee):
+            fee: FeeUnits | None = fees.compute_stated_fee(self.fee, venue, side, fill)
             self._largest_trade = max(
                 self._largest_trade, (self.value_amount(side, fill.paid), side, fill.paid)
             )
@@ -213,7 +262,7 @@ class Backtest:
     def compute_measures(self) -> tuple[float | None, ...]:
         """`MEASURES` without the depth. Gains are shares of what the first reserves are worth."""
         value = self.value_reserves(self.venue.market.reserves)
-        hold_value = self.value_reserves(self.initial_reserves)
+        hold_value = self.value_reserves(self.initial_reserves) * self.liquidity_factor
         value_without_fees = value / self.growth
         flows = self.volume, self.arbitrage
         shares = (
@@ -251,7 +300,7 @@ class Backtest:
                 f"has so few units that roundings gain it about {self.rounding:.3%}, which blur "
                 "its fees, IL and LVR: multiply both reserves by a million"
             )
-        return Played(columns, dict(self.refused), self.warnings)
+        return Played(columns, dict(self.refused), self.warnings, self.has_liquidity_changes)
 
 
 def normalize_rejection(reason: str) -> str:
@@ -271,12 +320,15 @@ def run_backtest(  # noqa: PLR0917 -- one caller
     start_value: float,
     sampled: Sequence[int],
     advance: Callable[[], object] | None,
+    *,
+    on_step: OnStep | None = None,
+    check_holdings: bool = False,
 ) -> Played:
     """Play the prices of `path`. Depth is measured, and `advance` called, at the `sampled` steps.
 
     Without `advance`, only these steps are kept.
     """
-    backtest = Backtest(entry)
+    backtest = Backtest(entry, on_step)
     sample_steps = {*sampled}
     check_steps = {*sampled[::5]}
     columns: Columns = {key: [] for key in MEASURES}
@@ -298,4 +350,6 @@ def run_backtest(  # noqa: PLR0917 -- one caller
             columns.values(), (*backtest.compute_measures(), depth), strict=True
         ):
             column.append(number)
+    if check_holdings:
+        backtest.check_holdings()
     return backtest.build_result(columns)

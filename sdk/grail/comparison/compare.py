@@ -22,12 +22,13 @@ from grail.comparison.market import Traders, Walk, random_walk, resolve_seed
 from grail.comparison.prices import read_prices
 from grail.comparison.results import Comparison
 from grail.comparison.runs import Comparisons, run_in_parallel
+from grail.comparison.step_hook import OnStep, guard_hook
 from grail.comparison.venue import copy_without_history
 from grail.display.progress import showing
 from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput
 from grail.simulation.apps import SimulatedApp
-from grail.simulation.exchanges import build_market, get_exchange_state
+from grail.simulation.exchanges import build_market, get_builtin_pool_state, get_exchange_state
 
 START_PRICE_TOLERANCE = 0.01
 """The exchanges' first prices may differ by this share."""
@@ -54,6 +55,7 @@ def compare(
     column: Any = None,
     order: str | int | None = None,
     token: object = None,
+    on_step: OnStep | None = None,
     progress: bool = True,
 ) -> Comparison: ...
 @overload
@@ -67,6 +69,7 @@ def compare(
     column: Any = None,
     order: str | int | None = None,
     token: object = None,
+    on_step: OnStep | None = None,
     progress: bool = True,
 ) -> Comparisons: ...
 def compare(
@@ -79,6 +82,7 @@ def compare(
     column: Any = None,
     order: str | int | None = None,
     token: object = None,
+    on_step: OnStep | None = None,
     progress: bool = True,
 ) -> Comparison | Comparisons:
     """Play the same prices and traders, and an arbitrageur, on exchanges of a simulation.
@@ -91,6 +95,10 @@ def compare(
     columns, and `order` the times. The prices are those of `token`, by default the exchange's
     first, and are scaled to begin at the first exchange's price. With `traders=None`, only the
     arbitrageur trades.
+
+    `on_step(sim, app, price)` runs in each step before the arbitrage, such as to update an oracle.
+    It gets the exchange's copy of the simulation, the app in it, and the market price. Liquidity
+    that it adds or removes counts as neither profit nor loss.
 
     With `runs`, joblib plays so many markets: each has other traders, and another walk of the same
     kind. Another `seed` gives other markets, and None fresh ones. Raises `InvalidInput`.
@@ -108,16 +116,26 @@ def compare(
     seed = resolve_seed(seed)
     price_factory = _make_price_factory(prices, seed)
     series = read_prices(prices if price_factory is None else price_factory(0), column, order)
-    entries, names = _build_exchange_entries(_index_exchanges_by_name(exchanges), token)
+    apps = _index_exchanges_by_name(exchanges)
+    entries, names = _build_exchange_entries(apps, token)
     steps = len(series.path) - 1
     sampled_steps = choose_sample_steps(steps, SAMPLES if runs is None else SAMPLES_OF_RUNS)
-    game = _Game(entries, traders or Traders(per_step=0), seed, sampled_steps)
+    game = _Game(entries, traders or Traders(per_step=0), seed, sampled_steps, on_step)
+    local_game = game
+    if on_step is not None:
+        originals = [app._simulation for app in apps.values()]  # noqa: SLF001 -- an app's public names are its methods
+        local_game = replace(game, on_step=guard_hook(on_step, originals))
     if runs is None:
         with showing("compare", len(entries) * len(sampled_steps), shown=progress) as advance:
-            results = game.play_all_exchanges(series.path, 0, advance)
+            results = local_game.play_all_exchanges(series.path, 0, advance)
         measured = {name: result.columns for name, result in results.items()}
         return Comparison(
-            measured, names, series.times, series.about, _warn_and_count_rejections([results])
+            measured,
+            names,
+            series.times,
+            series.about,
+            _warn_and_count_rejections([results]),
+            notes=_list_notes(entries, [results]),
         )
     if price_factory is None and not game.traders.per_step:
         raise InvalidInput(
@@ -129,14 +147,22 @@ def compare(
     all_results = []
     with showing("compare", runs, shown=progress) as advance:
         advance("runs")
-        for result in run_in_parallel(game.run, paths):
+        if on_step is not None:  # a worker cannot see whether the hook uses the wrong simulation
+            all_results.append(local_game.run(0, paths[0]))
+            advance("runs")
+        for result in run_in_parallel(game.run, paths, first=len(all_results)):
             all_results.append(result)
             if len(all_results) < runs:
                 advance("runs")
     about = "" if price_factory else f"{series.about or 'as given'}; the same in all runs"
     columns = {name: [result[name].columns for result in all_results] for name in entries}
     return Comparisons(
-        columns, sampled_steps, names, about, _warn_and_count_rejections(all_results)
+        columns,
+        sampled_steps,
+        names,
+        about,
+        _warn_and_count_rejections(all_results),
+        notes=_list_notes(entries, all_results),
     )
 
 
@@ -193,6 +219,7 @@ class _Game:
     traders: Traders
     seed: Any
     sampled: Sequence[int]
+    on_step: OnStep | None
 
     def run(self, run: int, paths: Sequence[float] | Callable[[int], Any]) -> dict[str, Played]:
         """Play one of many runs, and keep only its sampled steps."""
@@ -215,9 +242,31 @@ class _Game:
         for name, entry in self.entries.items():
             report_progress = None if advance is None else partial(advance, name)
             results[name] = run_backtest(
-                entry, prices, traders.orders(), first_entry.value, self.sampled, report_progress
+                entry,
+                prices,
+                traders.orders(),
+                first_entry.value,
+                self.sampled,
+                report_progress,
+                on_step=self.on_step,
+                check_holdings=entry.counts_all_holdings and run == 0,
             )
         return results
+
+
+def _list_notes(
+    entries: Mapping[str, ExchangeSetup], runs: Sequence[Mapping[str, Played]]
+) -> tuple[str, ...]:
+    """Return what a reader of the result must know about how the reserves were counted."""
+    notes = []
+    if names := [name for name, entry in entries.items() if entry.counts_all_holdings]:
+        notes.append(f"{', '.join(names)}: all holdings count as reserves (no reserves= in Trades)")
+    if names := [name for name in entries if any(run[name].has_liquidity_changes for run in runs)]:
+        notes.append(
+            f"{', '.join(names)}: on_step added or removed liquidity, "
+            "which counts as neither profit nor loss"
+        )
+    return tuple(notes)
 
 
 def _warn_and_count_rejections(runs: Sequence[Mapping[str, Played]]) -> dict[str, dict[str, int]]:
@@ -299,10 +348,13 @@ def _build_exchange_entries(
                 hint="deploy all exchanges with the same two tokens",
             )
         if pool.refusal:
-            raise InvalidInput(pool.refusal, hint="it refuses every trade that was tried")
+            raise InvalidInput(
+                pool.refusal,
+                hint="it rejected every trial trade; if it has an oracle, set a first price",
+            )
         if not pool.price:
             raise InvalidInput(f"{name} trades nothing", hint="add liquidity to it first")
-        if not any(pool.reserves):
+        if not any(pool.provider_reserves):
             raise InvalidInput(
                 f"{name} holds neither {' nor '.join(names)}, so it has no value to measure",
                 hint="compare the exchange that holds the reserves",
@@ -316,9 +368,18 @@ def _build_exchange_entries(
                 hint="choose reserves that give all exchanges the same price: sim.pool(app).price",
             )
         base = pool.names.index(names[0])
-        value = pool.reserves[base] * market_price + pool.reserves[1 - base]
+        value = pool.provider_reserves[base] * market_price + pool.provider_reserves[1 - base]
+        state = get_exchange_state(sim.world, app.contract)
+        is_builtin = get_builtin_pool_state(sim.world, state) is not None
         entries[name] = ExchangeSetup(
-            copy_without_history(sim.world), app.contract, base, market_price, value, pool.index
+            copy_without_history(sim.world),
+            app.contract,
+            base,
+            market_price,
+            value,
+            pool.index,
+            sim.funds,
+            counts_all_holdings=pool.declared_reserves is None and not is_builtin,
         )
     assert names is not None
     return entries, names

@@ -2,26 +2,13 @@
 
 from __future__ import annotations
 
-import inspect
 import math
-from collections.abc import Callable
 from itertools import product
 from typing import Any
 
+from grail.client.exchanges.declarations import FeeUnits, StatedFee, fee_share_to_units
 from grail.client.exchanges.market import Fill, Market
-from grail.comparison.venue import TRADER, Trade, Venue
-from grail.contract import values
-from grail.contract.call import STATE
-from grail.contract.language.trades import Trades
-from grail.contract.list_fields import get_own_annotations
-from grail.contract.plain.call import PlainCall
-from grail.contract.plain.numbers import NO, YES, Unsigned
-from grail.contract.plain.refusal import Refusal
-from grail.errors import InvalidInput
-from grail.simulation.other_apps import build_call_context
-
-FeeUnits = tuple[float, float]
-"""A fee in units of the token that is paid, and of the token that is bought."""
+from grail.comparison.venue import Trade, Venue
 
 MIN_EXACT_RESERVE = 10**7
 """A curve that is no constant product shows its exact fee only with reserves of so many units."""
@@ -29,177 +16,37 @@ MIN_EXACT_RESERVE = 10**7
 DECLARE_FEE_HINT = 'state it in Trades(..): fee=0.003, fee=("FIELD", 10_000) or fee="METHOD"'
 
 
-def _fee_share_to_units(
-    share: float, amount_in: int, amount_out: int, *, on_output: bool
-) -> FeeUnits:
-    return (0, amount_out * share / (1 - share)) if on_output else (amount_in * share, 0)
-
-
 # ---------------------------------------------------------------------- stated fees
 
 
-def find_fee_declaration(app: type) -> Trades | None:
-    """Return the `Trades` declaration whose fee applies to a class, or None.
-
-    A subclass that overrides a part of the declaring class may have another fee. So it inherits
-    only a method's name, and that only with the action that uses the method.
-    """
-    overridden: set[str] = set()
-    for base in app.__mro__:
-        trades = next(
-            (member for member in vars(base).values() if isinstance(member, Trades)), None
-        )
-        if trades is None:
-            overridden |= {name for name in vars(base) if not name.startswith("__")}
-            continue
-        if isinstance(trades.fee, str):
-            is_void = trades.fee not in overridden and not overridden.isdisjoint(trades.actions)
-        else:
-            replaced_members = (
-                name for name in overridden - {"start", "_kind"} if hasattr(base, name)
-            )
-            is_void = any(replaced_members)
-        return None if trades.fee is None or is_void else trades
-    return None
-
-
-class StatedFee:
-    """Asks the class for the fee of a trade that is about to be made."""
-
-    def __init__(self, venue: Venue, trades: Trades) -> None:
-        """Raises `InvalidInput` if the class lacks the field or the method."""
-        self._fee = trades.fee
-        self.on_output = trades.fee_on == "output"
-        app = venue.state.app.plain
-        fee = trades.fee
-        main_kind = app.kinds[0]
-        self._name = venue.name
-        if isinstance(fee, str):
-            method = getattr(main_kind.plain, fee, None)
-            if not inspect.isfunction(method) or getattr(method, "is_action", False):
-                raise InvalidInput(
-                    f"{venue.name} states fee={fee!r:.40}, expected the name of one of its methods",
-                    hint=f"for a field, give its scale too: fee=({fee!r:.40}, 10_000)",
-                )
-            self._roles = self._infer_parameter_roles(
-                getattr(app.layout.app, fee), fee, app.layout.app
-            )
-        elif isinstance(fee, tuple | list):
-            if fee[0] not in main_kind.names:
-                raise InvalidInput(
-                    f"{venue.name} states its fee in {fee[0]!r:.40}, expected one of its fields: "
-                    f"{', '.join(main_kind.names)}"
-                )
-            self._field_index = main_kind.names.index(fee[0])
-            self._has_hook = app.has_before
-
-    def _infer_parameter_roles(
-        self, method: Callable[..., object], name: str, app: type
-    ) -> dict[str, str]:
-        """Return the role of each parameter without a default: which argument it gets."""
-        hints = get_own_annotations(method)
-        roles = dict[str, str]()
-        is_static = isinstance(inspect.getattr_static(app, name), staticmethod)
-        for parameter in [*inspect.signature(method).parameters.values()][not is_static :]:
-            hint = hints.get(parameter.name)
-            type_name = str(getattr(hint, "__name__", hint)).rpartition(".")[2]
-            role = "Call" if parameter.name == "tx" else type_name
-            if parameter.default is parameter.empty:
-                role = role if role in {"Call", "Token", "bool"} else "amount"
-                roles[parameter.name] = (
-                    "bought" if role == "Token" and role in roles.values() else role
-                )
-        if [*roles.values()].count("amount") > 1:
-            raise InvalidInput(
-                f"{self._name} states its fee with {name}({', '.join(roles)}), expected one amount",
-                hint="it may also take tx, and the Token that is paid or a bool: annotate these",
-            )
-        return roles
-
-    def compute_fee(self, venue: Venue, side: int, fill: Fill) -> FeeUnits:
-        """The fee in the venue's present state. Raises `InvalidInput` if it is no fee."""
-        fee = self._fee
-        if isinstance(fee, str):
-            units = self._call_fee_method(venue, fee, side, fill.paid)
-            if isinstance(units, int | float) and (self.on_output or units <= fill.paid):
-                return (0, units) if self.on_output else (units, 0)
-            got = repr(units)
-            expected = f"at most the {fill.paid:,} units that are paid"
-        else:
-            if isinstance(fee, tuple | list):
-                main_utxo = _run_before_hook(venue).after[0] if self._has_hook else venue.state.pool
-                fee = main_utxo.fields[self._field_index] / fee[1]
-            assert fee is not None
-            if fee < 1:
-                return _fee_share_to_units(
-                    float(fee), fill.paid, fill.taken, on_output=self.on_output
-                )
-            got = f"{fee:g}"
-            expected = "a share below 1"
-        raise InvalidInput(f"{self._name} states a fee of {got:.40}, expected {expected}")
-
-    def _call_fee_method(self, venue: Venue, name: str, side: int, amount_in: int) -> object:
-        tx = _run_before_hook(venue)
-        values_by_role = {
-            "Call": tx,
-            "Token": tx.types[values.Token].read(venue.tokens[side]),
-            "bought": tx.types[values.Token].read(venue.tokens[1 - side]),
-            "bool": NO if side else YES,
-            "amount": Unsigned(amount_in),
-        }
-        context_token = values.current_plain_call.set(tx)
-        try:
-            units = getattr(tx.pool, name)(
-                **{n: values_by_role[role] for n, role in self._roles.items()}
-            )
-        except Refusal as rejection:
-            reason = rejection.error().args[0]
-            raise InvalidInput(
-                f"{self._name} cannot state the fee of {amount_in:,}: {reason}"
-            ) from None
-        finally:
-            values.current_plain_call.reset(context_token)
-        return int(units) if isinstance(units, int) else units
-
-
-def _run_before_hook(venue: Venue) -> PlainCall:
-    """Run the app's `before`, as the next trade will."""
-    world = venue.world
-    state = venue.state
-    app = state.app
-    return app.plain.run(
-        STATE,
-        state.pool,
-        maps=state.maps,
-        height=world.height,
-        sender=TRADER,
-        scope=app.scope,
-        around=build_call_context(world, state) if state.waiting or app.plain.uses_others else None,
-    )
+def compute_stated_fee(fee: StatedFee, venue: Venue, side: int, fill: Fill) -> FeeUnits:
+    """The fee of a trade in the venue's current state. Raises `InvalidInput` if it is no fee."""
+    return fee.compute_fee(venue.read_state(), venue.tokens, side, fill.paid, fill.taken)
 
 
 def describe_round_trip_mismatch(fee: StatedFee, venue: Venue, side: int, units: int) -> str:
     """Say if a trade and its reversal lose much more or less than their stated fees; else ""."""
+    market_before = venue.market
     venue = venue.copy()
     if (forward := venue.market.tried(side, units)) is None:
         return ""
-    net_share = _compute_share_after_fee(fee.compute_fee(venue, side, forward), forward)
-    rate_before = venue.market.rate(side)
+    net_share = _compute_share_after_fee(compute_stated_fee(fee, venue, side, forward), forward)
     venue.execute_trade(side, forward)
     if (
         reverse := venue.market.tried(1 - side, forward.taken)
     ) is None or reverse.paid != forward.taken:
         return ""
     stated_loss = 1 - net_share * _compute_share_after_fee(
-        fee.compute_fee(venue, 1 - side, reverse), reverse
+        compute_stated_fee(fee, venue, 1 - side, reverse), reverse
     )
     actual_loss = 1 - reverse.taken / forward.paid
+    excess = abs(stated_loss - actual_loss) - 2 * _estimate_rounding_error(forward)
+    if actual_loss >= 0 and excess <= actual_loss * 0.02:
+        return ""  # the usual case needs no rates, which take several trial trades each
     # A fee is worth more or less on the way back, by as much as the trade has moved the price.
-    min_rate, max_rate = sorted((rate_before, venue.market.rate(side)))
+    min_rate, max_rate = sorted((market_before.rate(side), venue.market.rate(side)))
     price_move = max_rate / min_rate - 1 if min_rate else 1
-    if abs(stated_loss - actual_loss) <= actual_loss * (
-        0.02 + price_move
-    ) + 2 * _estimate_rounding_error(forward):
+    if excess <= actual_loss * (0.02 + price_move):
         return ""
     return (
         f"states fees of {stated_loss:.3%} for a trade and its reversal, "
@@ -212,7 +59,9 @@ def describe_product_fee_mismatch(fee: StatedFee, venue: Venue) -> str:
     market = venue.market
     for side, share in enumerate(_fit_constant_product_fees(market, on_output=fee.on_output) or ()):
         if (fill := market.tried(side, market.reserves[side] >> 3)) is not None:
-            stated_share = 1 - _compute_share_after_fee(fee.compute_fee(venue, side, fill), fill)
+            stated_share = 1 - _compute_share_after_fee(
+                compute_stated_fee(fee, venue, side, fill), fill
+            )
             if abs(stated_share - share) > share / 100 + 2 * _estimate_rounding_error(fill):
                 return (
                     f"states a fee of {stated_share:.3%} for {market.names[side]}, "
@@ -324,7 +173,7 @@ class MeasuredFee:
                 self.unknown_reason or "its trades cannot be reversed to show the fee"
             )
             return None
-        fee = _fee_share_to_units(share, amount_in, amount_out, on_output=self._on_output)
+        fee = fee_share_to_units(share, amount_in, amount_out, on_output=self._on_output)
         # a sender's discount
         return fee[0] - (amount_in - trade.paid), fee[1] - (trade.taken - amount_out)
 

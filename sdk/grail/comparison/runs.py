@@ -22,15 +22,19 @@ ENOUGH_RUNS = 100
 """Losses are skewed, so with fewer runs an interval by Student's t misses the mean too often."""
 
 
-def run_in_parallel(play: Callable[[int, Any], Any], paths: Sequence[Any]) -> Iterator[Any]:
-    """Yield `play(0, paths[0])`, .. from all cores, or as `joblib.parallel_config` says."""
+def run_in_parallel(
+    play: Callable[[int, Any], Any], paths: Sequence[Any], first: int = 0
+) -> Iterator[Any]:
+    """Yield `play(run, paths[run])` from `first` on, on all cores or as joblib is set up."""
     browser.load_package("joblib", "a comparison of several runs")
     import joblib
 
     backend, jobs = joblib.parallel.get_active_backend()
     return_as = "generator" if backend.supports_return_generator else "list"
     with joblib.Parallel(n_jobs=-1 if jobs is None else jobs, return_as=return_as) as parallel:
-        yield from parallel(joblib.delayed(play)(*arguments) for arguments in enumerate(paths))
+        yield from parallel(
+            joblib.delayed(play)(run, paths[run]) for run in range(first, len(paths))
+        )
 
 
 @dataclass(frozen=True, repr=False)
@@ -38,7 +42,7 @@ class Comparisons(Table):
     """What `grail.compare(.., runs=)` has measured: means with 95 % intervals, and plots.
 
     - `measured`: for each exchange and run, the measures at `steps`.
-    - `tokens`, `about`, `refused`: as those of a `Comparison`.
+    - `tokens`, `about`, `refused`, `notes`: as those of a `Comparison`.
     """
 
     measured: Mapping[str, Sequence[Columns]]
@@ -46,6 +50,7 @@ class Comparisons(Table):
     tokens: tuple[str, str]
     about: str = ""
     refused: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+    notes: Sequence[str] = ()
 
     def mean(self, exchange: str, measure: str = "result") -> Estimate:
         """The mean of a measure at the last step. Raises `InvalidInput` for an unknown name."""
@@ -110,15 +115,15 @@ class Comparisons(Table):
     def _title(self) -> str:
         runs = len(next(iter(self.measured.values())))
         lines = [
-            f"{runs:,} runs of {self.steps[-1]:,} steps: means in %, ± their 95 % intervals",
+            f"{runs:,} runs of {self.steps[-1]:,} steps: means in %, ± 95 % confidence intervals",
             *[f"few runs: the intervals of losses are too narrow below {ENOUGH_RUNS} runs"]
             * (runs < ENOUGH_RUNS),
             *[f"prices: {self.about}"] * bool(self.about),
-            "result: fees and impermanent loss (IL) together, against holding the tokens",
+            "result: fees plus impermanent loss (IL), compared with holding the tokens",
             "LVR: loss-versus-rebalancing"
-            + "; A − B: their difference, run by run" * (len(self.measured) > 1),
+            + "; A - B: their difference, run by run" * (len(self.measured) > 1),
         ]
-        return "\n".join([*lines, *format_rejection_lines(self.refused)])
+        return "\n".join([*lines, *self.notes, *format_rejection_lines(self.refused)])
 
     def _head(self) -> Sequence[str]:
         return ("exchange", *_SHARES)
@@ -127,7 +132,7 @@ class Comparisons(Table):
         first, *others = self.measured
         rows = [(n, [self.mean(n, key) for key in _SHARES.values()]) for n in self.measured]
         rows += [
-            (f"{name} − {first}", [self.difference(name, first, key) for key in _SHARES.values()])
+            (f"{name} - {first}", [self.difference(name, first, key) for key in _SHARES.values()])
             for name in others
         ]
         return [(name, *map(_format_estimate, estimates)) for name, estimates in rows]

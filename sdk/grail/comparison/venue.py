@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple, NoReturn
 
+from grail.client.exchanges.declarations import ExchangeState, find_stated_reserves
 from grail.client.exchanges.market import Fill, Market, Run, get_pair_sales
 from grail.contract.held import CARRIER
 from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.maps import get_map_writes
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.app import Contract, script_fe
-from grail.simulation.exchanges import build_market, get_exchange_state
+from grail.simulation.exchanges import build_market, get_exchange_state, read_exchange_state
 from grail.simulation.log import Log
 from grail.simulation.plans import Plan, collect_effects
 from grail.simulation.world import World, make_simulated_script
@@ -30,7 +31,11 @@ class _Quoted(Plan):
 
 
 class Trade(NamedTuple):
-    """A trade that was made. `to_others` has the units of each token that third parties got."""
+    """A trade that was made.
+
+    `to_others` has the units of each token that left the reserves for
+    third parties, whether they are paid now or later.
+    """
 
     side: int
     quoted: Fill
@@ -57,7 +62,10 @@ def _drop_logs(world: World) -> None:
 
 
 class Venue:
-    """An exchange that changes `world`. `market` quotes it, and holds until the next change."""
+    """An exchange that changes `world`. `market` quotes it, and holds until the next change.
+
+    The market's `reserves` are those that the class declares, or else all holdings.
+    """
 
     def __init__(self, world: World, contract: Contract, index: int = 0) -> None:
         self.world = world
@@ -68,6 +76,8 @@ class Venue:
         self.sales = get_pair_sales(self.state.app.outline, self.name, index)
         self.tokens = [fields[sale.field] for sale in self.sales]
         self._token_indices = [self.state.tokens.index(token, 1) for token in self.tokens]
+        self.stated_reserves = find_stated_reserves(self.state.app.plain, self.name)
+        self._all_tokens = [token.fe for token in self.market.tokens]
         self._calls = []
         for sale, token, other in zip(self.sales, self.tokens, self.tokens[::-1], strict=True):
             values_by_name = sale.build_arguments(token, 0, other)
@@ -80,10 +90,20 @@ class Venue:
         """Return a venue for trades that must leave no trace."""
         return Venue(copy_without_history(self.world), self.market.contract, self._index)
 
-    def mine(self) -> None:
+    def read_state(self) -> ExchangeState:
+        """Return the state on which the class computes its fee and its reserves."""
+        return read_exchange_state(self.world, self.state, TRADER)
+
+    def reload(self, world: World) -> None:
+        """Continue in a world that other code has changed, or has replaced by an undo."""
+        self.world = world
+        self.state = get_exchange_state(world, self.market.contract)
+        self._rebuild_market()
+
+    def mine(self, *, keep_history: bool = False) -> None:
         """Let a block pass. Quotes that have not read the height stay valid."""
         self.world.height += 1
-        if self.state.actions > 1_000:
+        if self.state.actions > 1_000 and not keep_history:
             _drop_logs(self.world)
         if self._reads_height:
             self._rebuild_market()
@@ -134,7 +154,7 @@ class Venue:
             effect(*arguments)
         self._rebuild_market()
         gets = run.gets
-        new_reserves = run.reserves
+        new_reserves = self.market.reserves
         to_others = (
             old_reserves[0] - gets[0] - new_reserves[0],
             old_reserves[1] - gets[1] - new_reserves[1],
@@ -160,6 +180,11 @@ class Venue:
         first, second = self._token_indices
         reserves = holds[first], holds[second]
         self._reads_height = self.state.app.plain.uses_others
+        if self.stated_reserves is not None:
+            declared = self.stated_reserves.read_reserves(self.read_state(), self._all_tokens)
+            reserves = declared[self.tokens[0]], declared[self.tokens[1]]
+            self._reads_height = True  # `before` or the declared method may read it
+        self._other_holdings = holds[first] - reserves[0], holds[second] - reserves[1]
         self.market = Market(
             old.contract, old.name, old.pair, old.names, reserves, old.shares, self._simulate_swap
         )
@@ -178,7 +203,8 @@ class Venue:
         other_deltas[first] = other_deltas[second] = 0
         return Run(
             (gets[first], gets[second]),
-            (holds[first], holds[second]),
+            # These only size trial trades, which is not worth a run of the declaration.
+            (holds[first] - self._other_holdings[0], holds[second] - self._other_holdings[1]),
             plan,
             max(-gets[-1], 0),
             CARRIER * (len(plan.coins) + len(plan.others)),

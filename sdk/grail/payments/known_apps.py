@@ -11,6 +11,7 @@ import contextlib
 import random
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import MappingProxyType
+from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
 import anyio
@@ -29,6 +30,9 @@ from grail.storage.hashed_files import open_download_cache
 from grail.storage.store import APPS, Store
 from grail.types import Txid
 from grail.wallet.ledger import Ledger
+
+if TYPE_CHECKING:
+    from grail.contract.plain.app import PlainApp
 
 HOST_TIMEOUT = 10.0
 """Timeout for a host's answer."""
@@ -60,6 +64,8 @@ class KnownApps:
         self._returned: set[bytes] = set()
         self.uploader = Uploader(self._read_file)
         self.opened: WeakValueDictionary[bytes, Description] = WeakValueDictionary()
+        self.exchange_classes: dict[Contract, PlainApp] = {}
+        """The class with which this program has last deployed or opened each exchange."""
         self.own_copies: set[Contract] = set()
         self.unconfirmed: dict[Contract, int] = {}
         """This machine's deploys that hosts may still evict, each with the height of its check."""
@@ -67,6 +73,11 @@ class KnownApps:
             if name.endswith(".unconfirmed"):
                 with contextlib.suppress(GrailError):
                     self.unconfirmed[Contract.parse(store.read(f"{APPS}/{name}") or b"")] = -1
+
+    def record_exchange_class(self, app: Contract, description: Description) -> None:
+        """Keep an exchange's class for quotes and swaps, which open the app by its id alone."""
+        if description.trades is not None and description.python is not None:
+            self.exchange_classes[app] = description.python
 
     def mark_unconfirmed(self, app: Contract) -> None:
         """Add an app to `unconfirmed`, for later programs too. A full disk is ignored."""

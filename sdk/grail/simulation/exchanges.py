@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 from typing import Any
 
 from grail.apps.pool.quotes import PoolPort, PoolState
 from grail.apps.pool.rules import LOCKED, Pool
+from grail.client.exchanges.declarations import ExchangeClass, ExchangeState
 from grail.client.exchanges.market import (
     Fill,
     Market,
@@ -19,6 +20,7 @@ from grail.client.exchanges.market import (
     make_not_an_exchange_error,
 )
 from grail.client.exchanges.prices import PricePoint, Prices
+from grail.client.exchanges.trade_fees import TradeFee, report_trade_fee
 from grail.client.together.receipts import SwapReceipt
 from grail.contract.call import DEPLOY
 from grail.contract.description_checks.sales import OWN_TOKEN, Sale, has_declared_trades
@@ -33,7 +35,7 @@ from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.simulation.history import read_logged_call
 from grail.simulation.log import Log
-from grail.simulation.other_apps import find_state_by_token, get_field_app_state
+from grail.simulation.other_apps import build_call_context, find_state_by_token, get_field_app_state
 from grail.simulation.plans import Plan, QuotePlan
 from grail.simulation.together import SimulatedSum
 from grail.simulation.world import AppState, Deployed, World
@@ -166,7 +168,15 @@ def _build_pair_market(
         index=index,
         siblings=siblings,
         mints=directions[0].field in minted_fields or directions[1].field in minted_fields,
+        source=ExchangeClass(app.plain, partial(read_exchange_state, world, state, sender)),
     )
+
+
+def read_exchange_state(world: World, state: AppState, sender: int) -> ExchangeState:
+    """Return the state on which an exchange's class computes its fee and its reserves."""
+    needs_context = state.waiting or state.app.plain.uses_others
+    context = build_call_context(world, state) if needs_context else None
+    return ExchangeState(state.pool, state.maps, world.height, sender, state.app.scope, context)
 
 
 def get_builtin_pool_state(world: World, state: AppState) -> PoolPort | None:
@@ -302,4 +312,18 @@ class SimulatedSwap(SimulatedSum, SwapReceipt):
         """The part of the payment that is the exchange's fee; 0 for several exchanges."""
         if self.market is None:
             return int(vars(self).get("pool_fee", 0))  # as `dataclasses.replace` has given it
-        return self.market.fee_in(self.market.names.index(self.names[0]), self.gave, self.got)
+        return self._get_trade_fee().units
+
+    @cached_property
+    def _trade_fee(self) -> TradeFee | None:
+        if self.market is None:
+            return None
+        side = self.market.names.index(self.names[0])
+        return report_trade_fee(self.market, side, self.gave, self.got)
+
+    def _get_trade_fee(self) -> TradeFee:
+        return self._trade_fee or TradeFee(self.pool_fee)
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Keep the fee, because a pickled market lacks the class."""
+        return {**super().__getstate__(), "_trade_fee": self._trade_fee}

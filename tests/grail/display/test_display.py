@@ -206,8 +206,8 @@ def test_a_quote_shows_the_trade_on_the_curve() -> None:
     assert (quote.paid, quote.taken) == (10_000, 36_264_435)
     assert str(quote).startswith("10,000 sats of zkBTC would buy 36,264,435 TOK\n")
     # without any loss they would buy 40,000,000; the price goes from 4,000 to 3,306.69 TOK
-    assert "9.34 % less than at the present price" in str(quote)
-    assert "20.97 % more than the present price" in str(quote)
+    assert "9.34 % against the current price" in str(quote)
+    assert "TOK costs 20.97 % more" in str(quote)
     page = quote._repr_html_()
     assert page.count("<circle") == 2
     for reserve in ("100,000", "110,000", "400,000,000", "363,735,565"):

@@ -75,7 +75,11 @@ def previewed(served, name, status=200, slippage=None, **arguments):
 def test_it_has_a_price_a_fee_a_chart_a_curve_and_a_swap_form(served):
     served.post("swap", wallet="alice", give="TOK", amount="500000", pools=["AMM"], least="396793")
     html = view(served, "apps/AMM")
-    for text in ("1 TOK = 0.64128 GOLD", "1 % of each swap", "in GOLD: from 1 to 0.64128"):
+    for text in (
+        "1 TOK = 0.64128 GOLD",
+        "1.00 % for a small swap (estimate)",
+        "in GOLD: from 1 to 0.64128",
+    ):
         assert text in html
     assert re.search(r'(?s)id="curve".*?<svg.*?2,500,000.*?</svg>', html)
     assert offered(html, "swap") == ["TOK for GOLD", "GOLD for TOK"]

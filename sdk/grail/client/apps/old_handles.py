@@ -78,6 +78,7 @@ def record_deployed_class(app: AppReader, deployed_class: DeployedClass) -> None
     registry = _registries.setdefault(app.labels, _AppRegistry())
     registry.classes[app.contract] = deployed_class
     registry.lost_names.pop(app.contract, None)  # an app that was undone may have had this id
+    app.session.known_apps.record_exchange_class(app.contract, app.description)
 
 
 def release_name(labels: Labels, name: str, token: App) -> None:

@@ -1,20 +1,24 @@
 """`Market`: an exchange in one state. Its quotes, prices and fee come from running its action.
 
-Nothing here knows a formula of a curve, or believes what an app says about itself.
+They rely on no formula of a curve, and on nothing that an app says about itself. Declared reserves
+are only displayed.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
+from functools import cached_property
 from itertools import combinations
 from math import ceil, gcd, inf, sqrt
 from typing import Any, NamedTuple, NoReturn
 
 from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.apps.pool.rules import SCALE
+from grail.client.exchanges.declarations import ExchangeClass, find_stated_reserves
 from grail.contract.description import Description
 from grail.contract.description_checks.sales import Sale, resolve_pairs
 from grail.contract.held import CARRIER
@@ -128,6 +132,10 @@ class Market:
     siblings: Siblings | None = field(default=None, compare=False, repr=False, kw_only=True)
     mints: bool = field(default=False, compare=False, repr=False, kw_only=True)
     """Whether one of the two tokens is the app's own, of which it needs no reserve."""
+    source: ExchangeClass | None = field(default=None, compare=False, repr=False, kw_only=True)
+    """The app's class, if this program has it."""
+    fixed_fee: Fraction | None = field(default=None, compare=False, repr=False, kw_only=True)
+    """The fee of a built-in pool, which is known without its class."""
     _fills: dict[tuple[int, int], Fill] = field(
         default_factory=dict, init=False, compare=False, repr=False
     )
@@ -136,10 +144,34 @@ class Market:
     def __getstate__(self) -> dict[str, Any]:
         """A pickle keeps the prices. It lacks the app, and so gives no quotes."""
         rates = {side: self._get_cached_rate(side) for side in (0, 1)}
-        return {**vars(self), "run": _unpickled, "siblings": None, "_fills": {}, "_rates": rates}
+        state = {**vars(self), "run": _unpickled, "siblings": None, "source": None}
+        with suppress(InvalidInput):  # a wrong declaration must not keep a receipt from being saved
+            state["declared_reserves"] = self.declared_reserves
+        return state | {"_fills": {}, "_rates": rates}
 
     def __deepcopy__(self, _memo: object) -> Market:
-        return replace(self)
+        clone = replace(self)
+        if self.source is None:  # an unpickled market cannot compute them again
+            vars(clone)["declared_reserves"] = self.declared_reserves
+        return clone
+
+    @cached_property
+    def declared_reserves(self) -> tuple[int, int] | None:
+        """The reserves that the class declares, if any. Raises `InvalidInput`."""
+        source = self.source
+        if source is None or (stated := find_stated_reserves(source.app, self.name)) is None:
+            return None
+        reserves = stated.read_reserves(source.read_state(), [token.fe for token in self.tokens])
+        return reserves[self.pair[0].fe], reserves[self.pair[1].fe]
+
+    @property
+    def provider_reserves(self) -> tuple[int, int]:
+        """The liquidity providers' part of `reserves`: all of them, unless the class says less."""
+        return self.declared_reserves or self.reserves
+
+    def get_reserves_after(self, fill: Fill) -> tuple[int, int]:
+        """The `provider_reserves` after a trade."""
+        return fill.run.then().provider_reserves if self.declared_reserves else fill.run.reserves
 
     @property
     def tokens(self) -> dict[App, str]:
@@ -227,6 +259,13 @@ class Market:
             return self.sell(side, units)
         except InvalidInput:
             return None
+
+    def has_quoted_at_least(self, side: int, units: int) -> bool:
+        """Whether a cached trade takes the whole of an offer of so many units or more."""
+        return any(
+            quoted_side == side and units <= offered == fill.paid
+            for (quoted_side, offered), fill in self._fills.items()
+        )
 
     def buy(self, side: int, wanted: int) -> Fill:
         """The smallest trade that gives at least `wanted`. Raises `InvalidInput`."""
@@ -321,7 +360,7 @@ class Market:
         return max(1 - taken / fair_out * (1 - (self.fee or 0)), 0.0) if fair_out else 0.0
 
     def fee_in(self, side: int, paid: int, taken: int) -> int:
-        """The units of a payment that the fee takes, rounded up; at most what the trade loses."""
+        """Estimate a trade's fee by that of a tiny trade; at most what the trade loses."""
         return compute_trade_fee(paid, min(self.fee or 0, self.cost(side, paid, taken)))
 
     def _get_cached_rate(self, side: int) -> Rate:
@@ -512,12 +551,13 @@ class Market:
         left, right = (
             self._sample_curve_side(side, max(points // 2, 1), spread) for side in (1, 0)
         )
-        return [*reversed(left), self.reserves, *right]
+        return [*reversed(left), self.provider_reserves, *right]
 
     def _sample_curve_side(self, side: int, count: int, spread: float) -> list[tuple[int, int]]:
         if not (rate := self.rate(side)):
             return []
-        size = max(self.reserves[side], float(self.reserves[1 - side] / rate))
+        reserves = self.provider_reserves
+        size = max(reserves[side], float(reserves[1 - side] / rate))
         market = self
         already_paid = 0
         points = list[tuple[int, int]]()
@@ -530,7 +570,7 @@ class Market:
                 already_paid = already_paid + last.paid
                 fill = market.tried(side, units - already_paid)
             if (last := fill) is not None:
-                points.append(last.run.reserves)
+                points.append(self.get_reserves_after(last))
         return points
 
 

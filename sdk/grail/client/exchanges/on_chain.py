@@ -6,14 +6,18 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from fractions import Fraction
 from functools import partial
+from typing import TYPE_CHECKING
 
 from grail.apps.pool.quotes import PoolPort, Side, quote_swap
+from grail.apps.pool.rules import SCALE
 from grail.client.app_arguments import Arguments
 from grail.client.apps.local_trust import has_declared_trades, is_trusted
 from grail.client.apps.lookalikes import find_own_token_problems
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.budget import SearchBudget
+from grail.client.exchanges.declarations import ExchangeClass, ExchangeState
 from grail.client.exchanges.listing import list_exchanges as list_exchanges  # noqa: PLC0414 -- exports it
 from grail.client.exchanges.market import (
     Market,
@@ -25,17 +29,22 @@ from grail.client.exchanges.market import (
 )
 from grail.client.find_app import find_app
 from grail.contract.circuits.work import OverBudget
+from grail.contract.debug.chain_context import read_call_context, read_main_utxo
 from grail.contract.description import Method, Outcome
 from grail.contract.description_checks.sales import OWN_TOKEN, Sale
 from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens.fields import list_own_token_fields
+from grail.contract.plain.around import ReplayResolver
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import CARRIER, Purse
 from grail.draft.other_apps import follow_route
 from grail.errors import GrailError, InvalidInput
 from grail.payments.session import Session
-from grail.protocol.charms.app import App, Contract, Data, script_fe
+from grail.protocol.charms.app import App, Contract, Data, fe, script_fe
 from grail.protocol.charms.fact_list import Name
+
+if TYPE_CHECKING:
+    from grail.contract.plain.app import PlainApp
 
 
 async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedApp:
@@ -108,6 +117,12 @@ def build_market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"
     name = app.name
     uses = _collect_peer_contracts(chain)
     declares_trades = has_declared_trades(app.session, app.contract)
+    source = None
+    if (plain := app.session.known_apps.exchange_classes.get(app.contract)) is not None:
+        source = ExchangeClass(plain, partial(_read_exchange_state, plain, chain, sender))
+    fixed_fee = None
+    if app.contract.vk in app.session.apps.pools:
+        fixed_fee = Fraction(chain.pool_fields[fields.index("fee")], SCALE)
 
     def build_pair_market(index: int) -> Market:
         sales = pairs[index]
@@ -125,9 +140,22 @@ def build_market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"
             index=index,
             siblings=Siblings(names, build_pair_market) if len(pairs) > 1 else None,
             mints=any(sale.field in minted_fields for sale in sales),
+            source=source,
+            fixed_fee=fixed_fee,
         )
 
     return build_pair_market(0)
+
+
+def _read_exchange_state(plain: PlainApp, chain: AppOnChain, sender: bytes) -> ExchangeState:
+    return ExchangeState(
+        read_main_utxo(chain, plain),
+        [tree.entries for tree in chain.trees_at(chain.pool)],
+        chain.height,
+        script_fe(sender),
+        (chain.contract.fe, fe(chain.context.network.id)),
+        read_call_context(chain, plain, ReplayResolver({}, {}), has_maps=True),
+    )
 
 
 def _collect_peer_contracts(app: AppOnChain) -> frozenset[Contract]:
@@ -252,4 +280,13 @@ def build_constant_product_market(pool: PoolPort, name: str, names: tuple[str, s
         )
         return Run((state.a - after.a, state.b - after.b), (after.a, after.b), next_market)
 
-    return Market(pool.contract, name, pair, names, (state.a, state.b), state.lp, simulate_trade)
+    return Market(
+        pool.contract,
+        name,
+        pair,
+        names,
+        (state.a, state.b),
+        state.lp,
+        simulate_trade,
+        fixed_fee=Fraction(state.fee, SCALE),
+    )

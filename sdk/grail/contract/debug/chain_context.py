@@ -31,9 +31,7 @@ def read_call_context(
     for field_index, other in chain.peers.items():
         field, _ = chain.description.coins[0].fields[field_index]
         plain = app.others[field]
-        main_utxo = _to_plain_coin(other, other.pool)
-        # without the journal
-        main_utxo = main_utxo._replace(fields=main_utxo.fields[: len(plain.kinds[0].names)])
+        main_utxo = read_main_utxo(other, plain)
         trees = other.trees_at(other.pool) if has_maps else ()
         maps = [{**tree.entries} for tree in trees] or [{} for _ in plain.maps]
         scope = other.contract.fe, fe(other.context.network.id)
@@ -48,6 +46,12 @@ def read_call_context(
     return CallContext(
         chain.contract.token.fe, script_fe(chain.script), pending_payments, apps, resolver
     )
+
+
+def read_main_utxo(chain: Any, app: Any) -> Coin:
+    """Return an app's main UTXO for a `PlainApp`, which lacks the journal's fields."""
+    main_utxo = _to_plain_coin(chain, chain.pool)
+    return main_utxo._replace(fields=main_utxo.fields[: len(app.kinds[0].names)])
 
 
 def read_foreign_coin(chain: Any, type_: ForeignCoinType, coin: Any) -> Coin:

@@ -1,10 +1,11 @@
 """`Trades`: the line with which a class says that it is an exchange.
 
-The declaration says only how to call the app. Wallets get every number by running that call.
+The declaration says how to call the app. Wallets get every amount by running that call.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from numbers import Real
 from typing import Literal
@@ -12,6 +13,11 @@ from typing import Literal
 from grail.errors import InvalidInput
 
 EXAMPLE = 'trades = grail.Trades("token0", "token1", "sell")'
+
+RESERVES_HINT = (
+    'write reserves=("reserve0", "reserve1"), or name one list field or method: '
+    'reserves="_reserves"'
+)
 
 Fee = float | tuple[str, int] | str
 
@@ -28,7 +34,7 @@ class Trades:
     `Trades("tokens", "exchange")` trades any two tokens of a list field. Its action takes the
     `Token` to pay, then the `Token` to get, and the amount. `first` and `second` then are equal.
 
-    `fee` tells `grail.compare` what each trade pays. It is no part of the app's id. It is one of:
+    `fee` tells quotes, receipts and `grail.compare` what each trade pays. It is one of:
 
     - a fixed share, such as `0.003`;
     - a field that has the share, and the field's scale: `("fee", 10_000)`;
@@ -36,6 +42,12 @@ class Trades:
       and may take `tx`, the amount that is paid, and the `Token` or `bool` as the action does.
 
     With `fee_on="output"`, the fee is taken from the token that is bought.
+
+    `reserves` says what belongs to the liquidity providers, if the app also holds protocol fees or
+    orders. It names a field for each token, as in `("reserve0", "reserve1")`, or one list field or
+    method that gives these amounts. By default, all that the app holds counts.
+
+    `fee`, `fee_on` and `reserves` are not part of the app's id.
     """
 
     first: str
@@ -43,6 +55,7 @@ class Trades:
     actions: tuple[str, ...]
     fee: Fee | None = field(default=None, compare=False, repr=False)
     fee_on: str = field(default="input", compare=False, repr=False)
+    reserves: str | tuple[str, ...] | None = field(default=None, compare=False, repr=False)
 
     def __init__(
         self,
@@ -51,6 +64,7 @@ class Trades:
         *actions: str,
         fee: Fee | None = None,
         fee_on: Literal["input", "output"] = "input",
+        reserves: str | Sequence[str] | None = None,
     ) -> None:
         if not actions:
             actions = (second,)
@@ -71,6 +85,20 @@ class Trades:
         if fee_on not in ("input", "output"):
             raise InvalidInput(f'fee_on: got {fee_on!r:.40}, expected "input" or "output"')
         vars(self).update(first=first, second=second, actions=actions, fee=fee, fee_on=fee_on)
+        if reserves is not None:
+            vars(self)["reserves"] = _read_reserve_names(reserves)
+
+
+def _read_reserve_names(reserves: object) -> str | tuple[str, ...]:
+    match reserves:
+        case str():
+            return reserves
+        case [*names] if len(names) >= 2 and all(isinstance(name, str) for name in names):
+            return tuple(names)
+    raise InvalidInput(
+        f"reserves: got {reserves!r:.40}, expected a name, or a name for each token",
+        hint=RESERVES_HINT,
+    )
 
 
 def _is_valid_fee(fee: object) -> bool:

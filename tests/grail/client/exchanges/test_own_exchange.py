@@ -260,7 +260,7 @@ def test_an_exchange_that_calls_another_trades_as_it_quotes(chain):
 def test_an_exchange_without_reserves_has_the_fee_of_its_trades(sim):
     reseller = sim.wallet("alice").deploy(Reseller(x="A", y="B", source=sim.app("SOLID")))
     assert sim.pool(reseller).fee == pytest.approx(1 - 0.9995 * 0.99, abs=3e-5)
-    assert "next pays" not in str(sim.pool(reseller).quote("A", 10**8))
+    assert "price after" not in str(sim.pool(reseller).quote("A", 10**8))
     with pytest.raises(InvalidInput, match="Reseller"):
         grail.compare([reseller], [1, 2])
 

@@ -1,0 +1,107 @@
+"""Trial calls that look for holdings that are not reserves, in a class that declares none.
+
+A finding is evidence, and no finding proves nothing: only the author knows who owns a token.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import product
+
+from grail.comparison.venue import TRADER, Venue
+from grail.contract.abi.scalars import OWNER, TOKEN
+from grail.contract.call import DEPLOY
+from grail.errors import GrailError
+from grail.simulation.plans import QuotePlan, collect_effects
+
+MAX_DRAINING_TRADES = 24
+"""Each of these trades doubles one reserve."""
+
+MIN_UNITS = 200
+"""Smaller amounts may come from rounding."""
+
+
+def describe_other_holdings(venue: Venue) -> str:
+    """Return what shows that some holdings are not reserves, or "". The venue does not change."""
+    # These trials reach extreme states, in which the author's code may fail in any way.
+    with suppress(Exception):
+        venue = venue.copy()
+        for side in (0, 1):  # let fees accrue
+            _execute_large_trade(venue, side, venue.market.reserves[side] // 4)
+        for call in _iter_simple_calls(venue):
+            if _pays_without_changing_quotes(venue.copy(), *call):
+                return f"{call[0]}() pays some out without changing its quotes"
+        for side in (0, 1):
+            if _has_untradable_remainder(venue.copy(), side):
+                return f"trial trades cannot buy all of its {venue.market.names[1 - side]}"
+    return ""
+
+
+def _execute_large_trade(venue: Venue, side: int, max_units: int) -> None:
+    for shift in range(0, 16, 3):
+        if (fill := venue.market.tried(side, max_units >> shift)) is not None:
+            venue.execute_trade(side, fill)
+            return
+
+
+def _has_untradable_remainder(venue: Venue, side: int) -> bool:
+    """Whether ever larger trades drain the other token towards an amount above zero.
+
+    Their outputs fall geometrically, so the sum of that series gives the limit (Aitken's method).
+    """
+    limits = list[float]()
+    previous_drop = 0
+    for _ in range(MAX_DRAINING_TRADES):
+        reserves = venue.market.reserves
+        fill = venue.market.tried(side, reserves[side])
+        if fill is None or fill.paid < fill.offered:
+            return False
+        venue.execute_trade(side, fill)
+        remainder = venue.market.reserves[1 - side]
+        drop = reserves[1 - side] - remainder
+        if 0 < drop < 0.8 * previous_drop:
+            limits.append(remainder - drop * drop / (previous_drop - drop))
+        else:
+            limits.clear()
+        recent = limits[-4:]
+        if len(recent) == 4 and min(recent) > max(MIN_UNITS, 0.98 * max(recent)):
+            return True
+        previous_drop = drop
+    return False
+
+
+def _iter_simple_calls(venue: Venue) -> Iterator[tuple[str, list[int], int]]:
+    """Yield calls such as `collect()` and `collect(token)`, by a trader and by each owner field."""
+    outline = venue.state.app.outline
+    fields = zip(outline.coins[0].types, venue.state.pool.fields, strict=False)
+    senders = {TRADER, *(value for type_, value in fields if type_ is OWNER and value)}
+    for name, method in outline.methods.items():
+        types = list(method.types.values())
+        if method.is_action and name != DEPLOY and types in ([], [TOKEN]):
+            argument_lists = [[token] for token in venue.tokens] if types else [[]]
+            for arguments, sender in product(argument_lists, senders):
+                yield name, arguments, sender
+
+
+def _pays_without_changing_quotes(
+    venue: Venue, action: str, arguments: list[int], sender: int
+) -> bool:
+    reserves = venue.market.reserves
+
+    def quote_outputs() -> list[int]:
+        fills = (venue.market.tried(side, reserves[side] >> 10) for side in (0, 1))
+        return [fill.taken if fill else 0 for fill in fills]
+
+    try:
+        plan = QuotePlan(venue.world, venue.state, action, arguments, sender, show_prints=False)
+    except GrailError:
+        return False
+    if min(plan.gets[:-1]) < 0:  # the sender pays for it, such as with shares
+        return False
+    outputs = quote_outputs()
+    for effect, effect_arguments in collect_effects([plan]):
+        effect(*effect_arguments)
+    venue.reload(venue.world)
+    payout = max(old - new for old, new in zip(reserves, venue.market.reserves, strict=True))
+    return payout > MIN_UNITS and all(outputs) and outputs == quote_outputs()
