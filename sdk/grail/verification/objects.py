@@ -12,15 +12,21 @@ from functools import partial
 from types import FunctionType, MemberDescriptorType, ModuleType, SimpleNamespace
 from typing import Any
 
-from grail.contract import source
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.views import View
 from grail.contract.audit.wording import Reworded
 from grail.contract.held import check_assignable
 from grail.contract.plain.coins import PlainPool
+from grail.contract.plain.frozen import is_python_class
 from grail.contract.reflection.dataclass_defaults import is_missing
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import Number, Token
+from grail.runtime.code_origin import (
+    APP_CODE,
+    Origin,
+    find_module_origin,
+    is_compiler_class,
+)
 from grail.verification import stored
 from grail.verification.coins import SymbolicCoin, new_coin
 from grail.verification.containers import as_container
@@ -57,10 +63,6 @@ class Super(Modelled):
         order = coin.held.__mro__
         self.coin = coin
         self.bases = order[order.index(after) + 1 :]
-
-
-def _is_sdk_class(base: type) -> bool:
-    return base.__module__.startswith("grail.contract.")
 
 
 def _lookup(bases: Sequence[type], name: str) -> tuple[type, Any]:
@@ -116,8 +118,8 @@ def _is_text(value: object) -> bool:
 
 def _get_coin_member(call: Caller, coin: SymbolicCoin, bases: Sequence[type], name: str) -> Any:
     base, member = _lookup(bases, name)
-    if member is not _ABSENT and not _is_sdk_class(base):
-        is_behind = any(map(_is_sdk_class, bases[: bases.index(base)]))
+    if member is not _ABSENT and not is_compiler_class(base):
+        is_behind = any(map(is_compiler_class, bases[: bases.index(base)]))
         if is_behind and _lookup(PlainPool.__mro__, name)[1] is not _ABSENT:
             raise Unreadable(f"{base.__name__}.{name}: name that base class first")
         if not current().in_invariant or type(member) is classmethod:
@@ -144,7 +146,7 @@ def get_attribute(call: Caller, value: Any, name: str) -> Any:
     if isinstance(value, SymbolicCoin):
         if name in _OF_VIEWS and current().in_invariant:
             base, _ = _lookup(value.held.__mro__, name)
-            if name != "holds" or not _is_sdk_class(base):
+            if name != "holds" or not is_compiler_class(base):
                 value.raise_unsupported(f"`.{name}`")
         if not value.stores(name):
             return _get_coin_member(call, value, value.held.__mro__, name)
@@ -175,13 +177,19 @@ def get_attribute(call: Caller, value: Any, name: str) -> Any:
         if name in {"name", "value"} and base is Enum:
             return getattr(value, name)
     elif not is_dataclass(value) and kind is not SimpleNamespace:
-        if not source.is_user_module(kind.__module__):
+        if not _is_python_object(kind):
             raise Unreadable(f"`.{name}` of this value")
         check_ordinary(kind, "__init__")
     is_own = name in getattr(value, "__dict__", ()) and not hasattr(type(member), "__get__")
     if is_own or type(member) is MemberDescriptorType:
         return getattr(value, name)
     return _bind_member(call, member, name, value, kind)
+
+
+def _is_python_object(kind: type) -> bool:
+    """Return whether the model reads a class's objects. Installing an app must not change that."""
+    origin = find_module_origin(kind.__module__)
+    return origin in APP_CODE or (origin is Origin.LIBRARY and is_python_class(kind))
 
 
 def bind_call_method(call: Caller, value: object) -> Any:

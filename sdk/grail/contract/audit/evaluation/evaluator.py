@@ -27,6 +27,12 @@ from grail.contract.audit.views import (
 )
 from grail.contract.reflection.bytecode_hooks import HookSite, Operation, insert_hooks
 from grail.contract.values import Condition, Number, Signed, Wide, as_condition, where
+from grail.runtime.code_origin import (
+    APP_CODE,
+    Origin,
+    find_origin,
+    list_packages,
+)
 
 MAX_CLASSES = 16
 """Maximum number of classes that a site remembers. A view's class keeps a whole mutant alive."""
@@ -50,7 +56,7 @@ class InvariantEvaluator:
     def __init__(self, app: type, checker: OperandChecker | None = None) -> None:
         """A `checker` sees the operands. It never changes a result."""
         modules = source.find_defining_modules([app])
-        self._packages = {str(module).partition(".")[0] for module in modules}
+        self._packages = list_packages(modules)
         self._checker = checker
         # Hashing code is slow, so the key is its `id`, which the value keeps in use.
         self._codes: dict[int, tuple[CodeType, CodeType]] = {}
@@ -101,9 +107,7 @@ class InvariantEvaluator:
     def _is_by_author(self, function: FunctionType) -> bool:
         module = str(function.__globals__.get("__name__"))
         file = function.__code__.co_filename
-        if source.is_foreign(module, file):
-            return False
-        return not source.is_installed(file) or module.partition(".")[0] in self._packages
+        return find_origin(module, file, self._packages) in (*APP_CODE, Origin.BUILT_IN)
 
     def _make_hook(self, site: HookSite) -> Callable[[Any], Any]:
         match site.operation:
