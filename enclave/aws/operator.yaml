@@ -23,12 +23,12 @@ Parameters:
     Description: The RPC server of a node that you run, without its password. If empty, each machine runs its own, on signet
   NodeRelease:
     Type: String
-    Default: "30.2"
+    Default: "31.1"
     AllowedPattern: '([3-9][0-9])(\.[0-9]+)+'
     Description: The release of Bitcoin Core, 30 or newer
   NodeSha256:
     Type: String
-    Default: 6aa7bb4feb699c4c6262dd23e4004191f6df7f373b5d5978b5bcdd4bb72f75d8
+    Default: b80d9c3e04da78fb6f0569685673418cf686fadba9042d926d13fb87ff503f9e
     AllowedPattern: "[0-9a-f]{64}"
     Description: The hash of that release's archive for x86_64-linux-gnu, from its signed SHA256SUMS
   Disk:

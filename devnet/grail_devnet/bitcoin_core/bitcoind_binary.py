@@ -84,6 +84,12 @@ def made(progress: Progress = lambda _: None, *, release_url: str = node_release
         try:
             return node_release.fetch(release_path, progress, url=release_url)
         except (Unavailable, DecodeError) as exc:
+            # A machine that is offline, and has no compiler, must still open its stored devnets.
+            previous = node_release.PREVIOUS_VERSION
+            previous_path = folder / f"release-{previous}-{node_release.target()}"
+            if previous_path.exists():
+                progress(f"{exc}: using the cached Bitcoin Core {previous} this time")
+                return previous_path
             progress(f"{exc}: building it instead (about five minutes, only once)")
         return node_build.build(build_path, progress)
 

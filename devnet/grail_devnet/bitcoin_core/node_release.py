@@ -1,7 +1,7 @@
 """Downloads bitcoind from the official release, and checks the archive's SHA-256.
 
 The hashes are those that the release's independent builders have signed (repository
-bitcoin-core/guix.sigs, folder 30.2).
+bitcoin-core/guix.sigs, folder 31.1).
 """
 
 from __future__ import annotations
@@ -15,11 +15,13 @@ from pathlib import Path
 
 from grail.errors import DecodeError, TooLarge, Unavailable
 
-VERSION = "30.2"
+VERSION = "31.1"
+PREVIOUS_VERSION = "30.2"
+"""The release that earlier versions downloaded, and that may still be in the cache."""
 URL = f"https://bitcoincore.org/bin/bitcoin-core-{VERSION}"
 SHA256 = {
-    "x86_64-linux-gnu": "6aa7bb4feb699c4c6262dd23e4004191f6df7f373b5d5978b5bcdd4bb72f75d8",
-    "aarch64-linux-gnu": "73e76c14edc79808a0511c744d102ffbb494807ee90cbcba176568243254b532",
+    "x86_64-linux-gnu": "b80d9c3e04da78fb6f0569685673418cf686fadba9042d926d13fb87ff503f9e",
+    "aarch64-linux-gnu": "dcf1873f2208ba4f962f3398d47e154c39c0084be8f4553e05c940d0ace3d004",
 }
 MAX_ARCHIVE = 200_000_000
 """Maximum size of an archive in bytes. Real archives have approximately 50 MB."""

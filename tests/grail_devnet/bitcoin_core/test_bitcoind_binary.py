@@ -16,7 +16,9 @@ from pathlib import Path
 import pytest
 
 from grail.errors import DecodeError, InvalidInput, NodeUnfit, Unavailable
+from grail.storage.private_files import private_folder
 from grail_devnet.bitcoin_core import bitcoind_binary, node_build, node_release
+from grail_devnet.local.node import calls
 
 CORE_31 = "Bitcoin Core daemon version v31.0.0 bitcoind"
 KNOTS_29 = "Bitcoin Knots daemon version v29.4.knots20260101 bitcoind"
@@ -204,6 +206,24 @@ def test_a_release_that_is_not_there_is_unavailable(machine) -> None:
         fetch(machine, b"", status=404)
     with pytest.raises(Unavailable, match="Bitcoin Core"):
         node_release.fetch(machine / "x", lambda _: None, url="http://127.0.0.1:9", sha256="00")
+
+
+def test_the_previous_release_serves_only_until_the_download_works(monkeypatch) -> None:
+    folder = private_folder(bitcoind_binary.cache_root() / "bitcoind")
+    previous = script(folder / f"release-30.2-{node_release.target()}", "exit 0")
+    messages: list[str] = []
+    with serving(b"", 503) as url:
+        assert bitcoind_binary.made(messages.append, release_url=url) == previous
+    assert "30.2" in messages[-1]
+    release = archive(b"new")
+    digest = hashlib.sha256(release).hexdigest()
+    monkeypatch.setitem(node_release.SHA256, node_release.target(), digest)
+    with serving(release) as url:
+        assert bitcoind_binary.made(release_url=url).read_bytes() == b"new"
+
+
+def test_the_download_has_the_major_version_of_the_node_in_memory() -> None:
+    assert int(node_release.VERSION.partition(".")[0]) == calls.VERSION // 10_000
 
 
 # ---- built from source, with stand-ins for cargo and the compiler that do what those would
