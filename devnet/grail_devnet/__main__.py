@@ -22,6 +22,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from grail.errors import GrailError
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED
 from grail.storage.network_file import FILE
 from grail_devnet.backend.fork_server import write_to
 from grail_devnet.backend.sandbox import lacks
@@ -41,6 +42,7 @@ def main() -> int:
     parser.add_argument("--quorum", type=int, default=12)
     parser.add_argument("--replicas", type=int, default=1)
     parser.add_argument("--zones", type=int, default=ZONES)
+    parser.add_argument("--max-unconfirmed", type=int, default=DEFAULT_UNCONFIRMED)
     parser.add_argument("--node-port", type=int)
     parser.add_argument("--node", action="store_true", help="read a node's URL from stdin")
     parser.add_argument("--cookie")

@@ -30,6 +30,7 @@ from grail.display import Cell, Renderable, notebook
 from grail.display.progress import showing
 from grail.display.user_input import limit, whole
 from grail.errors import GrailError, InvalidInput, Unavailable
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, check_max_unconfirmed
 from grail.node.node import Node
 from grail.node.own_node import is_on_own_node
 from grail.protocol.attestation.verifier import Policy
@@ -108,6 +109,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         cookie: Path | str | None = None,
         wallet: Path | str | None = None,
         keys: Path | str | None = None,
+        max_unconfirmed: int = DEFAULT_UNCONFIRMED,
     ) -> None:
         """Start a network, and return when it can sign.
 
@@ -122,6 +124,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
           USER:PASSWORD. The devnet mines blocks there, but never stops or rewinds the node.
         - `wallet`: with `node`, the file of a key that pays. The devnet then waits for your blocks.
         - `keys`: a ceremony's folder for zkBTC, token and pool. A signet needs this and `wallet`.
+        - `max_unconfirmed`: the number of calls of one app that may wait for a block, up to 63.
+          More than 24 need Bitcoin Core 31.
         - `daemon`: this process only runs the network, so `down()` may end the process, too.
         - `successor_vk`: has no effect any more.
 
@@ -135,6 +139,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
         if deploy:
             check_provable(operators, quorum)
         check_quorum(operators, quorum)
+        max_unconfirmed = whole(max_unconfirmed, "calls")
+        check_max_unconfirmed(max_unconfirmed)
         miner.check_block_time(block_time)
         notebook.end_earlier_run()
         if folder is None:
@@ -145,7 +151,16 @@ class Devnet(Renderable, FaultControls, RosterControls):
             path, block_time, node_port=node_port, bitcoind=bitcoind, containers=containers
         )
         plan = Plan(
-            operators, quorum, deploy, node_port, bitcoind, rogue, replicas, zones, external_node
+            operators,
+            quorum,
+            deploy,
+            node_port,
+            bitcoind,
+            rogue,
+            replicas,
+            zones,
+            external_node,
+            max_unconfirmed=max_unconfirmed,
         )
         if keys is not None:
             check_outside_folder(path, "folder of keys", keys := read_folder_path(keys))

@@ -18,8 +18,9 @@ from grail.connection import invites
 from grail.contract.ceremony.keys import Keys
 from grail.display import Cell, Renderable
 from grail.errors import FoundingInvalid, InvalidInput, NodeUnfit
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, uses_clusters
 from grail.node.node import Node
-from grail.node.own_node import NodeChain, check_node_requirements
+from grail.node.own_node import NodeChain, check_cluster_support, check_node_requirements
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter, Invite, check_distinct
@@ -67,6 +68,10 @@ class CharterShown(Renderable):
             f"charter {charter.fingerprint}",
             f"{chain}: {quorum_text}, and {policy.network.k} blocks are final",
         ]
+        if policy.max_unconfirmed != DEFAULT_UNCONFIRMED:
+            lines.append(f"unconfirmed calls of one app: at most {policy.max_unconfirmed}")
+        if uses_clusters(policy.max_unconfirmed):
+            lines.append("All operators and users need Bitcoin Core 31 or newer.")
         if policy.quorum == policy.operators:
             lines.append(invites.NO_SPARE_WARNING)
         if self.keys is not None:
@@ -94,6 +99,7 @@ class CharterShown(Renderable):
             "fingerprint": self.charter.fingerprint,
             "founders": [card.name for card in self.charter.cards],
             "quorum": self.charter.policy.quorum,
+            "max_unconfirmed": self.charter.policy.max_unconfirmed,
         }
 
 
@@ -110,6 +116,7 @@ async def create_charter(
     inputs: FounderInputs,
     quorum: int | None = None,
     depth: int | None = None,
+    max_unconfirmed: int = DEFAULT_UNCONFIRMED,
 ) -> CharterShown:
     """Make a charter whose deploy this operator will publish. Nothing is stored or paid.
 
@@ -128,6 +135,7 @@ async def create_charter(
     )
     async with folder.make_node_client() as node:
         node_chain = await check_node_requirements(node, calls=("scantxoutset",))
+        await check_cluster_support(node, max_unconfirmed)
         if inputs.keys is None and node_chain.chain != REGTEST:
             raise InvalidInput(
                 f"got no keys, and operators on {node_chain.chain.name} refuse those of the public "
@@ -146,6 +154,7 @@ async def create_charter(
             operators=len(cards),
             quorum=quorum,
             k=depth,
+            max_unconfirmed=max_unconfirmed,
             single_party=keys is None,
             attesting=Attesting(root, builds),
         )
@@ -186,6 +195,7 @@ async def check_node_chain(node: Node, charter: Charter) -> None:
     """Raise `NodeUnfit` unless the node is fit, and has the block from which enclaves start."""
     policy = charter.policy
     await check_node_requirements(node, NodeChain(policy.network.chain, charter.challenge))
+    await check_cluster_support(node, policy.max_unconfirmed)
     height = policy.pinned.height
     header = policy.pinned.header.serialize()
     if await node.getblockcount() < height or await node.headers(height, height) != [header]:

@@ -152,6 +152,15 @@ def found(
         int,
         typer.Option(min=1, max=144, metavar="BLOCKS", help="When a deposit or a roster is final."),
     ] = 6,
+    max_unconfirmed: Annotated[
+        int,
+        typer.Option(
+            min=1,
+            max=63,
+            metavar="N",
+            help="Calls of one app per block. More than 24 need Bitcoin Core 31.",
+        ),
+    ] = 24,
     builds: Builds = None,
     home: Home = None,
     as_json: Json = False,
@@ -167,7 +176,9 @@ def found(
         _read_cards(cards), keys, builds or (), progress=sys.stderr.isatty()
     )
     summary = _run_coroutine(
-        chartering.create_charter(_open_operator_folder(home), inputs, quorum, depth)
+        chartering.create_charter(
+            _open_operator_folder(home), inputs, quorum, depth, max_unconfirmed
+        )
     )
     emit(summary.as_dict(), as_json=as_json, text=summary.charter.text())
     if not as_json:

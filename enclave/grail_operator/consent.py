@@ -9,6 +9,7 @@ from typing import Final
 from grail.bitcoin.network import REGTEST, Network
 from grail.contract.ceremony.keys import Keys
 from grail.errors import FoundingInvalid, InvalidInput
+from grail.node.cluster_limits import MAX_UNCONFIRMED
 from grail.node.own_node import CHAINS
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
@@ -117,6 +118,7 @@ def check_policy(charter: Charter) -> None:
         policy.zkbtc_vk,
         policy.operators,
         policy.quorum,
+        max_unconfirmed=min(policy.max_unconfirmed, MAX_UNCONFIRMED),
         single_party=is_single_party and chain == REGTEST,
         attesting=Attesting(attesting.root, attesting.images),
     )

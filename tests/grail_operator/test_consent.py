@@ -11,7 +11,7 @@ from grail.errors import DecodeError, FoundingInvalid, InvalidInput, TooNew
 from grail.protocol.attestation.root import AWS_ROOT
 from grail.protocol.founding.card import Card
 from grail_operator import consent, document_files, emulated, runner
-from grail_operator.chartering import FounderInputs
+from grail_operator.chartering import CharterShown, FounderInputs
 from grail_operator.folder import OperatorFolder
 from grail_operator.initialization import resolve_listen_address
 
@@ -59,11 +59,20 @@ def test_R21_a_charter_with_other_limits_is_refused():
     for change in (
         {"max_fee": 21 * 10**14},
         {"single_party": False},
+        {"max_unconfirmed": 64},
         {"network": replace(usual.network, staleness=10**6)},
         {"network": replace(usual.network, chain=replace(usual.network.chain, hrp="bc"))},
         {"attesting": replace(usual.attesting, churn=0)},
     ):
         assert refusal(charter_of(*CARDS, **change)).rule == "CharterInvalid"
+
+
+@pytest.mark.parametrize("limit", [5, 63])
+def test_founders_see_and_accept_another_limit_of_unconfirmed_calls(limit):
+    charter = charter_of(*CARDS, max_unconfirmed=limit)
+    consent.check_charter_for_founder(charter, ANN, CARDS, ())
+    assert f"at most {limit}" in str(CharterShown(charter))
+    assert CharterShown(charter).as_dict()["max_unconfirmed"] == limit
 
 
 def emulated_charter(**changes):

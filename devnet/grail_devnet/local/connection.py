@@ -15,6 +15,7 @@ from grail.connection.network_kinds import SavedState
 from grail.display import notebook
 from grail.display.user_input import whole
 from grail.errors import DecodeError, InvalidInput, Unavailable
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, check_max_unconfirmed
 from grail.payments.receipt import Receipt, txid_of
 from grail.protocol.charms.history import HistoryKind
 from grail.wallet.account import Account
@@ -200,6 +201,7 @@ def local(
     automine: bool = False,
     funds: int = FUNDS,
     history: HistoryKind = "full",
+    max_unconfirmed: int = DEFAULT_UNCONFIRMED,
 ) -> LocalConnection:
     """Start a network in this process. This takes approximately one second.
 
@@ -220,15 +222,21 @@ def local(
 
     With `automine`, a new block confirms each transaction at once. A deposit still needs five more.
 
+    `max_unconfirmed` is the number of calls of one app that may wait for a block, up to 63.
+
     The network ends with `close()`, or when Python has garbage collected all its objects.
     Running a notebook cell again first ends the network that the cell started before. Raises
-    `InvalidInput` for an impossible quorum or an unknown `history`.
+    `InvalidInput` for an impossible quorum or `max_unconfirmed`, or an unknown `history`.
     """
     check_history(history)
     operators = whole(operators, "operators")
     quorum = whole(quorum, "operators")
+    max_unconfirmed = whole(max_unconfirmed, "calls")
+    check_max_unconfirmed(max_unconfirmed)
     notebook.end_earlier_run()
-    network = LocalNetwork(operators, quorum, attested=attested, simulated=not proofs)
+    network = LocalNetwork(
+        operators, quorum, attested=attested, simulated=not proofs, max_unconfirmed=max_unconfirmed
+    )
     connection = LocalConnection(network, history, funds)
     if automine:
         network.line.automine = connection.session.faucet().script

@@ -23,6 +23,7 @@ from grail.calls.sync_calls import Portal
 from grail.connection.network_kinds import CALLS, LOCAL, make_unsupported_call_error
 from grail.crypto.schnorr import KeyPair
 from grail.errors import InvalidInput, NotOnThisNetwork
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED
 from grail.node.node import Node
 from grail.payments.session import Session
 from grail.protocol.attestation.document import PCR_BYTES
@@ -119,7 +120,13 @@ class LocalNetwork:
     """
 
     def __init__(
-        self, operators: int, quorum: int, *, attested: bool = False, simulated: bool = False
+        self,
+        operators: int,
+        quorum: int,
+        *,
+        attested: bool = False,
+        simulated: bool = False,
+        max_unconfirmed: int = DEFAULT_UNCONFIRMED,
     ) -> None:
         """Start the network. When this returns, the operators can sign.
 
@@ -142,13 +149,15 @@ class LocalNetwork:
         self._enclave_starts = 0
         self._corrupt_names: frozenset[str] = frozenset()
         try:
-            self.portal.call(self._bootstrap_network, operators, quorum, attested)
+            self.portal.call(self._bootstrap_network, operators, quorum, attested, max_unconfirmed)
         except BaseException:
             self.portal.close()
             raise
         self._cancel_finalizer = self.portal.close_with(self, self.operators.aclose)
 
-    async def _bootstrap_network(self, operator_count: int, quorum: int, attested: bool) -> None:
+    async def _bootstrap_network(
+        self, operator_count: int, quorum: int, attested: bool, max_unconfirmed: int
+    ) -> None:
         self.line = MemoryNodeTransport(Bitcoin(self._clock.read))
         self.node: Node = NodeHere(self.line)
         faucet = Faucet(self.node, Account.create_in(self.store, FAUCET, REGTEST))
@@ -161,7 +170,12 @@ class LocalNetwork:
         self._attestation = attestation
         attestation_settings = None if attestation is None else attestation.terms()
         self.configuration = await genesis.configure(
-            faucet, self.apps.zkbtc, operator_count, quorum, attestation_settings
+            faucet,
+            self.apps.zkbtc,
+            operator_count,
+            quorum,
+            attestation_settings,
+            max_unconfirmed=max_unconfirmed,
         )
         secret_keys = [secrets.token_bytes(32) for _ in range(operator_count)]
         secret_keys.sort(key=lambda secret: KeyPair(secret).public)

@@ -21,7 +21,7 @@ import anyio
 
 from grail.errors import GrailError, InvalidInput, NodeError, Unavailable
 from grail.node.node import Node
-from grail.node.own_node import is_on_own_node
+from grail.node.own_node import check_cluster_support, is_on_own_node
 from grail.payments.records import Sent
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.frames import STATUS, Frame, Status
@@ -277,6 +277,9 @@ async def resume(
         key_service.set_port(StateFolder(file.folder).kms, key_port)
         tell_hosts(file)
         await _resume_bitcoin_node(file, backend, binary, progress)
+        max_unconfirmed = Configuration.from_file(file.configuration).max_unconfirmed
+        async with Node(file.node_url, file.node_cookie) as node:
+            await check_cluster_support(node, max_unconfirmed)  # it may be another bitcoind now
         await _resume_operators(file, backend, progress)
     file.save()
     return file

@@ -22,7 +22,9 @@ from grail.client.keys.network import NetworkKeys
 from grail.contract.compiler import CompiledApp, compile_app
 from grail.contract.keys.zkeys import with_bundle_keys
 from grail.errors import GrailError, InvalidInput, Unavailable
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED
 from grail.node.node import Node
+from grail.node.own_node import check_cluster_support
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests.frames import STATUS, Frame, Status
 from grail.quorum.transport import Host, HttpTransport, Transport
@@ -59,6 +61,7 @@ class Plan:
     - `replicas`, `zones`: each operator has `replicas` enclaves, in different data centres.
     - `node`: the user's Bitcoin node. Without it, the network starts its own.
     - `keys`: the keys of a ceremony. Without them, the apps have the keys of the public seed.
+    - `max_unconfirmed`: the number of calls of one app that may wait for a block.
 
     Raises `InvalidInput`.
     """
@@ -73,6 +76,7 @@ class Plan:
     zones: int = ZONES
     node: UsersNode | None = None
     keys: NetworkKeys | None = None
+    max_unconfirmed: int = DEFAULT_UNCONFIRMED
 
     def __post_init__(self) -> None:
         """Check the number of zones, the port, and the name of the rogue. Raises `InvalidInput`."""
@@ -146,7 +150,12 @@ class Started:
             binary = await self._start_bitcoin_node(node, node_port)
             app, faucet, launcher = await self._prepare_app_faucet_and_image(node, binary)
             configuration = await genesis.configure(
-                faucet, app, self.plan.operators, self.plan.quorum, launcher.attesting()
+                faucet,
+                app,
+                self.plan.operators,
+                self.plan.quorum,
+                launcher.attesting(),
+                max_unconfirmed=self.plan.max_unconfirmed,
             )
             write_private(self.folder.configuration, configuration.to_json().encode())
             write_private(self.folder.bundle, app.bundle.serialize())
@@ -219,6 +228,7 @@ class Started:
         if binary is not None:
             await bitcoind_process.wait_until_up(node, self.backend)
             await bitcoind_process.check_fit(node, binary)
+        await check_cluster_support(node, self.plan.max_unconfirmed)
         self.progress("coins")
         if self.plan.node is not None and self.plan.node.wallet is not None:
             self.progress("waiting for your node's miner: the start takes 7 blocks")

@@ -11,6 +11,7 @@ there. The enclave alone decides whether a transaction is correct (protocol.md s
 from __future__ import annotations
 
 import hashlib
+import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
@@ -18,8 +19,9 @@ from functools import lru_cache
 from grail.bitcoin.sizes import KEY_PATH, vsize_with
 from grail.bitcoin.tx import Tx
 from grail.errors import Incorrect, InvalidInput, NodeError, Refused, RuleBroken
-from grail.node import clusters
-from grail.node.node import NOT_FOUND, Coin, MempoolEntry, Node
+from grail.node import cluster_limits, clusters
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, MAX_CLUSTER_COUNT, MAX_CLUSTER_VSIZE
+from grail.node.node import NOT_FOUND, Coin, MempoolCluster, MempoolEntry, Node
 from grail.protocol.charms.user_signatures import check_compressed
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.evidence import SigningRequest
@@ -38,7 +40,7 @@ LOOKUP_BATCH_SIZE = 16
 """Maximum number of outputs to look up at once, so that invented inputs cause little work."""
 
 MAX_TRACED = 256
-"""Maximum number of inputs to look up for the ancestors of a transaction that the node lacks."""
+"""Maximum number of inputs to look up for ancestors that the node lacks, per 24 allowed ones."""
 
 DUMMY_NETWORK_ID = bytes(32)
 """A dummy network id for `family_of`. Any id works: the results are only compared to each other."""
@@ -63,13 +65,15 @@ class Prechecks:
     def __init__(self, node: Node, max_unconfirmed: int = Configuration.max_unconfirmed) -> None:
         self._node = node
         self._max_unconfirmed = max_unconfirmed
+        # A longer chain has more inputs, and a node that was down has missed all of it.
+        self._max_traced = MAX_TRACED * math.ceil(max_unconfirmed / DEFAULT_UNCONFIRMED)
         self._parsed_requests: Bounded[bytes, RequestedTx | None] = Bounded(MAX_CACHED_REQUESTS)
 
     async def check(self, request: bytes) -> None:
         """Raise `Refused` if the transaction of a request cannot confirm or cannot be signed.
 
-        The rule is InputSpent, OutpointTaken, FeeTooLow, LeafMissing or WitnessInvalid. Raises
-        `Unavailable` if the node is down.
+        The rule is InputSpent, OutpointTaken, ClusterFull, FeeTooLow, LeafMissing or
+        WitnessInvalid. Raises `Unavailable` if the node is down.
 
         The fee has to reach the current minimum of the node's mempool. A cheaper transaction could
         lock the outputs that it spends again after each block, at no cost.
@@ -89,10 +93,12 @@ class Prechecks:
         try:
             confirmed_parents = await self._check_inputs_unspent(candidate)
         except Refused as exc:
-            missed_parents = MissedParents(self._node, candidate.ancestors, MAX_TRACED)
+            missed_parents = MissedParents(self._node, candidate.ancestors, self._max_traced)
             if exc.rule != "InputSpent" or not await missed_parents.submit_ancestors(candidate.tx):
                 raise
             confirmed_parents = await self._check_inputs_unspent(candidate)
+        if cluster_limits.uses_clusters(self._max_unconfirmed):
+            await self._check_cluster_room(candidate, confirmed_parents)
         await self._check_fee(candidate, confirmed_parents)
 
     async def fetch_mempool_cluster(self, body: bytes) -> bytes:
@@ -156,7 +162,7 @@ class Prechecks:
                 continue
             seen.add(txid)
             parent = candidate.ancestors.get(txid)
-            if parent is None or (lookups := lookups + len(parent.inputs)) > MAX_TRACED:
+            if parent is None or (lookups := lookups + len(parent.inputs)) > self._max_traced:
                 return False
             spent = [txin.outpoint for txin in parent.inputs]
             for outpoint, coin in zip(spent, await self._node.gettxouts(spent), strict=True):
@@ -167,6 +173,47 @@ class Prechecks:
                 elif _is_same_family(spender, parent):
                     return False  # a version with a higher fee has replaced the parent
         return True
+
+    async def _check_cluster_room(
+        self, candidate: RequestedTx, confirmed_parents: Collection[Txid]
+    ) -> None:
+        """Raise `Refused` if the cluster is full, or if the fee is too low for its last place."""
+        tx = candidate.tx
+        parents = {txin.outpoint.txid for txin in tx.inputs}.difference(confirmed_parents)
+        cluster = await self._fetch_joined_cluster(parents)
+        has_room = cluster_limits.has_room(cluster, candidate.vsize)
+        min_fee = cluster_limits.compute_last_place_fee(cluster, candidate.vsize)
+        if has_room and candidate.fee >= min_fee:
+            return
+        # The transaction itself, or the version that it replaces, may have its place already.
+        spender = await self._fetch_mempool_spender(tx.inputs[0].outpoint)
+        if spender is not None and _is_same_family(spender, tx):
+            return
+        raise Refused(
+            cluster_limits.CLUSTER_FULL,
+            "the cluster of unconfirmed transactions has no room for this one",
+            got=f"{candidate.fee} sats for {candidate.vsize} vB, after "
+            f"{len(cluster.txids)} transactions of {cluster.vsize} vB",
+            expected=f"at least {min_fee} sats for the last place"
+            if has_room
+            else f"at most {MAX_CLUSTER_COUNT} transactions and {MAX_CLUSTER_VSIZE} vB in all",
+            hint="wait for a block",
+        )
+
+    async def _fetch_joined_cluster(self, parents: Collection[Txid]) -> MempoolCluster:
+        """Return the union of these parents' clusters, or enough of it to show that it is full."""
+        cluster = MempoolCluster()
+        for parent in parents:
+            if len(cluster.txids) >= MAX_CLUSTER_COUNT:
+                break
+            if parent in cluster.txids:
+                continue
+            try:
+                cluster = cluster.join(await self._node.getmempoolcluster(parent))
+            except NodeError as exc:
+                if exc.code != NOT_FOUND:
+                    raise
+        return cluster
 
     async def _check_fee(self, candidate: RequestedTx, confirmed_parents: Collection[Txid]) -> None:
         min_fee = -((await self._node.getmempoolinfo()).least * candidate.vsize // -1_000)

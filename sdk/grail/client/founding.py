@@ -20,6 +20,7 @@ from grail.contract.compiler import CompiledApp
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import InsufficientFunds, InvalidInput
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, check_max_unconfirmed
 from grail.node.node import Node
 from grail.node.own_node import find_pinned_header
 from grail.protocol.requests.attesting import Attesting
@@ -52,20 +53,23 @@ async def build_configuration(
     k: int | None = None,
     single_party: bool = False,
     attesting: Attesting | None = None,
+    max_unconfirmed: int = DEFAULT_UNCONFIRMED,
 ) -> Configuration:
     """Return the configuration of a new network, whose deploy will spend `coin`.
 
     Enclaves can check only transactions in blocks after the pinned header, and they must check the
     coin. So this pins the last possible header below the coin's block. The coin may be unconfirmed.
-    Raises `InvalidInput` for a spent coin or an impossible quorum.
+    Raises `InvalidInput` for a spent coin, or an impossible quorum or `max_unconfirmed`.
     """
     check_provable(operators, quorum)
+    check_max_unconfirmed(max_unconfirmed)
     return Configuration(
         Network(chain, coin) if k is None else Network(chain, coin, k=k),
         await find_pinned_header(node, chain, coin),
         zkbtc_vk,
         operators=operators,
         quorum=quorum,
+        max_unconfirmed=max_unconfirmed,
         single_party=single_party,
         attesting=attesting,
     )

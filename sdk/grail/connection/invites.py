@@ -23,7 +23,13 @@ from grail.display import Cell, Renderable
 from grail.display.progress import showing
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooNew, Unavailable
 from grail.node.node import Node
-from grail.node.own_node import LOGIN, NodeChain, check_node_requirements, move_login_to_file
+from grail.node.own_node import (
+    LOGIN,
+    NodeChain,
+    check_cluster_support,
+    check_node_requirements,
+    move_login_to_file,
+)
 from grail.payments.joined_network import list_operator_hosts
 from grail.payments.operator_finder import update_operators
 from grail.payments.session import Session
@@ -366,6 +372,7 @@ async def join_network(
         async with contextlib.aclosing(Node(*login)) as node:
             chain = NodeChain(charter.policy.network.chain, charter.challenge)
             await check_node_requirements(node, chain, operator=False)
+            await check_cluster_support(node, charter.policy.max_unconfirmed, operator=False)
         session = await open_chain_only_session(charter, *login, MemoryStore())
         await session.close()
         roster = get_active_roster(session)

@@ -13,6 +13,7 @@ from typing import Annotated, Final
 from grail import codec
 from grail.bitcoin.tx import Tx
 from grail.errors import NodeError
+from grail.node.cluster_limits import MAX_CLUSTER_COUNT, MAX_CLUSTER_VSIZE
 from grail.node.node import NOT_FOUND, Node
 from grail.types import Txid
 from grail.wire import Max, read
@@ -20,9 +21,9 @@ from grail.wire import Max, read
 PATH: Final = "cluster"
 """The URL path on a host."""
 
-MAX_COUNT: Final = 64
-MAX_BYTES: Final = 404_000
-"""The limits of a cluster in Bitcoin Core 31: 64 transactions, and 101,000 vB."""
+MAX_COUNT: Final = MAX_CLUSTER_COUNT
+MAX_BYTES: Final = 4 * MAX_CLUSTER_VSIZE
+"""The limits of a host's answer. A vB has at most four bytes."""
 
 Cluster = Annotated[tuple[bytes, ...], Max(MAX_COUNT)]
 

@@ -15,6 +15,7 @@ from grail.bitcoin.script import dust_limit, op_return
 from grail.bitcoin.spv import Header, PinnedHeader
 from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import DecodeError, InvalidInput, NodeError, NodeUnfit, Refused, Unavailable
+from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, uses_clusters
 from grail.node.node import NOT_FOUND, WARMING_UP, Node
 from grail.node.rpc_answer import Fields
 from grail.storage.private_files import write_private
@@ -107,12 +108,43 @@ async def check_node_requirements(
             *await _find_txindex_problems(node, chain_info),
             *await _find_mempool_problems(node, network),
         ]
+    _reject_if_problems(node, problems)
+    return node_chain
+
+
+async def check_cluster_support(node: Node, max_unconfirmed: int, *, operator: bool = True) -> None:
+    """Raise `NodeUnfit` if a network allows longer unconfirmed chains than the node relays.
+
+    Up to the default of 24, `check_node_requirements` suffices, and the node is not asked.
+    """
+    if not uses_clusters(max_unconfirmed):
+        return
+    mempool = Fields("getmempoolinfo", await node.call("getmempoolinfo"))
+    need = (
+        f"a network with max_unconfirmed={max_unconfirmed} needs clusters of "
+        f"{max_unconfirmed + 1} transactions"
+    )
+    problems = []
+    if not mempool.has("limitclustercount"):
+        remedy = (
+            "use Bitcoin Core 31 or newer (a devnet without --node takes it from BITCOIND or "
+            f"PATH, or downloads it), or a network with max_unconfirmed={DEFAULT_UNCONFIRMED}"
+        )
+        problems.append(_NodeProblem(f"it has no cluster mempool, and {need}", remedy))
+    elif (count := mempool.uint("limitclustercount")) <= max_unconfirmed:
+        problem = f"its limitclustercount is {count}, and {need}"
+        problems.append(_NodeProblem(problem, "start it without -limitclustercount"))
+    if operator:
+        problems += await _find_whitelist_problems(node, ("getmempoolcluster",))
+    _reject_if_problems(node, problems)
+
+
+def _reject_if_problems(node: Node, problems: list[_NodeProblem]) -> None:
     if problems:
         raise NodeUnfit(
             f"node {node.url}: {'; '.join(problem.description for problem in problems)}",
             hint="; ".join(problem.remedy for problem in problems),
         )
-    return node_chain
 
 
 async def _fetch_chain_info(node: Node) -> Fields:

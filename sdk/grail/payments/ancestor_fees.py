@@ -11,10 +11,13 @@ import contextlib
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
+from grail.bitcoin.tx import Tx
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InsufficientFunds, InvalidInput
+from grail.node.cluster_limits import compute_last_place_fee, uses_clusters
+from grail.node.node import MempoolCluster
 from grail.types import Txid
 from grail.wallet.ledger import Ledger
 
@@ -41,14 +44,7 @@ async def built(
             confirmed_only = build(replace(purse, coins=confirmed_coins))
             if _count_apps(confirmed_only) <= _count_apps(assembled):
                 assembled, purse = confirmed_only, replace(purse, coins=confirmed_coins)
-    if all(spend.guarded is None or spend.coin.height is not None for spend in assembled.spends):
-        return assembled
-    ancestors = ledger.unconfirmed_ancestors(assembled.tx)
-    vsize, ancestor_fees = await size_and_fees(ledger, ancestors)
-    extra_fee = max(
-        purse.rate * vsize - ancestor_fees,
-        ancestor_fees - assembled.fee if len(ancestors) == last else 0,
-    )
+    extra_fee = await _compute_extra_fee(ledger, assembled, purse.rate, last)
     extra_fee = min(
         extra_fee, assembled.fee if fee_limit.most is None else fee_limit.most - assembled.fee
     )
@@ -58,6 +54,24 @@ async def built(
             if fee_limit.allows(with_extra_fee.fee, with_extra_fee.vsize):
                 return with_extra_fee
     return assembled
+
+
+async def _compute_extra_fee(
+    ledger: Ledger, assembled: Assembled, rate: int, max_unconfirmed: int
+) -> int:
+    """Return the sats that a call lacks for its ancestors, or for the last place in its cluster."""
+    guarded_coins = [spend.coin for spend in assembled.spends if spend.guarded is not None]
+    shortfalls = [0]
+    if any(coin.height is None for coin in guarded_coins):
+        ancestors = ledger.unconfirmed_ancestors(assembled.tx)
+        vsize, ancestor_fees = await size_and_fees(ledger, ancestors)
+        shortfalls.append(rate * vsize - ancestor_fees)
+        if len(ancestors) == max_unconfirmed:
+            shortfalls.append(ancestor_fees - assembled.fee)
+    if guarded_coins and uses_clusters(max_unconfirmed):
+        cluster = await measure_cluster(ledger, assembled.tx)
+        shortfalls.append(compute_last_place_fee(cluster, assembled.vsize) - assembled.fee)
+    return max(shortfalls)
 
 
 def _count_apps(assembled: Assembled) -> int:
@@ -73,6 +87,26 @@ def own_ancestors(ledger: Ledger, made: Assembled) -> int:
     if not guarded_outpoints:
         return 0
     return len(ledger.unconfirmed_ancestors(made.tx) - ledger.unconfirmed_below(guarded_outpoints))
+
+
+async def measure_cluster(ledger: Ledger, tx: Tx) -> MempoolCluster:
+    """Return the unconfirmed transactions that a new transaction would share a cluster with."""
+    queue = [txin.outpoint.txid for txin in tx.inputs]
+    txids = set[Txid]()
+    weight = 0
+    while queue:
+        txid = queue.pop()
+        if txid in txids or not ledger.is_live(txid) or ledger.confirmations(txid):
+            continue
+        member = await ledger.transaction(txid)
+        txids.add(txid)
+        weight += member.weight
+        queue += [txin.outpoint.txid for txin in member.inputs]
+        for vout in range(len(member.outputs)):
+            if (child := ledger.spender(member.outpoint(vout))) is not None:
+                queue.append(child)
+    _, fees = await size_and_fees(ledger, txids)
+    return MempoolCluster(frozenset(txids), weight, fees)
 
 
 async def size_and_fees(ledger: Ledger, txids: Iterable[Txid]) -> tuple[int, int]:

@@ -19,9 +19,10 @@ from grail.display import amount
 from grail.draft.assembled import Assembled
 from grail.draft.fee_limit import ANY_USUAL, FeeLimit
 from grail.errors import ChainFull, InvalidInput, NodeError, QuorumNotReached, Refused, Unavailable
+from grail.node.cluster_limits import CLUSTER_FULL
 from grail.node.node_errors import least_fee
 from grail.payments import ancestor_fees, coin_selection, hints
-from grail.payments.checks import operators_rules, stored_apps
+from grail.payments.checks import cluster_room, operators_rules, stored_apps
 from grail.payments.flow import flow_of
 from grail.payments.hints import (
     OUTDATED_HINT,
@@ -56,7 +57,10 @@ async def run_all_steps(
     cancel: bool = False,
 ) -> Receipt:
     """Take a drafted transaction through all steps, without retries. See `Session.complete`."""
-    async with reserve_coins(session, assembled, intent, fee_limit, cancel=cancel):
+    is_fee_bump = call_name == hints.FEE_RAISE
+    async with reserve_coins(
+        session, assembled, intent, fee_limit, cancel=cancel, is_fee_bump=is_fee_bump
+    ):
         job = await prove_transaction(
             session, call_name, assembled, accounts, intent=intent, step=step
         )
@@ -75,7 +79,13 @@ async def submit_job(
 
 @asynccontextmanager
 async def reserve_coins(
-    session: SendContext, assembled: Assembled, intent: bytes, fee_limit: FeeLimit, *, cancel: bool
+    session: SendContext,
+    assembled: Assembled,
+    intent: bytes,
+    fee_limit: FeeLimit,
+    *,
+    cancel: bool,
+    is_fee_bump: bool = False,
 ) -> AsyncIterator[None]:
     """Check a transaction's limits, and lock the user's coins in it; all inputs if it has none.
 
@@ -95,6 +105,8 @@ async def reserve_coins(
         coin_selection.check_unspent(session, coins, intent, cancel=cancel)
         if any(spend.guarded is not None for spend in assembled.spends):
             await _check_ancestor_limit(session, assembled)
+        else:
+            await cluster_room.check_cluster_room(session, assembled, is_fee_bump=is_fee_bump)
         yield
 
 
@@ -144,7 +156,7 @@ async def sign_transaction(
 ) -> tuple[Tx, Collected | None]:
     """Return the signed transaction, and the operators' signatures if it needs any.
 
-    Raises `Refused` or `QuorumNotReached`. The transaction then stays pending.
+    Raises `Refused`, `QuorumNotReached` or `ChainFull`. The transaction then stays pending.
     """
     if job.signed is not None:
         return job.signed, None
@@ -152,6 +164,10 @@ async def sign_transaction(
     try:
         signatures = await session.sign(job.request, job.what)
     except QuorumNotReached as exc:
+        if exc.rule == CLUSTER_FULL:  # the cluster has grown since the wallet checked it
+            raise ChainFull(
+                f"{job.what} not done: {exc.detail}", hint=_format_chain_full_hint(job.txid)
+            ) from exc
         raise QuorumNotReached(
             exc.rule,
             f"{job.what} not done: {exc.detail}",
@@ -184,12 +200,16 @@ async def broadcast_transaction(
             exc.hint = exc.hint or REPEAT_HINT.format(txid=tx.txid)
             raise
     except ChainFull as exc:
-        retry_hint = "make the same call again, and you pay only once"
-        exc.hint = f"{tx.txid} is stored. {WAIT_FOR_BLOCK_HINT}; then {retry_hint}"
+        exc.hint = _format_chain_full_hint(tx.txid)
         raise
     except Unavailable as exc:  # the node may have received it
         exc.hint = REPEAT_HINT.format(txid=tx.txid)
         raise
+
+
+def _format_chain_full_hint(txid: Txid) -> str:
+    retry_hint = "make the same call again, and you pay only once"
+    return f"{txid} is stored. {WAIT_FOR_BLOCK_HINT}; then {retry_hint}"
 
 
 def mark_broadcast(
@@ -303,6 +323,8 @@ async def _check_ancestor_limit(session: SendContext, assembled: Assembled) -> N
             f"operators accept at most {limit}",
             hint=WAIT_FOR_BLOCK_HINT,
         )
+    # The cluster includes the ancestors, so a hint with its fee also satisfies the next check.
+    await cluster_room.check_cluster_room(session, assembled)
     if len(ancestors) == session.configuration.max_unconfirmed:
         _, ancestors_fee = await ancestor_fees.size_and_fees(session.ledger, ancestors)
         if assembled.fee < ancestors_fee:

@@ -12,6 +12,8 @@ from twin_nodes import START, Twins
 from grail.bitcoin.script import op_return
 from grail.bitcoin.tx import Tx
 from grail.errors import NodeError
+from grail.node.cluster_limits import MAX_CLUSTER_COUNT, MAX_UNCONFIRMED
+from grail.node.own_node import check_cluster_support
 from grail.types import OutPoint, Txid, TxOut
 
 pytestmark = pytest.mark.devnet
@@ -77,6 +79,7 @@ def test_payments_refusals_and_blocks(twins: Twins) -> None:
     for method, *params in (
         ("getrawtransaction", str(unknown.outpoint.txid)),
         ("getmempoolentry", str(first.txid)),
+        ("getmempoolcluster", str(first.txid)),
         ("getblock", str(first.txid)),
         ("getblockhash", 1_000),
         ("getnewaddress",),
@@ -92,6 +95,11 @@ def test_chains_of_payments_and_packages(twins: Twins) -> None:
         twins.ask("getmempoolentry", str(tx.txid))
         tx = split(owned(tx), 1_000)
     assert "too-large-cluster" in twins.send(tx)
+    last = tx.inputs[0].outpoint.txid
+    cluster = twins.real.getmempoolcluster(last)
+    assert (len(cluster.txids), cluster.fees) == (MAX_CLUSTER_COUNT, 64_000)
+    assert twins.memory.getmempoolcluster(last) == cluster
+    twins.real.portal.call(check_cluster_support, twins.real.inner, MAX_UNCONFIRMED)
 
     poor, rich = split(coins[1:2], 0), split(coins[2:3], 500)
     assert twins.package(poor, rich, split([*owned(poor), *owned(rich)], 100)) == "success"

@@ -16,6 +16,7 @@ from grail.errors import GrailError, InvalidInput, NodeUnfit, Unavailable
 from grail.node.node import WARMING_UP, Node
 from grail.node.own_node import (
     NodeChain,
+    check_cluster_support,
     check_node_requirements,
     find_pinned_header,
     move_login_to_file,
@@ -103,6 +104,29 @@ def test_a_regtest_node_with_an_old_tip_is_fit() -> None:
 def test_each_lack_is_named(method, changed, remedy) -> None:
     client = node(answering(FIT | {method: FIT[method] | changed}))
     assert remedy in refusal(NodeUnfit, client, OURS)
+
+
+@pytest.mark.parametrize(
+    ("mempool", "highest", "remedy"),
+    [({}, 24, "Core 31"), ({"limitclustercount": 40}, 39, "-limitclustercount")],
+    ids=["Core 30", "small clusters"],
+)
+def test_a_node_is_rejected_only_for_chains_that_it_cannot_relay(mempool, highest, remedy) -> None:
+    client = node(answering(FIT | {"getmempoolinfo": mempool}))
+    assert anyio.run(check_node_requirements, client) == OURS
+    anyio.run(check_cluster_support, client, highest)
+    with pytest.raises(NodeUnfit) as caught:
+        anyio.run(check_cluster_support, client, highest + 1)
+    assert remedy in caught.value.hint
+
+
+def test_only_operators_of_long_chains_need_the_call_for_clusters() -> None:
+    client = node(answering(FIT, {"getmempoolcluster"}))
+    anyio.run(check_cluster_support, client, 24)
+    anyio.run(lambda: check_cluster_support(client, 63, operator=False))
+    with pytest.raises(NodeUnfit) as caught:
+        anyio.run(check_cluster_support, client, 63)
+    assert "getmempoolcluster" in caught.value.hint
 
 
 def test_all_forbidden_calls_are_named_and_a_wallet_needs_fewer() -> None:

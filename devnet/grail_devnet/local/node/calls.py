@@ -254,10 +254,17 @@ class Calls:
 
     def getmempoolentry(self, txid: str) -> object:
         """Return the size, fee, ancestors and descendants of a transaction in the mempool."""
+        return answers.entry(self._mempool, self._parse_mempool_txid(txid))
+
+    def getmempoolcluster(self, txid: str) -> object:
+        """Return the weight, fees and txids of the cluster of a transaction in the mempool."""
+        return answers.describe_cluster(self._mempool, self._parse_mempool_txid(txid))
+
+    def _parse_mempool_txid(self, txid: str) -> Txid:
         parsed_txid = Txid(parse_hash(txid))
         if parsed_txid not in self._mempool.entries:
             raise CallError(-5, "Transaction not in mempool")
-        return answers.entry(self._mempool, parsed_txid)
+        return parsed_txid
 
     def gettxspendingprevout(self, outputs: Sequence[Mapping[str, Any]]) -> object:
         """Return the transactions in the mempool that spend these outputs."""

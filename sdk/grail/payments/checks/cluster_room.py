@@ -1,0 +1,49 @@
+"""Checks that a transaction fits into its mempool cluster, before it is proved or stored."""
+
+from __future__ import annotations
+
+from grail.display import amount
+from grail.draft.assembled import Assembled
+from grail.errors import ChainFull
+from grail.node import cluster_limits
+from grail.node.cluster_limits import MAX_CLUSTER_COUNT, MAX_CLUSTER_VSIZE
+from grail.payments.ancestor_fees import measure_cluster
+from grail.payments.hints import WAIT_FOR_BLOCK_HINT
+from grail.payments.send_context import SendContext
+
+
+async def check_cluster_room(
+    session: SendContext, assembled: Assembled, *, is_fee_bump: bool = False
+) -> None:
+    """Raise `ChainFull` if the cluster is full, or if the fee is too low for its last place.
+
+    Payments are checked too: one that spends a call's change would take the app's last place.
+    """
+    policy = session.configuration
+    if not cluster_limits.uses_clusters(policy.max_unconfirmed):
+        return
+    cluster = await measure_cluster(session.ledger, assembled.tx)
+    vsize = assembled.vsize
+    waiting = f"{len(cluster.txids)} related transactions of {cluster.vsize:,} vB wait for a block"
+    hint = WAIT_FOR_BLOCK_HINT
+    if not cluster_limits.has_room(cluster, vsize):
+        if is_fee_bump:
+            hint += '; or, if the last one is yours, raise its fee with by="replacement"'
+        raise ChainFull(
+            f"{waiting}, and another of {vsize:,} vB does not fit: nodes accept a cluster of at "
+            f"most {MAX_CLUSTER_COUNT} transactions and {MAX_CLUSTER_VSIZE:,} vB",
+            hint=hint,
+        )
+    min_fee = cluster_limits.compute_last_place_fee(cluster, vsize)
+    if is_fee_bump or assembled.fee >= min_fee:
+        return
+    needs_operators = any(spend.guarded is not None for spend in assembled.spends)
+    if needs_operators and min_fee <= min(policy.max_fee, policy.max_fee_rate * vsize):
+        hint += f"; or allow that fee with fee_limit={min_fee * 11 // 10}, or --fee-limit"
+    else:
+        hint += "; if one of them is yours, wallet.raise_fee() makes it confirm sooner"
+    raise ChainFull(
+        f"{waiting}, and the last place in their cluster is for a fee bump: got a fee of "
+        f"{amount(assembled.fee)}, expected at least {amount(min_fee)}",
+        hint=hint,
+    )
