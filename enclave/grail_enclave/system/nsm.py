@@ -70,24 +70,27 @@ class Device:
 
     def __call__(self, request: bytes) -> bytes:
         """Send one request, and return the answer. Raises `Unavailable` or `DecodeError`."""
-        question = ctypes.create_string_buffer(request, len(request))
-        room = ctypes.create_string_buffer(nsm.MAX_ANSWER)
+        request_buffer = ctypes.create_string_buffer(request, len(request))
+        answer_buffer = ctypes.create_string_buffer(nsm.MAX_ANSWER)
         message = bytearray(
             RAW.pack(
-                ctypes.addressof(question), len(request), ctypes.addressof(room), nsm.MAX_ANSWER
+                ctypes.addressof(request_buffer),
+                len(request),
+                ctypes.addressof(answer_buffer),
+                nsm.MAX_ANSWER,
             )
         )
         try:
             self._ioctl(self._descriptor, IOCTL, message)
         except OSError as exc:
-            why = "InputTooLarge" if exc.errno == errno.EMSGSIZE else exc.strerror
-            raise Unavailable(f"security module: {why}") from exc
+            reason = "InputTooLarge" if exc.errno == errno.EMSGSIZE else exc.strerror
+            raise Unavailable(f"security module: {reason}") from exc
         *_, size = RAW.unpack(message)
         if size > nsm.MAX_ANSWER:
             raise DecodeError(
                 f"security module: an answer of {size} bytes, expected at most {nsm.MAX_ANSWER}"
             )
-        return room.raw[:size]
+        return answer_buffer.raw[:size]
 
 
 class Socket:
@@ -125,10 +128,10 @@ class Module:
     def at(cls, path: Path) -> Module:
         """Return the module behind a device or a socket. Raises `Unavailable`."""
         try:
-            device = stat.S_ISCHR(path.stat().st_mode)
+            is_device = stat.S_ISCHR(path.stat().st_mode)
         except OSError as exc:
             raise Unavailable(f"security module {path.name}: {exc.strerror}") from exc
-        return cls(Device.open(path) if device else Socket(path))
+        return cls(Device.open(path) if is_device else Socket(path))
 
     def document(
         self, nonce: bytes | None, public_key: bytes | None, user_data: bytes | None
@@ -142,23 +145,25 @@ class Module:
 
     def describe(self) -> nsm.Description:
         """Return the module's description of itself."""
-        return nsm.description(self._asked(nsm.DESCRIBE))
+        return nsm.description(self._send_request(nsm.DESCRIBE))
 
     def pcr(self, index: int) -> bytes:
         """Return the value of a PCR."""
-        return nsm.octets(self._asked("DescribePCR", {"index": index}), "data")
+        return nsm.octets(self._send_request("DescribePCR", {"index": index}), "data")
 
     def extend(self, index: int, data: bytes) -> bytes:
         """Extend a PCR that is not locked, and return its new value."""
-        return nsm.octets(self._asked("ExtendPCR", {"index": index, "data": data}), "data")
+        return nsm.octets(self._send_request("ExtendPCR", {"index": index, "data": data}), "data")
 
     def lock(self, index: int) -> None:
         """Lock a PCR. From then on, attestation documents contain it."""
-        self._asked("LockPCR", {"index": index})
+        self._send_request("LockPCR", {"index": index})
 
     def random(self) -> bytes:
         """Return random bytes, as many as the module gives at once (AWS: 256)."""
-        return nsm.octets(self._asked(nsm.RANDOM), "random")
+        return nsm.octets(self._send_request(nsm.RANDOM), "random")
 
-    def _asked(self, name: str, fields: Mapping[str, Any] | None = None) -> Mapping[str, Any]:
+    def _send_request(
+        self, name: str, fields: Mapping[str, Any] | None = None
+    ) -> Mapping[str, Any]:
         return nsm.answer(self._exchange(nsm.request(name, fields)), name)

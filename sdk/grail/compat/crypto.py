@@ -140,4 +140,4 @@ def lock_pcrs(count: int) -> bytes:
 
 def lock_below(module: Any, count: int) -> None:
     """Lock all PCRs below `count`."""
-    module._asked("LockPCRs", {"range": count})  # noqa: SLF001 -- this was a method of the class
+    module._send_request("LockPCRs", {"range": count})  # noqa: SLF001 -- this was a method of the class

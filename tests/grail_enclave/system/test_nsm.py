@@ -271,7 +271,7 @@ def test_registers_are_the_devices(module: Module) -> None:
             again()
     with pytest.raises(Unavailable, match="InvalidIndex"):
         module.pcr(32)
-    module._asked("LockPCRs", {"range": 20})
+    module._send_request("LockPCRs", {"range": 20})
     assert module.describe().locked == tuple(range(20))
     assert len(module.random()) == 256
     assert module.random() != module.random()
