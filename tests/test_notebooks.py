@@ -143,15 +143,18 @@ def test_first_swap(shown: Callable[[str], Run]) -> None:
 def test_operators(shown: Callable[[str], Run]) -> None:
     outputs = shown("02_operators").outputs
     text = outputs["text/plain"]
-    assert "operator-06 runs a build with a fault" in text
+    assert "operator-06 runs a deliberately faulty build" in text
     assert "emulated, no isolation" in text
-    assert "turned away by operator-01: PcrUnaccepted" in text
+    assert "rejected by operator-01: PcrUnaccepted" in text
     assert "ViewStale" in text
-    assert "operator-06 signed two rosters of epoch 0" in text
-    assert "operator-06 (zone-b): expelled: signed two rosters" in text
-    assert "operator-08 joined, operator-06 left; the key and all addresses stay" in text
-    assert len(re.findall(r"^operator-0[1-57-8] .*in step$", text, re.MULTILINE)) >= 7
-    assert outputs["text/html"].count("in step") >= 14
+    assert "operator-06 signed two conflicting rosters of epoch 0" in text
+    assert "operator-06 (zone-b): expelled: signed two conflicting rosters" in text
+    assert (
+        "operator-08 joined, operator-06 left; the group key and all addresses are unchanged"
+        in text
+    )
+    assert len(re.findall(r"^operator-0[1-57-8] .*synced$", text, re.MULTILINE)) >= 7
+    assert outputs["text/html"].count("synced") >= 14
     assert "image/png" in outputs
     assert outputs["text/html"].count('role="img"') == 2  # two graphs
     assert outputs["text/html"].count('class="transfers"') == 1  # a peg-in

@@ -184,7 +184,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             with showing("devnet", plan.operators + 7, shown=progress is None) as bar:
                 report_progress = progress or bar
                 if claim.stale:
-                    report_progress("clearing away a devnet that ended without `down`")
+                    report_progress("cleaning up a devnet that ended without `down`")
                 startup = Started(plan, claim.folder, backend, report_progress)
                 manager = (os.getpid(), start_time(os.getpid()) or 0)
                 file = self._portal.call(startup.run, name, manager)
@@ -340,7 +340,10 @@ class Devnet(Renderable, FaultControls, RosterControls):
                 f"any {self.configuration.quorum} of {len(self.file.operators)} must sign",
             ),
             ("enclaves", status.ISOLATION),
-            *(("fault", f"{rogue} runs a build with a fault") for rogue in self.folder.rogues),
+            *(
+                ("fault", f"{rogue} runs a deliberately faulty build")
+                for rogue in self.folder.rogues
+            ),
         ]
 
     @property

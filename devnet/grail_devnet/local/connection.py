@@ -94,12 +94,12 @@ class LocalConnection(Connection):
         if isinstance(to, str):
             if to not in self._saved:
                 saved_names = ", ".join(self._saved) or "none"
-                raise Unavailable(f"no state {to!r:.60} is saved", hint=f"there are: {saved_names}")
+                raise Unavailable(f"no state {to!r:.60} is saved", hint=f"available: {saved_names}")
             to = self._saved[to]
         if not isinstance(to, Snapshot):
             raise InvalidInput(
                 f"got {type(to).__name__}, expected a snapshot",
-                hint="take one first: before = net.snapshot()",
+                hint="take a snapshot first: before = net.snapshot()",
             )
         self.network.revert(to.moment)
         for connection in self.network.connections:

@@ -219,7 +219,9 @@ class Started:
                 await image_task
             raise
         for rogue in launcher.others:
-            self.progress(f"{rogue} runs a second build with a fault, which this network accepts")
+            self.progress(
+                f"{rogue} runs a second, deliberately faulty build, which this network accepts"
+            )
         for missing_part in launcher.sandbox.missing:
             self.progress(f"enclaves are not isolated from this machine: {missing_part}")
         return app, faucet, launcher

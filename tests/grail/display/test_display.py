@@ -122,7 +122,7 @@ def test_a_transaction_is_drawn_with_its_coins_and_signers() -> None:
     assert '<i title="other did not sign">other</i>' in page
     assert f'title="{RECEIPT.txid}:1"' in page
     text = " ".join(str(receipt).split())
-    assert "coin out TOK: 1,000 sats, 7 TOK, state of TOK" in text
+    assert "output TOK: 1,000 sats, 7 TOK, state of TOK" in text
     assert "signed by TOK and 1 of 2 operators" in text
 
 
@@ -303,11 +303,20 @@ def test_a_receipt_says_in_a_line_what_happened_and_marks_change(
     assert str(receipt).splitlines()[0] in str(Receipts([receipt]))
 
 
+def test_absent_operators_share_a_row_for_each_reason() -> None:
+    absent = {"op-3": "silent: /home/ann/socket", "op-2": "lied: bad share", "op-1": "silent"}
+    rows = replace(RECEIPT, absent=absent)._rows()
+    assert [text for label, text in rows if label == "did not sign"] == [
+        "op-1, op-3 (no response)",
+        "op-2 (invalid response)",
+    ]
+
+
 def test_an_operator_that_did_not_help_is_crossed_out() -> None:
     flow = Flow((), (), ("alice",), {"op-1": True, "op-2": False, "op-3": False})
     drawn = replace(RECEIPT, flow=flow, absent={"op-3": "silent"})._repr_html_()
     assert re.findall(r'title="(op-\d)[^>]*line-through', drawn) == ["op-3"]
-    assert "(hollow: not needed; crossed out: no help)" in drawn
+    assert "(hollow: not needed; crossed out: failed to sign)" in drawn
 
 
 def test_many_coins_are_added_up() -> None:
@@ -376,12 +385,10 @@ def test_what_is_copied_fits_80_columns() -> None:
 
 def test_unconfirmed_deposit_says_when_it_goes_back() -> None:
     assert "after 144 blocks, about 24 hours" in str(pending(height=None))
-    assert "not yet: in no block, 6 blocks make it final (as of block 9)" in str(
-        pending(height=None)
-    )
-    assert "from block 151 on, unless it became zkBTC" in str(pending(height=7))
-    assert "not yet: 3 of 6 blocks deep (as of block 9)" in str(pending(height=7))
-    assert "yes: 7 blocks deep" in str(pending(height=3))
+    assert "not yet: 0 of 6 confirmations (as of block 9)" in str(pending(height=None))
+    assert "from block 151 on, unless it is pegged in" in str(pending(height=7))
+    assert "not yet: 3 of 6 confirmations (as of block 9)" in str(pending(height=7))
+    assert "yes: 7 confirmations" in str(pending(height=3))
 
 
 def pending(height: int | None) -> PendingDeposit:
@@ -403,8 +410,9 @@ def test_transaction_without_a_spell_has_no_table() -> None:
 
 def test_sats_in_no_block_are_shown() -> None:
     fresh = Holdings("alice", replace(BALANCE, unconfirmed=3), {TOKEN: "TOK"})
-    assert "of all sats, in no block yet" in str(fresh)
-    assert "no block" not in str(Holdings("alice", BALANCE, {TOKEN: "TOK"}))
+    assert "unconfirmed part of all sats" in str(fresh)
+    assert "of all sats, in no block yet" in list(fresh.to_frame()["what"])
+    assert "unconfirmed" not in str(Holdings("alice", BALANCE, {TOKEN: "TOK"}))
     assert fresh.as_dict()["names"] == {str(TOKEN): "TOK"}
 
 
@@ -415,10 +423,10 @@ def test_units_in_no_block_are_shown() -> None:
     fresh = Holdings("alice", Balance.of([paid, older]), {TOKEN: "TOK"})
     assert fresh.units(TOKEN) == 7
     assert fresh.as_dict()["unconfirmed_tokens"] == {str(TOKEN): 3}
-    assert re.search(r"of TOK, in no block yet +3\b", str(fresh))
+    assert re.search(r"unconfirmed part of TOK +3\b", str(fresh))
     assert "TOK, part" not in str(Holdings("alice", BALANCE, {TOKEN: "TOK"}))
     sure = replace(fresh, late=Balance.of([]))
-    assert re.search(r"of TOK, in no block yet: usable +3\b", str(sure))
+    assert re.search(r"unconfirmed part of TOK \(spendable\) +3\b", str(sure))
 
 
 def test_people_read_other_names_than_programs_look_up() -> None:
