@@ -37,10 +37,10 @@ _REWRITES = (
     (rf"call wallet\.take_back{_CALL}", "take it back"),
     (rf": \w+\.\w+{_CALL}(?=\. |; |$)", ""),  # an example of the words before it
     (r"(?:\bonce=KEY or --once KEY)", "an Idempotency-Key"),
-    (r"\bmin_out\b", "least"),  # its name in the API's requests
-    (r"\b(slippage|least|fee_rate)=(\d+)(,? or --[\w-]+( \d+)?)?", r'"\1": \2'),
-    (r"\b(slippage|least|fee_rate)=,? or --[\w-]+", r'"\1"'),
-    (r'"least": (\d+)', r'"least": "\1"'),
+    (r"\bleast(?==)", "min_out"),
+    (r"\b(slippage|min_out|max_in|fee_rate)=(\d+)(,? or --[\w-]+( \d+)?)?", r'"\1": \2'),
+    (r"\b(slippage|min_out|max_in|fee_rate)=,? or --[\w-]+", r'"\1"'),
+    (r'"(min_out|max_in)": (\d+)', r'"\1": "\2"'),
 )
 
 _CALL_OR_COMMAND = re.compile(rf"(?P<call>[\w.]+{_CALL}),? or (?P<command>`grail [^`]*`)")

@@ -23,6 +23,9 @@ KNOWN = {
     "get": ["GOLD", "TOK"],
     "token": ["TOK"],
     "least": ["1"],
+    "min_out": ["1"],
+    "buy": ["500"],
+    "max_in": ["9000"],
     "pools": [["POOL"], ["POOL", "POOL"], ["FUND"]],
     "amount": ["1000", "0", str(2**64), "9" * 78],
     "sats": ["50000", "0", str(2**64), "9" * 78],
@@ -57,6 +60,9 @@ def conforms(examples, modes):
                     for name in sorted(KNOWN.keys() & part) if isinstance(part, dict) else ():
                         choices = KNOWN[name][:1] if usual else [*KNOWN[name], part[name]]
                         part[name] = data.draw(st.sampled_from(choices))
+                if operation.path == "/swap" and usual and mode == "positive":
+                    # The schema does not say which of these fields exclude each other.
+                    case.body |= {"amount": "1000", "least": None, "buy": None, "max_in": None}
                 if operation.path == "/mine" and case.body and mode == "positive":
                     case.body["blocks"] = 1  # a thousand take long
                 answer = case.call(base_url=served.url + "api", timeout=120)
