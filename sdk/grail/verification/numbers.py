@@ -12,6 +12,7 @@ from types import FunctionType
 
 from grail.contract import source
 from grail.contract.language import powers
+from grail.runtime.code_origin import is_compiler_class
 from grail.verification.paths import (
     Unreadable,
     current,
@@ -89,7 +90,7 @@ def check_ordinary(kind: type, *allowed: str) -> None:
     if issubclass(kind, IntEnum) and any(int.__int__(member) != member._value_ for member in kind):
         raise Unreadable(f"{kind.__name__}, whose members differ from their values")
     for base in (*getmro(kind), *getmro(type(kind))):
-        if base.__module__.startswith("grail.contract.") or not base.__flags__ & HEAP_TYPE:
+        if is_compiler_class(base) or not base.__flags__ & HEAP_TYPE:
             continue
         for name, member in vars(base).items():
             if name == "__call__" and base not in getmro(type(kind)):

@@ -48,6 +48,7 @@ from grail.contract.maps.journal import ID_BITS
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.values import Condition, Id, Text, misused
 from grail.errors import InvalidInput
+from grail.runtime.code_origin import Origin, find_origin
 from grail.zk import location
 from grail.zk.circuit import Circuit, Field, circuit_of, enforce_zero
 from grail.zk.gadgets.bits import Bool, decompose_whole
@@ -334,11 +335,8 @@ def is_record(hint: object) -> bool:
         issubclass(hint, tuple) and hasattr(hint, "_fields")
     )
     return has_fields and not any(
-        base.__module__.startswith(_SDK_PACKAGES) for base in hint.__mro__
+        find_origin(base.__module__) in (Origin.COMPILER, Origin.PROTOCOL) for base in hint.__mro__
     )
-
-
-_SDK_PACKAGES = "grail.contract.", "grail.protocol."
 
 
 def is_structured_type(hint: object) -> bool:

@@ -12,6 +12,7 @@ from typing import Any, NoReturn, TypeGuard
 
 from grail.contract.language.edition import Edition, get_active_edition
 from grail.contract.language.running import misused
+from grail.runtime.code_origin import is_compiler_class
 from grail.zk import location
 
 MAX_EXPONENT = 250
@@ -85,7 +86,7 @@ def reject_symbolic_exponent(*_: object) -> NoReturn:
 
 
 def _is_constant_int(value: object) -> TypeGuard[int]:
-    return isinstance(value, int) and not type(value).__module__.startswith("grail.contract.")
+    return isinstance(value, int) and not is_compiler_class(type(value))
 
 
 def _compute_power_of_two(bits: object, operator: str, require_below: RequireBelow) -> Any:
