@@ -94,7 +94,7 @@ def _read_reserve_names(reserves: object) -> str | tuple[str, ...]:
         case str():
             return reserves
         case [*names] if len(names) >= 2 and all(isinstance(name, str) for name in names):
-            return tuple(names)
+            return tuple(map(str, names))
     raise InvalidInput(
         f"reserves: got {reserves!r:.40}, expected a name, or a name for each token",
         hint=RESERVES_HINT,
