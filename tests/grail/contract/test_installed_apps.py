@@ -151,3 +151,14 @@ def test_an_edit_of_an_installed_helper_is_reported(install):
     sys.modules["installed_app.helpers"].update.__code__ = (lambda *_: None).__code__
     with pytest.warns(UserWarning, match="edited"):
         PlainApp(saved)
+
+
+def test_verify_reads_an_installed_helpers_object(install):
+    helpers = (
+        "class Limits:\n    def __init__(self):\n        self.cap = 10\n"
+        "LIMITS = Limits()\n"
+        "def update(app, amount):\n    assert amount <= LIMITS.cap\n    app.n = amount\n"
+    )
+    invariant = "    @grail.invariant\n    def is_small(self, step):\n        return self.n <= 10\n"
+    report = grail.verify(install(helpers, f"import grail\n{COUNTER}\n{invariant}"))
+    assert report.proved, report

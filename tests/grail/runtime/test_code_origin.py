@@ -1,11 +1,17 @@
 """One function decides whose code a module is."""
 
+import ast
+import re
 import sysconfig
+from importlib.util import find_spec
+from pathlib import Path
 
 import pytest
 
+from grail.runtime import code_origin
 from grail.runtime.code_origin import Origin, find_origin, list_packages
 
+SDK = Path(code_origin.__file__).parents[1]
 STDLIB = sysconfig.get_path("stdlib")
 
 
@@ -31,3 +37,76 @@ STDLIB = sysconfig.get_path("stdlib")
 )
 def test_the_origin_of_a_module(module, file, origin):
     assert find_origin(module, file, list_packages(["book.app", "grail.apps.pool"])) is origin
+
+
+MODULE_NAME = re.compile(r"grail(_devnet)?(\.\w*)*|.*\b(site|dist)-packages\W?")
+STRING_TESTS = {"startswith", "endswith", "removeprefix", "match", "fullmatch"}
+
+OTHER_PURPOSES = {
+    # These recognise one particular module of ours, and do not ask whose code something is.
+    "cli.py": {"grail_devnet.cli"},
+    "commands/shared_options.py": {"grail.connection.connection"},
+    "contract/declarations/type_hints.py": {
+        "grail",
+        "grail.contract.list_fields",
+        "grail.contract.maps.",
+        "grail.contract.own_tokens.",
+    },
+    "contract/forms/enums.py": {"grail.contract.plain.numbers"},
+    "contract/plain/leftovers.py": {"grail.contract.plain."},
+    "contract/plain/refusal.py": {"grail.contract.list_fields", "grail.contract.plain.lists"},
+    "contract/watching/caught_errors.py": {"grail.contract.merging.running"},
+    "verification/objects.py": {"grail"},
+}
+
+
+def find_compared_module_names(text):
+    """Return the names of our modules that a source compares with, or keeps in a constant."""
+    operands = []
+    for node in ast.walk(ast.parse(text)):
+        match node:
+            case ast.Compare():
+                operands += [node.left, *node.comparators]
+            case ast.Call(func=ast.Attribute(attr=method)) if method in STRING_TESTS:
+                operands += node.args
+            case ast.Tuple() | ast.Set():  # a list with "grail" is a command line
+                operands += node.elts
+            case ast.MatchValue():
+                operands.append(node.value)
+            case ast.Assign(targets=[ast.Name(id=name)]) if name.isupper():
+                operands.append(node.value)
+    strings = (str(node.value) for node in operands if isinstance(node, ast.Constant))
+    return set(filter(MODULE_NAME.fullmatch, strings))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        'kind.__module__.startswith("grail.contract.")',
+        'name.partition(".")[0] == "grail"',
+        'packages = "numpy", "grail_devnet."',
+        '_PREFIX = "grail.zk."',
+        '"site-packages" in file',
+    ],
+)
+def test_a_decision_by_module_name_is_found(text):
+    assert find_compared_module_names(text)
+
+
+def test_no_other_file_decides_by_module_name():
+    """Ask `find_origin`, or `contract/source.py`, which builds on it."""
+    compared = {}
+    for path in SDK.rglob("*.py"):
+        name = path.relative_to(SDK).as_posix()
+        text = path.read_text(encoding="utf-8")
+        # The first two are tables of the modules from which names are imported.
+        is_exempt = name.startswith(("__init__.py", "compat/", "runtime/code_origin.py"))
+        if not is_exempt and re.search(r'"grail[\w.]*"|-packages', text):
+            compared[name] = find_compared_module_names(text)
+    assert {name: modules for name, modules in compared.items() if modules} == OTHER_PURPOSES
+
+
+def test_each_module_that_is_recognised_by_name_exists():
+    """After a move, a comparison with the old name would silently be false."""
+    for module in set(code_origin._OUR_PACKAGES).union(*OTHER_PURPOSES.values()):
+        assert find_spec(module.removesuffix(".")), module
