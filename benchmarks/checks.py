@@ -21,6 +21,7 @@ import subprocess
 import sys
 import time
 import warnings
+from collections.abc import Callable
 from contextlib import redirect_stdout
 from functools import partial
 from pathlib import Path
@@ -43,7 +44,11 @@ def measure_here(file: Path) -> Times:
     story = getattr(module, "story", None) or module.main
     sim = grail.simulate()
     warnings.simplefilter("error", grail.DeployWarning)
-    stages = {"story": partial(story, sim), "first check": sim.check, "repeated check": sim.check}
+    stages: dict[str, Callable[[], object]] = {
+        "story": partial(story, sim),
+        "first check": sim.check,
+        "repeated check": sim.check,
+    }
     times: Times = {}
     for stage, run_stage in stages.items():
         start = time.process_time()

@@ -12,7 +12,7 @@ from grail.calls import user_warnings
 from grail.client.maps.first_entries import check_entries_alone, compress_with_entries
 from grail.contract.call import DEPLOY
 from grail.contract.checks import ignored_code, pitfalls, record_writes, same_meaning
-from grail.contract.checks.budget import OutOfBudget, limit_work
+from grail.contract.checks.budget import OutOfBudget, limit_work, may_loop_forever
 from grail.contract.description import Description
 from grail.contract.held import place
 from grail.contract.maps.journal import MAX_ENTRIES, Numbers, pack_entries
@@ -204,7 +204,10 @@ def _check_or_forecast(app: Any) -> None:
         with report_all_errors(app), limit_work(app, BUDGET):
             check_without_keys(app)
         return
-    with suppress(OutOfBudget), limit_work(app, FORECAST_BUDGET, counts_bounded_loops=False):
+    # A loop that never ends would use up the large budget, which takes seconds.
+    is_unbounded = may_loop_forever(app)
+    budget = BUDGET if is_unbounded else FORECAST_BUDGET
+    with suppress(OutOfBudget), limit_work(app, budget, counts_steps=is_unbounded):
         forecast_limits(app)
 
 

@@ -62,7 +62,8 @@ class FakeInstallation:
     def __init__(self, folder, monkeypatch):
         self.folder = folder
         self._monkeypatch = monkeypatch
-        for name in ("codec.py", "_native.so", "contract/values.py", "contract/audit/new/check.py"):
+        sources = "codec.py", "runtime/code_origin.py", "contract/values.py"
+        for name in (*sources, "_native.so", "contract/audit/new/check.py"):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text("old")
         monkeypatch.setattr(compiler, "PACKAGE", folder)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
-from types import FrameType, FunctionType
+from types import FrameType
 from typing import Any
 
 from grail.contract import source
@@ -30,9 +30,7 @@ class OutOfBudget(BaseException):
 
 
 @contextmanager
-def limit_work(
-    app: type[Pooled], budget: int, *, counts_bounded_loops: bool = True
-) -> Iterator[None]:
+def limit_work(app: type[Pooled], budget: int, *, counts_steps: bool = True) -> Iterator[None]:
     """Raise `OutOfBudget` once a block has traced too much, or the app's loops run too long.
 
     Counting the steps of loops needs a trace function, which doubles the time of the SDK's code.
@@ -67,8 +65,7 @@ def limit_work(
     files_with_loops = {
         function.__code__.co_filename
         for function in collect_app_code(app).reachable
-        if summarize_bytecode(function.__code__).has_loop
-        and (counts_bounded_loops or _may_loop_forever(function))
+        if counts_steps and summarize_bytecode(function.__code__).has_loop
     }
     token = size_check.set(count_statements)
     try:
@@ -78,8 +75,13 @@ def limit_work(
         size_check.reset(token)
 
 
-def _may_loop_forever(function: FunctionType) -> bool:
-    return source.parse_function(function) is None or bool(find_unbounded_loops([function]))
+def may_loop_forever(app: type[Pooled]) -> bool:
+    """Return whether an app has a loop that only `counts_steps` is sure to stop."""
+    return any(
+        source.parse_function(function) is None or find_unbounded_loops([function])
+        for function in collect_app_code(app).reachable
+        if summarize_bytecode(function.__code__).has_loop
+    )
 
 
 def _measure_work(circuit: Circuit) -> int:
