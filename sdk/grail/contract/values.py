@@ -371,7 +371,8 @@ class Number(Immutable):
     def __abs__(self) -> Number:
         misused(
             "abs() has no effect, because an unsigned number is never negative",
-            "leave it out; for the distance of two numbers, write abs(I64(a) - b)",
+            "for the distance of two numbers, write abs(I64(a) - b), because an unsigned a - b "
+            "rejects the call if a < b; in other cases, leave it out",
         )
 
     def __pos__(self) -> Number:

@@ -1,7 +1,7 @@
 """Collects from an app's source the conditions that hold when a call reaches an expression.
 
 The result only silences warnings, so it errs towards too many conditions: it ignores that a value
-may change after its check, and that a helper may skip one of its checks.
+may change after its check, and that a helper or a branch may skip one of its checks.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import copy
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import takewhile
+from itertools import pairwise, takewhile
 
 from grail.contract.checks.function_values import contains_expression, iter_assignments
 
@@ -92,9 +92,10 @@ class EarlierChecks:
 
     def _iter_checks(self, statement: ast.AST, visited: set[ast.AST]) -> Iterator[ast.expr]:
         """Yield the conditions that hold after a statement."""
+        if (rule := get_required_condition(statement)) is not None:
+            yield rule
+            return
         match statement:
-            case ast.Assert(test) | ast.Expr(ast.Call(ast.Attribute(attr="require"), [test, *_])):
-                yield test
             case ast.If(test, body, orelse) | ast.While(test, body, orelse):
                 if _rules_out_case(body, test):
                     yield _negate(test)
@@ -102,6 +103,13 @@ class EarlierChecks:
                         yield from self._iter_checks(inner, visited)
                 elif _rules_out_case(orelse, test):
                     yield test
+                elif orelse:  # each side may have its own check
+                    for inner in (*body, *orelse):
+                        yield from self._iter_checks(inner, visited)
+            case ast.For(ast.Name(name) as variable, items, body):
+                tests = [test for inner in body for test in self._iter_checks(inner, visited)]
+                for item in items.elts if isinstance(items, ast.Tuple | ast.List) else [variable]:
+                    yield from map(_NameReplacer({name: item}).visit, copy.deepcopy(tests))
             case ast.Expr(ast.Call() as call) | ast.Assign(value=ast.Call() as call):
                 for function in self._functions.get(_get_name(call), ()):
                     if function not in visited:
@@ -112,6 +120,16 @@ class EarlierChecks:
     def _iter_all_checks(self, function: ast.AST, visited: set[ast.AST]) -> Iterator[ast.expr]:
         for node in ast.walk(function):
             yield from self._iter_checks(node, visited)
+
+
+def get_required_condition(statement: ast.AST) -> ast.expr | None:
+    """Return the condition of an `assert` or a `tx.require`, or None for another node."""
+    match statement:
+        case ast.Assert(test) | ast.Expr(ast.Call(ast.Attribute(attr="require"), [test, *_])):
+            return test
+        case ast.Expr(ast.Call(ast.Attribute(attr="require"), [], keywords)):
+            return {keyword.arg: keyword.value for keyword in keywords}.get("condition")
+    return None
 
 
 def substitute_arguments(node: ast.expr, function: ast.FunctionDef, call: ast.expr) -> ast.expr:
@@ -179,13 +197,31 @@ def _rules_out_case(side: Sequence[ast.stmt], test: ast.expr) -> bool:
     """Return whether a side leaves its block, or corrects a tested value: `if a < b: a += 7`."""
     if side and isinstance(side[-1], ast.Return | ast.Raise | ast.Break | ast.Continue):
         return True
+    rules = map(get_required_condition, side)
+    if any(isinstance(rule, ast.Constant) and not rule.value for rule in rules):
+        return True
     targets = (target for statement in side for target, _ in iter_assignments(statement))
     return any(contains_expression(test, target) for target in targets)
+
+
+def _iter_orderings(targets: Sequence[ast.expr], value: ast.expr) -> Iterator[ast.expr]:
+    """Yield `low <= high` for `low, high = sorted(..)`, or `(a, b) if a < b else (b, a)`."""
+    match value:
+        case ast.Call(ast.Name("sorted"), _, []):
+            yield from (ast.Compare(low, [ast.LtE()], [high]) for low, high in pairwise(targets))
+        case ast.IfExp(ast.Compare(left, ops, [right]), ast.Tuple(items)):
+            targets_by_item = dict(zip(map(ast.unparse, items), targets, strict=False))
+            first = targets_by_item.get(ast.unparse(left))
+            second = targets_by_item.get(ast.unparse(right))
+            if first and second:
+                yield ast.Compare(first, ops, [second])
 
 
 def _iter_equations(statement: ast.stmt) -> Iterator[ast.expr]:
     for target, value in iter_assignments(statement):
         match value:
+            case _ if isinstance(target, ast.Tuple):
+                yield from _iter_orderings(target.elts, value)
             case _ if not contains_expression(value, target):
                 yield ast.Compare(target, [ast.Eq()], [value])
             case ast.BinOp(_, ast.Add(), increment):  # `count += 1`

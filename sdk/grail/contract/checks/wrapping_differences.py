@@ -12,7 +12,11 @@ from types import FunctionType
 from typing import Any, cast
 
 from grail.contract import source
-from grail.contract.checks.earlier_checks import EarlierChecks, substitute_arguments
+from grail.contract.checks.earlier_checks import (
+    EarlierChecks,
+    get_required_condition,
+    substitute_arguments,
+)
 from grail.contract.checks.function_values import (
     FunctionValues,
     collect_field_types,
@@ -73,6 +77,8 @@ def _iter_differences(node: ast.expr) -> Iterator[ast.BinOp]:
         yield from _iter_differences(node.left)
         if isinstance(node.op, ast.Sub):
             yield node
+        else:
+            yield from _iter_differences(node.right)
 
 
 def _may_subtract(node: ast.AST) -> bool:
@@ -91,6 +97,8 @@ class _WrappingCheck(FunctionValues):
             if (use := _split_wrapping_use(node)) is None:
                 continue
             operand, modulus = use
+            if modulus is not None and self._is_offset_in_grid(node, operand, modulus):
+                continue
             for statement in checks.list_earlier_statements(node)[-1:]:  # `i -= 1`, then `i %= 4`
                 for target, value in iter_assignments(statement):
                     if ast.unparse(target) == ast.unparse(operand):
@@ -150,6 +158,17 @@ class _WrappingCheck(FunctionValues):
             return True
         constant = self._resolve_constant(node)
         return isinstance(constant, int) and constant >= 0
+
+    def _is_offset_in_grid(self, use: ast.AST, operand: ast.expr, modulus: ast.expr) -> bool:
+        """Recognize a remainder that is not meant to wrap, so that the rejection is welcome.
+
+        Examples are `assert (price - FLOOR) % TICK == 0`, and `(n - 1) % 3` with `(n - 1) // 3`.
+        """
+        for rule in map(get_required_condition, self._nodes):
+            match rule:
+                case ast.Compare(remainder, [ast.Eq()], [ast.Constant(0)]) if remainder is use:
+                    return True
+        return contains_expression(self._nodes[0], ast.BinOp(operand, ast.FloorDiv(), modulus))
 
     def _is_safe_idiom(self, difference: ast.BinOp) -> bool:
         """Recognize the blocks since an earlier call, and an amount less its own fee."""
