@@ -15,6 +15,7 @@ from grail.client.exchanges.market import ROUNDING_UNITS, Fill
 from grail.comparison import fees
 from grail.comparison.arbitrage import minimize_payment
 from grail.comparison.arbitrageur import MAX_TRADES, Arbitrageur
+from grail.comparison.dilution import Dilution
 from grail.comparison.holdings import describe_other_holdings
 from grail.comparison.market import Order
 from grail.comparison.step_hook import OnStep, StepHook
@@ -63,6 +64,8 @@ class Played(NamedTuple):
     refused: dict[str, int]
     warnings: dict[str, str]
     has_liquidity_changes: bool = False
+    is_diluted: bool = False
+    is_dilution_unchecked: bool = False
 
 
 class Backtest:
@@ -76,6 +79,7 @@ class Backtest:
         self.base = entry.base
         self.market_price = entry.market
         self.initial_reserves = venue.market.reserves
+        self.dilution = Dilution(venue, self.value_reserves)
         self.arbitrageur = Arbitrageur(venue, self._orient_price(self.market_price))
         self.growth = 1.0  # the factor by which fees have grown the reserves
         self.rebalancing_loss = self.volume = self.arbitrage = 0.0
@@ -168,6 +172,7 @@ class Backtest:
         of a provider who stays from the first step to the last.
         """
         before = self.venue.market.reserves
+        self.dilution.update()
         hook.run(self.market_price)
         after = self.venue.market.reserves
         if after == before:
@@ -180,6 +185,7 @@ class Backtest:
         factor = self.value_reserves(after) / self.value_reserves(before)
         self.liquidity_factor *= factor
         self.has_liquidity_changes = True
+        self.dilution.record_liquidity_change()
         imbalance = self.value_reserves(
             [abs(new - old * factor) for old, new in zip(before, after, strict=True)]
         )
@@ -264,11 +270,13 @@ class Backtest:
         value = self.value_reserves(self.venue.market.reserves)
         hold_value = self.value_reserves(self.initial_reserves) * self.liquidity_factor
         value_without_fees = value / self.growth
+        self.dilution.update()
+        providers_value = value * self.dilution.stake
         flows = self.volume, self.arbitrage
         shares = (
-            (value - value_without_fees) / hold_value,
+            (providers_value - value_without_fees) / hold_value,
             value_without_fees / hold_value - 1,
-            value / hold_value - 1,
+            providers_value / hold_value - 1,
             self.rebalancing_loss,
         )
         return self.market_price, self.measure_price(), value, *flows, *shares
@@ -300,7 +308,14 @@ class Backtest:
                 f"has so few units that roundings gain it about {self.rounding:.3%}, which blur "
                 "its fees, IL and LVR: multiply both reserves by a million"
             )
-        return Played(columns, dict(self.refused), self.warnings, self.has_liquidity_changes)
+        return Played(
+            columns,
+            dict(self.refused),
+            self.dilution.collect_warnings() | self.warnings,
+            self.has_liquidity_changes,
+            is_diluted=self.dilution.stake < 1,
+            is_dilution_unchecked=self.dilution.is_unchecked,
+        )
 
 
 def normalize_rejection(reason: str) -> str:

@@ -266,6 +266,12 @@ def _list_notes(
             f"{', '.join(names)}: on_step added or removed liquidity, "
             "which counts as neither profit nor loss"
         )
+    if names := [name for name in entries if any(run[name].is_diluted for run in runs)]:
+        notes.append(f"{', '.join(names)}: fees and result are net of shares minted for others")
+    if names := [name for name in entries if any(run[name].is_dilution_unchecked for run in runs)]:
+        notes.append(
+            f"{', '.join(names)}: could not try a withdrawal, so a fee paid in shares may be missed"
+        )
     return tuple(notes)
 
 
