@@ -14,6 +14,7 @@ from grail.commands.command_groups import make_help_group_class
 from grail.commands.shared_options import FeeRate, format_epilog, print_result
 from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, emit, print_note
 from grail.errors import InvalidInput, Unavailable
+from grail_devnet.backend.systems import require_linux
 
 if TYPE_CHECKING:
     from grail.protocol.founding.card import Card
@@ -36,6 +37,7 @@ verbs = typer.Typer(
     cls=make_help_group_class(HELP_SECTIONS),
     help="Run one operator of a network of independent operators.",
     no_args_is_help=True,
+    callback=lambda: require_linux("grail operator"),
 )
 
 Home = Annotated[

@@ -45,11 +45,12 @@ def test_a_devnet_on_a_mac_points_to_what_runs_there(monkeypatch, tmp_path):
     assert not (tmp_path / "net").exists()
 
 
-def test_the_command_says_so_too():
+@pytest.mark.parametrize("words", ["devnet up", "operator status"])
+def test_the_command_says_so_too(words):
     program = (
         "import platform; platform.system = lambda: 'Darwin'; from grail.cli import main; main()"
     )
-    command = [sys.executable, "-c", program, "devnet", "up"]
+    command = [sys.executable, "-c", program, *words.split()]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode != 0
     assert "Docker" in done.stderr

@@ -47,7 +47,8 @@ Exchange = Callable[[bytes], bytes]
 
 
 def _call_ioctl(descriptor: int, request: int, message: bytearray) -> int:
-    return fcntl.ioctl(descriptor, request, message)
+    status: int = fcntl.ioctl(descriptor, request, message)
+    return status
 
 
 class Device:

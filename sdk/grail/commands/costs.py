@@ -19,6 +19,7 @@ from grail.commands.output_files import write_files_atomically
 from grail.commands.shared_options import format_epilog, print_result
 from grail.commands.terminal import LOCAL_EXITS, Json, emit
 from grail.errors import InvalidInput
+from grail.storage.relative_paths import format_relative_path
 
 MAX_FILE = 10_000_000
 """Maximum number of bytes in a file of costs."""
@@ -109,7 +110,7 @@ def _make_relative_class_spec(source: str, folder: Path) -> str:
     path = Path(location if is_file else sys.modules[location].__file__ or "").resolve()
     is_own = path.is_relative_to(folder) and not any(p.endswith("-packages") for p in path.parts)
     if is_file or is_own:
-        location = Path(os.path.relpath(path, folder)).as_posix()
+        location = format_relative_path(path, folder)
     return f"{location}:{name}"
 
 

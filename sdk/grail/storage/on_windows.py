@@ -95,7 +95,8 @@ def publish_temp_file(
 
 
 def _move_file(source: Path, target: Path, flags: int) -> None:
-    assert sys.platform == "win32"
+    if sys.platform != "win32":
+        raise NotImplementedError
     import ctypes
 
     kernel = ctypes.WinDLL("kernel32", use_last_error=True)

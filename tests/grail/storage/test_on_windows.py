@@ -11,6 +11,7 @@ from grail.commands.output_files import write_files_atomically
 from grail.errors import InvalidInput, Unavailable
 from grail.storage import on_windows, private_files
 from grail.storage.private_files import create_private, private_folder, read_private, write_private
+from grail.storage.relative_paths import format_relative_path
 
 
 @pytest.fixture(autouse=True)
@@ -57,6 +58,10 @@ def test_checking_a_process_sends_no_signal(monkeypatch):
 
 
 if sys.platform == "win32":
+
+    def test_a_path_on_another_drive_stays_absolute():
+        assert format_relative_path(r"C:\a\b\jar.py", r"C:\a") == "b/jar.py"
+        assert format_relative_path(r"D:\jar.py", r"C:\a") == "D:/jar.py"
 
     def test_an_open_file_is_replaced_once_it_is_closed(tmp_path, sleep):
         path = tmp_path / "file"
