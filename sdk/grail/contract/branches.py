@@ -14,7 +14,7 @@ import math
 import traceback
 import warnings
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
@@ -151,9 +151,6 @@ _attempt: ContextVar[_CompileAttempt | None] = ContextVar("attempt", default=Non
 _merging_all: WeakSet[type[Pooled]] = WeakSet()
 """The classes whose last compilation merged all methods. Tools that trace them do the same."""
 
-_in_last_attempt: WeakSet[type[Pooled]] = WeakSet()
-"""Likewise, the classes that needed the last attempt."""
-
 _Result = TypeVar("_Result")
 
 
@@ -166,8 +163,7 @@ def _get_attempt(app: type[Pooled]) -> _CompileAttempt:
     attempt = _attempt.get()
     if attempt is not None and attempt.app is app:
         return attempt
-    is_last = app in _in_last_attempt and _has_last_attempt()
-    return _CompileAttempt(app, app in _merging_all, is_last=is_last)
+    return _CompileAttempt(app, app in _merging_all)
 
 
 def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> TracedPaths:
@@ -180,7 +176,7 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
     if attempt.is_last:
         return _trace_in_last_attempt(layout, name, trial=trial)
     try:
-        return _trace_with_fallback(layout, name, trial=trial)
+        return _trace_with_needed_powers(layout, name, trial=trial)
     except (ChangedOutside, LoopTooLong):
         raise
     except InvalidInput:
@@ -189,8 +185,40 @@ def find_execution_paths(layout: Layout, name: str, *, trial: bool = False) -> T
         if is_compiling or not may_help:
             raise
     # The audit and `verify` trace methods of a class that may never have been compiled.
-    plan.plans_by_layout[layout][name] = _make_last_plan(layout)
+    use_last_plans(layout, [name])
     return _trace_with_needed_values(layout, name, trial=trial)
+
+
+def use_last_plans(layout: Layout, names: Iterable[str]) -> None:
+    """Let these methods merge as in the last attempt to compile a class."""
+    for name in names:
+        plan.plans_by_layout.setdefault(layout, {})[name] = _make_last_plan(layout)
+
+
+def _trace_with_needed_powers(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
+    """Trace a method, with `constant ** n` only if it fails without. `PowerSearch` says why."""
+    search = layout.power_search
+    if name in search.needed_by or _get_plan(layout, name).is_last_attempt:
+        return _trace_with_fallback(layout, name, trial=trial)
+    attempt = _get_attempt(layout.app)
+    plans = plan.plans_by_layout.setdefault(layout, {})
+    initial_plan = plans[name].copy() if name in plans else None
+    search.is_rejecting = True
+    search.has_rejected = False
+    try:
+        return _trace_with_fallback(layout, name, trial=trial)
+    except InvalidInput as error:
+        has_released_retry = isinstance(error, TooLarge) and can_merge(layout.app)
+        if has_released_retry or not search.has_rejected:
+            raise
+    finally:
+        search.is_rejecting = False
+        attempt.last_attempt_may_help |= search.has_rejected
+    search.needed_by.add(name)
+    plans.pop(name, None)  # it has forks that only tried to avoid the power
+    if initial_plan is not None:
+        plans[name] = initial_plan
+    return _trace_with_fallback(layout, name, trial=trial)
 
 
 def _trace_in_last_attempt(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
@@ -384,8 +412,6 @@ def retry_merged_if_too_large(
 
     def run_attempt(attempt: _CompileAttempt) -> _Result:
         (_merging_all.add if attempt.merges_all else _merging_all.discard)(attempt.app)
-        if _has_last_attempt():
-            (_in_last_attempt.add if attempt.is_last else _in_last_attempt.discard)(attempt.app)
         token = _attempt.set(attempt)
         try:
             return compile_(attempt.app)
@@ -421,7 +447,7 @@ def must_merge(layout: Layout, name: str) -> bool:
 def list_search_options(app: type[Pooled]) -> list[object]:
     """Return what decides, besides its code, how a class's methods are traced now."""
     attempt = _get_attempt(app)
-    return [attempt.merges_all, attempt.is_last, MAX_WAYS, MAX_EXPLORED_PATHS]
+    return [attempt.merges_all, MAX_WAYS, MAX_EXPLORED_PATHS]
 
 
 def can_merge(app: type[Pooled]) -> bool:

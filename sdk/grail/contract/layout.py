@@ -39,6 +39,7 @@ from grail.contract.held import (
     refresh_class_caches,
 )
 from grail.contract.language.edition import Correction
+from grail.contract.language.powers import PowerSearch
 from grail.contract.list_fields import get_own_annotations
 from grail.contract.maps.journal import Journal
 from grail.contract.own_tokens import identity
@@ -81,6 +82,7 @@ class Layout:
             Kind(number, tuple(get_stored_types(coin_class).items()))
             for number, coin_class in enumerate(self.classes)
         ]
+        self.power_search = PowerSearch()
         self.wanted: set[str] = set()
         self.identity = None if own is None else sorted(own)
         """The pool's hidden fields of `identity`. None until a trace has found what is `wanted`."""

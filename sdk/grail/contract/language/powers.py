@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import linecache
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeGuard
 
 from grail.contract.language.edition import Edition, get_active_edition
-from grail.contract.language.running import misused
+from grail.contract.language.running import current_traced_call, misused
 from grail.runtime.code_origin import is_compiler_class
 from grail.zk import location
 
@@ -27,6 +28,24 @@ RequireBelow = Callable[[Any, int, str], Any]
 """Returns a number as unsigned. Refuses the call with a message unless it is below a limit."""
 
 
+@dataclass
+class PowerSearch:
+    """Which methods of a layout need `constant ** n`. `branches` first tries each without it.
+
+    In release 0.8 that power was an error, after which the compiler skipped the sides that no call
+    takes. The id of a class with a power only on such a side depends on that retry.
+    """
+
+    is_rejecting: bool = False
+    has_rejected: bool = False
+    needed_by: set[str] = field(default_factory=set)
+
+    def request_power(self) -> bool:
+        """Note that a trace has met such a power, and return whether it may compute it."""
+        self.has_rejected |= self.is_rejecting
+        return not self.is_rejecting
+
+
 def raise_to_power(base: Any, exponent: object, modulus: object = None) -> Any:
     """Compute `base ** exponent` by squaring. A result of over 252 bits rejects the call."""
     _reject_modulus(modulus)
@@ -40,7 +59,10 @@ def raise_to_power(base: Any, exponent: object, modulus: object = None) -> Any:
 def is_constant_base(base: object) -> TypeGuard[int]:
     """Return whether this base may have a number of the app as its exponent."""
     # In a simulation, a bool or an enum's member would compute the power without the app's checks.
-    return type(base) is int and get_active_edition() > Edition.SEVENTH
+    if type(base) is not int or get_active_edition() <= Edition.SEVENTH:
+        return False
+    call = current_traced_call.get(None)
+    return call is None or call.power_search.request_power()
 
 
 def require_constant_base(base: object, modulus: object = None) -> int:

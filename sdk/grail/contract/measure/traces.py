@@ -17,7 +17,7 @@ from grail.contract.language.formula_text import simplify_formula
 from grail.contract.language.running import current_flow
 from grail.contract.layout import Layout
 from grail.contract.merging.guards import Guard
-from grail.contract.pooled_compiler import compile_dependencies
+from grail.contract.pooled_compiler import compile_dependencies, get_last_attempt_methods
 from grail.contract.traced.call import TracedCall
 from grail.contract.values import Condition, Number
 from grail.zk import location
@@ -122,6 +122,7 @@ class PathTracer:
     def __init__(self, app: type[Pooled], description: Description) -> None:
         self._layout = Layout(app, description.journal, description.identity)
         self._layout.any_token = description.any_token or self._layout.passes_tokens
+        branches.use_last_plans(self._layout, get_last_attempt_methods(description))
         compile_dependencies(self._layout)
         self._codes: set[CodeType] = set()
         self._statements: dict[SourceLine, SourceLine] = {}

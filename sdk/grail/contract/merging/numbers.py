@@ -196,7 +196,8 @@ def _try_merged_power(exponent: Any, base: object, modulus: object = None) -> An
     is_int, int_exponent = cases[Kind.INT]
     bounds = int_exponent.sint
     # Between two ints, Python rejects nothing: it gives a float, or an integer of any size.
-    is_in_range = bounds.low >= 0 and bounds.high < find_max_exponent(base)
+    is_in_range = bounds.low >= 0 and bounds.high <= find_max_exponent(base)
+    is_in_range = is_in_range and abs(base) ** bounds.high < LIMIT  # a merged int is signed
     if not (is_in_range and current_flow.get().plan.request_last_attempt()):
         return None
     power: Any = base ** as_number(exponent)

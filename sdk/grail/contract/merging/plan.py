@@ -97,6 +97,10 @@ class Plan:
     codes: dict[int, tuple[CodeType, CodeType | None]] = field(default_factory=dict)
     """By its `id`, each function's code with the rewritten code. Sites name the latter."""
 
+    def copy(self) -> Plan:
+        """Return a plan that further runs can change without changing this one."""
+        return Plan(**{option: copy(value) for option, value in vars(self).items()})
+
     def add_forks(self, sites: Iterable[Site], reason: str) -> bool:
         """Let these sites fork. Returns whether any of them is new."""
         new_sites = set(sites) - self.forks.keys() - self.exact
@@ -128,10 +132,7 @@ plans_by_layout: WeakKeyDictionary[object, dict[str, Plan]] = WeakKeyDictionary(
 def use_temporary_plans(layout: object) -> Iterator[None]:
     """Run a trace with mocks on copies of the plans. Its retries would change the app's id."""
     originals = plans_by_layout.get(layout, {})
-    plans_by_layout[layout] = {
-        name: Plan(**{option: copy(value) for option, value in vars(plan).items()})
-        for name, plan in originals.items()
-    }
+    plans_by_layout[layout] = {name: plan.copy() for name, plan in originals.items()}
     try:
         yield
     finally:

@@ -130,6 +130,7 @@ class TracedCall(TracedInputs):
         self.plan: plan.Plan | None = None
         """How the method merges, if it does."""
         self.merged = Log()
+        self.power_search = layout.power_search
         self.path_condition: PathCondition | None = None
         """What the branches and rules so far imply, if the plan is the fallback."""
         self.moves: list[Move] = []

@@ -115,6 +115,7 @@ class CalleeRun(TracedCall):
         self._outer = outer
         self.lengths = dict(lengths)
         self.merged = outer.merged
+        self.power_search = outer.power_search
         self.left_out = outer.left_out
         self.spans = outer.spans
         self.proves = outer.proves

@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 import unique_apps
+from merged_methods import class_of
 from two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_number, some_state
 
 from grail.contract.pooled_compiler import describe
@@ -63,6 +64,7 @@ def test_a_runtime_exponent_is_accepted_while_the_power_fits(base, limit):
         "tx.pay_in(self.coin, 1_000 // 3 ** (a // 2))",
         "self.x = 2**a if a < 9 else 7",
         "self.x = (2 ** min(a, 3) - 9) % 5",
+        "self.x = 10 ** min(a, 75) % 97",
         "self.x = (-3) ** (2 if b else a) % 1_000",
         "self.x = 10 ** sum(1 for k in range(4) if a > k)",
         "self.x = 5 ** (a if b else I64(a) - 1)",
@@ -83,6 +85,42 @@ def test_a_prover_cannot_choose_a_power():
 def test_other_runtime_exponents_do_not_compile(power):
     with pytest.raises(InvalidInput):
         Compiled(write_app(f"self.x = {power}"))
+
+
+DEAD_SIDE = """
+from grail import U64, PooledApp, action
+
+class App(PooledApp):
+    y: U64 = 0
+    {}
+
+    @action
+    def go(self, tx, a: U64, b: U64):
+        {}
+        {}
+"""
+
+
+@pytest.mark.parametrize(
+    ("lines", "released_id"),
+    [
+        (
+            ("cap: int | None = None", "c = a > 1; tx.require(c)", "self.y = b if c else 2**b"),
+            "863c6c452804559c44dd5c9009073fdac39fa74783c697fc5564c589dc422ef1",
+        ),
+        (
+            (
+                "",
+                "for k in range(4): self.y += a if b == k else b",
+                "if (1 if a else 3) == 2: self.y = 2**b",
+            ),
+            "426f3d577874ea65814af128a9dbbb169f09f52d81e3a31dea4803950840c789",
+        ),
+    ],
+    ids=["fallback", "forked constants"],
+)
+def test_a_power_on_a_side_that_no_call_takes_keeps_the_released_id(lines, released_id):
+    assert describe(class_of(DEAD_SIDE.format(*lines))).compiled.vk.hex() == released_id
 
 
 def test_a_choice_between_constant_exponents_forks_as_released():

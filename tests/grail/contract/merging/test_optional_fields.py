@@ -16,6 +16,7 @@ from grail.contract.checks import sample_runs
 from grail.contract.checks.samples import MockAppResolver, Sample, SampledApp
 from grail.contract.language.edition import Edition
 from grail.contract.layout import Layout
+from grail.contract.measure.traces import PathTracer
 from grail.contract.plain.around import CallContext
 from grail.contract.plain.outline import describe_without_circuits
 from grail.contract.traced.other_apps import CompiledClass
@@ -178,6 +179,14 @@ def test_an_earlier_compiler_has_no_last_attempt():
 
 def test_a_tool_can_trace_a_method_before_its_class_is_compiled():
     assert len(branches.find_execution_paths(Layout(define_app("")), "act")) == 1
+
+
+def test_coverage_and_costs_trace_the_paths_that_the_last_attempt_compiled():
+    forks_alone = "    @action\n    def small(self, tx):\n        if self.cap: self.cap = 1\n"
+    app = define_app("", suffix=forks_alone)
+    description = pooled_compiler.describe(app)
+    [path] = description.methods["small"].ways
+    assert list(PathTracer(app, description).trace_paths("small")) == [path.answers]
 
 
 def test_a_part_of_a_field_that_may_be_none_does_not_compile():
