@@ -45,6 +45,7 @@ TREES = {
             "how-to/multi-app-transactions",
             "how-to/exchanges",
             "how-to/batch-auctions",
+            "how-to/forks",
             "how-to/keepers",
             "how-to/privacy",
             "how-to/circuits",

@@ -17,7 +17,7 @@ from grail.contract.maps.hashes import NOTE_PART, Note
 from grail.contract.signed.parameter import MessageType
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
-from grail.simulation.world import AppState, Deployed, ToyNote, ToyParts, World
+from grail.simulation.world import AppState, Deployed, Position, ToyNote, ToyParts, World, get_key
 
 
 class Owned:
@@ -43,7 +43,7 @@ class SimulatedReader(ArgumentReader):
 
     def __init__(self, world: World, app: Deployed) -> None:
         def is_only_token(token: App) -> bool:
-            return token.fe in world.tokens and token.identity not in world.apps
+            return token.fe in world.tokens and not world.is_app(token)
 
         super().__init__(app.outline, world.labels, world.script, is_only_token=is_only_token)
         self._world = world
@@ -64,13 +64,11 @@ class SimulatedReader(ArgumentReader):
         """Return the script of a wallet, an address or an app of this simulation."""
         world = self._world
         is_name = isinstance(value, str) and value not in world.wallets
-        token = world.labels.own.get(value) if is_name else None
-        contract = getattr(
-            token if token and token.identity in world.apps else value, "contract", None
-        )
+        token = world.labels.get_by_exact_name(value) if is_name else None
+        contract = getattr(token if token and world.is_app(token) else value, "contract", None)
         if not isinstance(contract, Contract):
             return super().script(value)
-        state = self._world.apps.get(contract.identity)
+        state = world.find_app(contract)
         if state is None:
             message = "got an app of another network, or one whose deployment was undone"
             raise InvalidInput(message, hint="give an app of this simulation")
@@ -94,7 +92,7 @@ def _make_integer_converter(allowed: range) -> FastConverter:
 
 def _convert_token(value: Any, world: World) -> int | None:
     if type(value) is App and value.tag == "t":
-        number = world.directory.numbers.get(value.identity)
+        number = world.directory.numbers.get(get_key(value))
         return number if number in world.tokens else None
     return world.named.get(value) if type(value) is str else None
 
@@ -197,6 +195,11 @@ def find_coin_key(state: AppState, handle: CoinHandle, app_name: str) -> tuple[i
             hint=f"choose from the positions of {app_name}",
         )
     seen: Any = handle.seen
+    if seen is not None and not isinstance(seen, Position):
+        raise InvalidInput(
+            f"got a {coin_name} of the network, expected one of the fork",
+            hint=f"choose from the fork's app.positions, or give its number: {handle.serial}",
+        )
     current = state.coins.get(key)
     if current is None or (seen is not None and seen.birth != current.birth):
         raise InvalidInput(

@@ -73,7 +73,7 @@ def plan_quoted_trade(world: World, state: AppState, fill: Fill) -> Plan:
 
 def get_exchange_state(world: World, contract: Contract) -> AppState:
     """Return an app's state. Raises `InvalidInput` for a token, or an app of another network."""
-    if (state := world.apps.get(contract.identity)) is None:
+    if (state := world.find_app(contract)) is None:
         if contract.token.fe in world.tokens:
             raise make_not_an_exchange_error(world.shown(contract.token.fe))
         raise InvalidInput(f"{contract} is no app of this simulation", hint="deploy it here")
@@ -298,7 +298,12 @@ def _iter_writes_backwards(
     yield from (
         read_logged_call(state, row_index).writes[map_index] for row_index in range(row, -1, -1)
     )
-    first_entries = next(step[4] for step in world.steps if step[:2] == (DEPLOY, state.app.key))
+    fork = world.directory.fork
+    if fork is not None and state.app.is_forked:
+        first_entries = fork.exchange_maps[state.app.key]
+    else:  # a child has no deploy step, and no first entries
+        deploys = (step for step in world.steps if step[:2] == (DEPLOY, state.app.key))
+        first_entries = next((step[4] for step in deploys), {})
     yield first_entries.get(state.app.plain.maps[map_index].name, {})
 
 

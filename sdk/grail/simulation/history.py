@@ -283,7 +283,7 @@ def build_history(
     limit, confirmations = read_history_limits(limit, confirmations)
     log = state.log
     contract = state.app.contract
-    start = read_since_argument(since, contract)
+    start = read_since_argument(since, contract, LogBookmark)
     bookmark = LogBookmark(contract, start, log, 0) if isinstance(start, int) else start
     if not log.starts_with(bookmark.log, bookmark.end):
         raise make_reorg_error(world.app_name(state.app))

@@ -19,7 +19,15 @@ from grail.contract.plain.maps import Stored
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 from grail.simulation.compiling import has_same_rules
-from grail.simulation.world import PLACEHOLDER_VK, SATS_NUMBER, AppState, Deployed, Directory, World
+from grail.simulation.world import (
+    PLACEHOLDER_VK,
+    SATS_NUMBER,
+    AppState,
+    Deployed,
+    Directory,
+    World,
+    get_key,
+)
 
 _origins: WeakKeyDictionary[Directory, dict[int, bytes]] = WeakKeyDictionary()
 
@@ -35,7 +43,7 @@ def get_child_origins(world: World) -> dict[int, bytes]:
 def get_field_app_state(world: World, state: AppState, field: str) -> AppState:
     """Return the state of the app that a field names."""
     index, _ = state.app.plain.kinds[0].fields[field]
-    return world.apps[world.directory.tokens[state.pool.fields[index]].identity]
+    return world.apps[get_key(world.directory.tokens[state.pool.fields[index]])]
 
 
 def build_call_context(world: World, state: AppState, sender: int = 0) -> CallContext:
@@ -57,7 +65,13 @@ def _resolve_app(world: World, state: AppState, sender: int) -> ResolvedApp:
 def find_state_by_token(world: World, token: int) -> AppState | None:
     """Return the app whose own token has this number, or None."""
     token_id = world.directory.tokens.get(token)
-    return None if token_id is None else world.apps.get(token_id.identity)
+    return None if token_id is None else world.apps.get(get_key(token_id))
+
+
+def _find_callee(world: World, token: int) -> AppState | None:
+    """As `find_state_by_token`, but raise `InvalidInput` for an app that a fork cannot run."""
+    token_id = world.directory.tokens.get(token)
+    return None if token_id is None else world.find_app(token_id.contract)
 
 
 class _SimulatedResolver(NamedTuple):
@@ -67,7 +81,7 @@ class _SimulatedResolver(NamedTuple):
     sender: int
 
     def find(self, token: int, /) -> ResolvedApp | None:
-        state = find_state_by_token(self.world, token)
+        state = _find_callee(self.world, token)
         return None if state is None else _resolve_app(self.world, state, self.sender)
 
     def child(self, app: PlainApp, /) -> ResolvedApp:
@@ -94,7 +108,7 @@ class _SimulatedResolver(NamedTuple):
 def get_callee_state(world: World, callee: ResolvedApp) -> AppState:
     """Return the state of a callee. That of a child is as before its `start`."""
     if callee.new is None:
-        return world.apps[world.directory.tokens[callee.around.token].identity]
+        return world.apps[get_key(world.directory.tokens[callee.around.token])]
     field_tokens = (callee.pool.fields[index] for index in callee.app.token_fields)
     return AppState(
         callee.new, (callee.around.token, *field_tokens, SATS_NUMBER), callee.pool, callee.maps
@@ -111,7 +125,7 @@ def check_app_fields(world: World, app: Deployed, fields: Mapping[str, int]) -> 
     """Raise `InvalidInput` unless each app field gets a deployed app of its class or interface."""
     for field, interface in get_app_value_fields(app.plain.layout.app).items():
         if fields.get(field):
-            other = find_state_by_token(world, fields[field])
+            other = _find_callee(world, fields[field])
             offers = (
                 [offer.text for offer in other.app.plain.layout.offers.values()] if other else None
             )
@@ -121,7 +135,7 @@ def check_app_fields(world: World, app: Deployed, fields: Mapping[str, int]) -> 
             continue
         label = f"deploy: {field}"
         name = expected_class.__name__
-        other = world.apps.get(world.directory.tokens[fields[field]].identity)
+        other = _find_callee(world, fields[field])
         if other is None:
             raise InvalidInput(
                 f"{label}: got the token {world.shown(fields[field])}, expected an app",

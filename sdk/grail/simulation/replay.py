@@ -68,6 +68,17 @@ def replay_history(
             f"got {type(net).__name__}, expected a real network",
             hint="write sim.replay(grail.local(automine=True))",
         )
+    if world.directory.fork is not None:
+        raise InvalidInput(
+            "a fork cannot be replayed, since it lacks its network's history: nothing was sent",
+            hint="make the same calls on the network",
+        )
+    if world.directory.scripts:
+        raise InvalidInput(
+            "this simulation, or a copy of it, has used sim.wallet(address), which no network can "
+            "repeat: nothing was sent",
+            hint="replay a simulation whose wallets all have names",
+        )
     steps = [*_iter_first_steps(world, max_calls)]
     for step in steps:
         if step[0] == CHEAT:

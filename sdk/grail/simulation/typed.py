@@ -25,6 +25,11 @@ if TYPE_CHECKING:
             """Send the history, or its first calls, to a real network, and compare each result."""
 
     def simulate(
-        *, automine: bool = True, funds: int = ..., height: int = ..., invariants: bool = False
+        *,
+        automine: bool = True,
+        funds: int = ...,
+        height: int | None = None,
+        invariants: bool = False,
+        fork: Connection | None = None,
     ) -> Simulation:
         """Start a network without chain, operators or circuits, whose apps run as plain Python."""

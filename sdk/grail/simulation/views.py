@@ -25,7 +25,7 @@ from grail.contract.plain.maps import Content
 from grail.contract.plain.refusal import Refusal
 from grail.simulation.arguments import SimulatedReader
 from grail.simulation.other_apps import build_call_context
-from grail.simulation.world import ADDRESS_PREFIX, AppState, Order, Position, World
+from grail.simulation.world import AppState, Order, Position, World
 from grail.types import OutPoint
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 
@@ -337,4 +337,5 @@ def get_owner_name(world: World, number: int) -> OwnerName:
     if state := world.apps.get(world.directory.apps.get(number, b"")):
         return OwnerName(world.app_name(state.app), number, "")
     name = world.directory.owners.get(number, f"{number:064x}") if number else "nobody"
-    return OwnerName(name, number, ADDRESS_PREFIX + name if name in world.wallets else "")
+    has_address = name in world.wallets or name in world.directory.scripts
+    return OwnerName(name, number, world.directory.get_address(name) if has_address else "")

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from typing import Any, NamedTuple, Protocol, Self
@@ -28,10 +27,12 @@ from grail.errors import InvalidInput, WrongArguments
 from grail.payments.status import TxStatus
 from grail.protocol.charms.app import App, Contract, fe, script_fe
 from grail.runtime.copying import Immutable
+from grail.simulation.forks.source import ForkSource
 from grail.simulation.log import Log
 from grail.storage.store import MemoryStore
 from grail.types import OutPoint
 from grail.wallet import coins
+from grail.wallet.account import Account
 from grail.wallet.names import Labels
 
 SATS_NUMBER = 0
@@ -47,12 +48,17 @@ PLACEHOLDER_VK = bytes(32)
 
 
 ZKBTC = replace(Contract(PLACEHOLDER_VK, PLACEHOLDER_VK).token, name="zkBTC")
-"""zkBTC in every simulation."""
+"""zkBTC in every simulation that is not a fork."""
 
 
 def make_simulated_script(name: str) -> bytes:
     """Return the script of the simulated wallet with this name. No key can spend it."""
     return b"\x6a\x20" + sha256(f"{ADDRESS_PREFIX}{name}".encode()).digest()
+
+
+def get_key(app: App | Contract) -> bytes:
+    """Return the key of an app or a token. On a chain, two children can share their identity."""
+    return app.identity if app.vk == PLACEHOLDER_VK else app.identity + app.vk
 
 
 def make_random_contract() -> Contract:
@@ -65,13 +71,19 @@ class Directory(Immutable):
 
     has_lost_preimages = False
     """Whether it comes from a pickle that has left out some."""
+    fork: ForkSource | None = None
+    zkbtc = ZKBTC
+    hrp = "bcrt"
+    """The prefix of real addresses."""
 
     def __init__(self) -> None:
         self.network_id = secrets.token_bytes(32)
         self.owners: dict[int, str] = {}
+        self.scripts: dict[str, bytes] = {}
+        """The real script of each forked or impersonated owner, by name and by address."""
         self.tokens: dict[int, App] = {}
         self.numbers: dict[bytes, int] = {}
-        """The number of each token, by its identity."""
+        """The number of each token, by its key."""
         self.apps: dict[int, bytes] = {}
         """The key of each app, by its number as an owner."""
         self.preimages: Preimages = {}
@@ -83,11 +95,57 @@ class Directory(Immutable):
         return state | {"has_lost_preimages": self.has_lost_preimages or bool(self.preimages)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
+        self.scripts = {}  # 0.8.0 had none
         vars(self).update(state, preimages={})
+
+    def get_script(self, wallet: str) -> bytes:
+        """Return the script of the wallet with this name."""
+        return self.scripts.get(wallet) or make_simulated_script(wallet)
+
+    def get_address(self, wallet: str) -> str:
+        """Return the address of the wallet with this name."""
+        script = self.scripts.get(wallet)
+        return addresses.to_address(script, self.hrp) if script else ADDRESS_PREFIX + wallet
+
+    def learn_address(self, text: str) -> bytes | None:
+        """Remember an address as an owner, and return its script; None for any other text."""
+        try:
+            script = addresses.from_address(user_input.address(text), self.hrp)
+        except InvalidInput:
+            return None
+        self.owners.setdefault(script_fe(script), addresses.to_address(script, self.hrp))
+        return script
+
+    def get_account(self, wallet: str) -> Account | None:
+        """Return a real wallet's key, or None for a simulated wallet. Raises `InvalidInput`."""
+        if wallet not in self.scripts:
+            return None
+        if self.fork is None or wallet not in self.fork.accounts:
+            raise InvalidInput(
+                f"notes and signed messages need the key of {wallet}, which this simulation lacks",
+                hint="use a new wallet: sim.wallet(name). A fork has the keys of this machine's "
+                "wallets, but its pickle does not",
+            )
+        return self.fork.accounts[wallet]
+
+    def has_unknown_sats(self, owner: int) -> bool:
+        """Whether an owner may have sats on the forked network that the fork has not read."""
+        if self.fork is None or self.fork.complete_owners is None:
+            return False
+        return owner not in self.fork.complete_owners and self.owners.get(owner) in self.scripts
+
+    def check_is_not_an_app(self, owner: int) -> None:
+        """Raise `InvalidInput` if an owner is an app."""
+        if owner in self.apps or (self.fork is not None and owner in self.fork.guarded):
+            raise InvalidInput(
+                f"got the address of the app {self.owners[owner]}, expected that of a wallet",
+                hint="call the app's actions, or change it with sim.set(app, field=value) and "
+                "sim.mint(token, units, app)",
+            )
 
     def add_token(self, token: App) -> int:
         """Learn a token, and return its number."""
-        self.tokens[token.fe], self.numbers[token.identity] = token, token.fe
+        self.tokens[token.fe], self.numbers[get_key(token)] = token, token.fe
         return token.fe
 
     def name_of(self, type_: str, number: int) -> str:
@@ -100,11 +158,14 @@ class Directory(Immutable):
 class Deployed(Immutable):
     """What never changes about a deployed app: its id, and the rules of its class at the deploy."""
 
-    def __init__(self, app: Any | Rules, contract: Contract, directory: Directory) -> None:
+    def __init__(
+        self, app: Any | Rules, contract: Contract, directory: Directory, script: bytes = b""
+    ) -> None:
+        """`script` is that of a forked app's real address."""
         self.contract = contract
         self.directory = directory
-        self.key = contract.identity
-        self.script = make_simulated_script(f"app {self.key.hex()}")
+        self.key = get_key(contract)
+        self.script = script or make_simulated_script(f"app {self.key.hex()}")
         self.owner = script_fe(self.script)
         trace_if_needed(app.app if isinstance(app, Rules) else app)
         self.plain = PlainApp(app, directory.name_of)
@@ -117,14 +178,19 @@ class Deployed(Immutable):
         self.author_classes = self.plain.author_classes
         """Those of the class that `deploy` or `sim.app` got last. All handles share one log."""
 
+    @property
+    def is_forked(self) -> bool:
+        """Whether the app was deployed on a real network. Then its log lacks the deploy."""
+        return self.contract.vk != PLACEHOLDER_VK
+
     def with_class(self, app: Any) -> Deployed:
         """Return this app for a handle that has the properties of a class with equal rules."""
         if app is self.plain.rules.app and not self.as_deployed.change():
             return self
-        return Deployed(app, self.contract, self.directory)
+        return Deployed(app, self.contract, self.directory, self.script)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Deployed, (self.plain.portable_rules, self.contract, self.directory)
+        return Deployed, (self.plain.portable_rules, self.contract, self.directory, self.script)
 
 
 class Position(NamedTuple):
@@ -240,12 +306,12 @@ class World:
         self.directory = directory
         self.height = height
         self.automine = automine
-        self.labels = Labels(MemoryStore(), ZKBTC)
+        self.labels = Labels(MemoryStore(), directory.zkbtc)
         self.named: dict[str, int] = {}
         """The tokens that calls have given by name. This is a cache."""
         self.wallets: dict[str, int] = {}
         self.balances: dict[int, dict[int, int]] = {}
-        self.tokens = {directory.add_token(ZKBTC)}
+        self.tokens = {directory.add_token(directory.zkbtc)}
         self.deposits: dict[OutPoint, Deposited] = {}
         self.apps: dict[bytes, AppState] = {}
         self.steps = Log()
@@ -305,6 +371,22 @@ class World:
                 hint="deploy it here: it belongs to another network, or its deployment was undone",
             ) from None
 
+    def is_app(self, token: App) -> bool:
+        """Whether a token is an app's own, even if that is a forked app that cannot run."""
+        key = get_key(token)
+        fork = self.directory.fork
+        return key in self.apps or (fork is not None and key in fork.omitted)
+
+    def find_app(self, contract: Contract) -> AppState | None:
+        """Return an app's state, or None. Raises `InvalidInput` for an app that a fork omits."""
+        key = get_key(contract)
+        fork = self.directory.fork
+        if fork is not None and key in fork.omitted:
+            reason, hint = fork.omitted[key]
+            name = self.shown(contract.token.fe)
+            raise InvalidInput(f"the fork cannot run {name}: {reason}", hint=hint)
+        return self.apps.get(key)
+
     def token(self, which: Any) -> int:
         """Return the number of a token of this world, given in any form. Raises `InvalidInput`."""
         token = self.labels.token(which)
@@ -341,22 +423,23 @@ class World:
                     f"{name} is a wallet of another network: nothing was paid",
                     hint=f"use this network's wallet: net.wallet({name!r}), or the name {name!r}",
                 )
-            return make_simulated_script(name)
+            return self.directory.get_script(name)
         name = user_input.pasted(payee).removeprefix(ADDRESS_PREFIX)
-        if name in self.wallets:
-            return make_simulated_script(name)
-        with suppress(InvalidInput):
-            script = addresses.from_address(user_input.address(payee), "bcrt")
-            self.directory.owners[script_fe(script)] = addresses.to_address(script, "bcrt")
+        if name in self.wallets or name in self.directory.scripts:
+            return self.directory.get_script(name)
+        if script := self.directory.learn_address(payee):
             return script
+        chain = "regtest" if self.directory.hrp == "bcrt" else "the forked network"
         wallets_hint = (
             f"known wallets: {', '.join([*self.wallets][:20]) or 'none'}; or give an address"
         )
         raise InvalidInput(
-            f"no wallet is called {name[:90]!a} here, and it is no address of regtest",
+            f"no wallet is called {name[:90]!a} here, and it is no address of {chain}",
             hint=" ".join(filter(None, (user_input.nearest(name, [*self.wallets]), wallets_hint))),
         )
 
     def owner(self, payee: Any) -> int:
-        """Return the number of an owner, given as for `script`."""
-        return script_fe(self.script(payee))
+        """Return the number of an owner who can have a balance, given as for `script`."""
+        owner = script_fe(self.script(payee))
+        self.directory.check_is_not_an_app(owner)
+        return owner

@@ -350,6 +350,14 @@ def test_D22_a_changed_configuration_is_not_used(world) -> None:
     grail.connect().close()
 
 
+def test_a_joined_network_can_be_forked(world) -> None:
+    with grail.join(world.invite(), **NODE) as net:
+        height = net.height
+        world.net.faucet(net.wallet("alice").address, 5_000)
+        forks = grail.simulate(fork=net), grail.simulate(fork=net, height=height)
+    assert [sim.wallet("alice").balance().sats for sim in forks] == [5_000, 0]
+
+
 def test_an_open_session_does_not_undo_a_later_join(world) -> None:
     with grail.join(world.invite(), **NODE) as net:
         grail.join(world.invite(), **NODE | {"node": "http://other.invalid"}).close()

@@ -243,7 +243,7 @@ def rewind_to_confirmed(session: Session, app: AppOnChain) -> AppOnChain:
     return replace(app, pool=main_utxo, peers=peers, opener=opener)
 
 
-def _list_waiting_payments(session: Session, app: AppOnChain) -> list[tuple[App | None, int, Coin]]:
+def list_waiting_payments(session: Session, app: AppOnChain) -> list[tuple[App | None, int, Coin]]:
     """Return each payment at an app's address with its token (None for sats) and its amount."""
     payments: list[tuple[App | None, int, Coin]] = []
     for coin in session.ledger.coins(app.script):
@@ -265,7 +265,7 @@ def select_payments_to_collect(session: Session, app: AppOnChain) -> tuple[Coin,
     ancestors = ledger.unconfirmed_below([app.pool.outpoint] if app.pool else [])
     by_token: dict[App | None, list[Coin]] = defaultdict(list)
     for token, _, coin in sorted(
-        _list_waiting_payments(session, app), key=lambda payment: -payment[1]
+        list_waiting_payments(session, app), key=lambda payment: -payment[1]
     ):
         if len(by_token[token]) == MAX_COLLECTED:
             continue
@@ -279,6 +279,6 @@ def select_payments_to_collect(session: Session, app: AppOnChain) -> tuple[Coin,
 def sum_waiting_payments(session: Session, app: AppOnChain) -> Gets:
     """Return the sum of the payments that wait at an app, by the name of their token."""
     total: Counter[str] = Counter()
-    for token, amount, _ in _list_waiting_payments(session, app):
+    for token, amount, _ in list_waiting_payments(session, app):
         total["sats" if token is None else app.shown(token)] += amount
     return Gets(dict(sorted(total.items())), session.labels)

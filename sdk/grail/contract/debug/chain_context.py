@@ -50,17 +50,18 @@ def read_call_context(
 
 def read_main_utxo(chain: Any, app: Any) -> Coin:
     """Return an app's main UTXO for a `PlainApp`, which lacks the journal's fields."""
-    main_utxo = _to_plain_coin(chain, chain.pool)
+    main_utxo = to_plain_coin(chain, chain.pool)
     return main_utxo._replace(fields=main_utxo.fields[: len(app.kinds[0].names)])
 
 
 def read_foreign_coin(chain: Any, type_: ForeignCoinType, coin: Any) -> Coin:
     """Return the numbers of another app's coin."""
     names = [name for name, _ in chain.description.coins[0].fields]
-    return _to_plain_coin(chain.peers[names.index(type_.field)], coin)
+    return to_plain_coin(chain.peers[names.index(type_.field)], coin)
 
 
-def _to_plain_coin(chain: Any, coin: Any) -> Coin:
+def to_plain_coin(chain: Any, coin: Any) -> Coin:
+    """Return the numbers of one of an app's own coins."""
     kind, *stored_values = coin.charms[chain.contract.nft]
     coin_class = chain.description.coins[kind]
     fields = join_field_pieces(

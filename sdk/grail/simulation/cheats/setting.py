@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
-from typing import Any
+from typing import Any, cast
 
 from grail.calls.user_warnings import warn
 from grail.client.app_arguments import CoinHandle
@@ -24,7 +24,7 @@ from grail.display.user_input import as_given, nearest
 from grail.errors import InvalidInput
 from grail.simulation.arguments import SimulatedReader, find_coin_key
 from grail.simulation.changes import Effect, commit_cheat
-from grail.simulation.world import AppState, World
+from grail.simulation.world import AppState, Position, World
 
 
 def set_fields(world: World, target: Any, values: Mapping[str, object]) -> None:
@@ -66,17 +66,17 @@ def _resolve_target(world: World, target: Any) -> tuple[AppState, tuple[int, int
             f"set: {target.what} is an escrow, expected an app or a guarded coin",
             hint="place another one with the terms that you need",
         )
-    if handle.contract is None or handle.contract.identity not in world.apps:
+    state = None if handle.contract is None else world.find_app(handle.contract)
+    if state is None:
         raise InvalidInput(
             "set: the target is no app or coin of this simulation",
             hint="give the result of deploy(), or one of its positions",
         )
-    state = world.apps[handle.contract.identity]
     if not handle.kind:
         return state, None
     seen: Any = handle.seen
-    if seen is not None:  # an outdated view still names its coin, so it can be set twice
-        handle = replace(handle, seen=seen._replace(coin=None))
+    if isinstance(seen, Position):  # an outdated view still names its coin, so it can be set twice
+        handle = replace(handle, seen=cast(Any, seen)._replace(coin=None))
     return state, find_coin_key(state, handle, world.app_name(state.app))
 
 

@@ -43,13 +43,19 @@ class Checker:
     """What a simulation remembers in order to check invariants. A change replaces the object.
 
     - `totals`: the flows of each app that has invariants, by the app's key.
-    - `cheated`: the keys of the apps that `sim.set` or `sim.mint` has changed.
+    - `cheated`: the keys of the apps that `sim.set` or `sim.mint` has changed, or that are forked.
     """
 
     totals: Mapping[bytes, FlowTotals] = field(default_factory=dict)
     cheated: frozenset[bytes] = frozenset()
     _chains: Chains = field(default_factory=Chains)
     _warnings: set[tuple[bytes, str]] = field(default_factory=set)
+
+    @classmethod
+    def from_world(cls, world: World) -> Checker:
+        """Return the checker of a new world. A fork's apps have a past that no total counts."""
+        checked = (key for key, state in world.apps.items() if _list_app_invariants(state.app))
+        return cls({key: FlowTotals() for key in checked}, frozenset(world.apps))
 
     def record_cheat(self, apps: Sequence[bytes]) -> Checker:
         """Return the checker after a cheat has changed these apps."""
@@ -155,11 +161,15 @@ class Checker:
         world = transition.after
         state = world.apps[key]
         if not self.cheated.isdisjoint(_iter_reachable_keys(world, state)):
+            if step.totals_read and state.app.is_forked:
+                return "it reads step.has_got, which does not count the calls before the fork"
             if step.totals_read:
                 return "it reads step.has_got, which does not count sim.set and sim.mint"
             idle = _Transition(transition.before, transition.before, "")
             monitor = step.chain.get_monitor(_list_app_invariants(state.app))
             held_before, _ = _evaluate_invariant(monitor, name, self._build_step(key, idle))
+            if not held_before and world.directory.fork is not None:
+                return "it is already false in the forked state, or after sim.set or sim.mint"
             if not held_before:
                 return (
                     "it is false in the state that sim.set or sim.mint left. "

@@ -22,7 +22,7 @@ from grail.protocol.charms.app import App
 from grail.simulation import exchanges
 from grail.simulation.history import LoggedRows
 from grail.simulation.options import check_ignored_options
-from grail.simulation.world import SATS_NUMBER, ZKBTC, World
+from grail.simulation.world import SATS_NUMBER, World, get_key
 from grail.types import TxOut
 from grail.views.loans import LoansView, build_loans_view, is_bank, make_not_a_bank_error
 from grail.views.pools import PoolView
@@ -38,7 +38,7 @@ class MarketViews:
     @property
     def zkbtc(self) -> App:
         """The token that is backed by the sats in the vault: one unit for each sat."""
-        return ZKBTC
+        return self.world.directory.zkbtc
 
     def books(self) -> Reserves:
         """The supply of zkBTC, the sats in the vault, and the guarded coins of apps."""
@@ -93,7 +93,7 @@ class MarketViews:
     def loans(self, bank: Any, *prices: int) -> LoansView:
         """The loans of a lending app, and the price at which each loan is liquidated."""
         app = self.app(self.world.labels.contract(bank))
-        state = self.world.apps[app.contract.identity]
+        state = self.world.apps[get_key(app.contract)]
         future_prices = [whole(n, "units") for n in prices]
         fields = app.state.fields
         rows = LoggedRows(self.world, state)

@@ -41,7 +41,7 @@ from grail.simulation.changes import BalanceChange, Effect, commit, compute_bala
 from grail.simulation.log import Row
 from grail.simulation.once import pay_once
 from grail.simulation.receipts import SimulatedPayment
-from grail.simulation.world import ADDRESS_PREFIX, SATS_NUMBER, ZKBTC, Deposited, World
+from grail.simulation.world import ADDRESS_PREFIX, SATS_NUMBER, Deposited, World
 from grail.types import OutPoint, Txid, TxOut, XOnlyKey
 from grail.wallet import fee_rates
 from grail.wallet.coins import Coin
@@ -240,7 +240,7 @@ class ZkbtcCalls(Owned):
                 self._make_spend_effect(record, "served"),
                 (setattr, (world, "vault", vault)),
             ]
-            flows = [(record.owner, ZKBTC.fe, output.sats)]
+            flows = [(record.owner, world.directory.zkbtc.fe, output.sats)]
             self._commit_zkbtc_step(("peg-in", current.coin.outpoint, rate), flows, effects)
             owner = world.directory.owners[record.owner]
             return SimulatedPayment("peg-in", f"{owner} gets {amount(output.sats, 'zkBTC')}")
@@ -296,16 +296,22 @@ class ZkbtcCalls(Owned):
         owner = self.number if to is None else world.owner(to)
 
         def pay() -> SimulatedPayment:
-            burn_flow = (self.number, ZKBTC.fe, -units)
+            zkbtc = world.directory.zkbtc.fe
+            burn_flow = (self.number, zkbtc, -units)
             context = _make_draft_context(world)
             compute_balances(world, [burn_flow], lambda: "peg-out")
             own_script = _make_toy_account(self.name).script
             name = world.directory.owners[owner]
-            charms = {context.zkbtc.token: world.balances[self.number].get(ZKBTC.fe, 0)}
+            charms = {context.zkbtc.token: world.balances[self.number].get(zkbtc, 0)}
             funding = Purse(
                 [replace(_make_coin(CARRIER, own_script, 0), charms=charms)], own_script, rate
             )
-            script = _make_toy_account(name).script if name in world.wallets else world.script(to)
+            if name in world.directory.scripts:  # the fee depends on the type of the address
+                script = world.directory.scripts[name]
+            elif name in world.wallets:
+                script = _make_toy_account(name).script
+            else:
+                script = world.script(to)
             assembled = draft_peg_out(
                 context, _compile_zkbtc(), world.vault, funding, burn=units, pay_to=script
             )

@@ -1,0 +1,72 @@
+"""Converts an app's state on a chain to that of a simulated app."""
+
+from __future__ import annotations
+
+from grail.client.app_reader import AppReader
+from grail.client.apps.related_apps import list_waiting_payments
+from grail.contract.debug.chain_context import read_main_utxo, to_plain_coin
+from grail.contract.description import Description
+from grail.contract.guarded import PooledApp
+from grail.contract.held import CARRIER
+from grail.contract.plain.around import PendingPayments
+from grail.contract.plain.coins import ESCROW, Coin
+from grail.contract.plain.maps import Stored
+from grail.draft.app_call import AppOnChain
+from grail.draft.escrow import OpenEscrow
+from grail.errors import InvalidInput
+from grail.payments.session import Session
+from grail.protocol.charms.app import script_fe
+from grail.simulation.world import SATS_NUMBER, AppState, Deployed, Order, Position, World
+
+
+def read_app_state(world: World, reader: AppReader, app_class: type[PooledApp]) -> AppState:
+    """Return an app with its maps, coins, orders and waiting payments. Raises `GrailError`."""
+    chain = reader.now()
+    app = Deployed(app_class, reader.contract, world.directory, chain.script)
+    kinds = _match_coin_kinds(reader.description, app)
+    main_utxo = read_main_utxo(chain, app.plain)
+    field_tokens = [main_utxo.fields[index] for index in app.plain.token_fields]
+    if not world.tokens.issuperset(field_tokens):
+        raise InvalidInput("one of its fields names a token that is not on the network")
+    entries = {tree.shape.name: tree.entries for tree in chain.trees_at(chain.pool)}
+    maps = [Stored(entries[declared_map.name]) for declared_map in app.plain.maps]
+    state = AppState(app, (app.contract.token.fe, *field_tokens, SATS_NUMBER), main_utxo, maps)
+
+    coins = [to_plain_coin(chain, utxo) for utxo in reader.list_guarded_coins()]
+    for coin in sorted(coins, key=lambda coin: coin.fields[0]):  # in the order of their opening
+        if kind := kinds[coin.kind]:
+            state.coins[kind, coin.fields[0]] = Position(coin._replace(kind=kind), birth=0)
+    for outpoint, escrow in reader.escrows().items():
+        state.orders[outpoint] = _convert_escrow(world, state, escrow)
+    state.waiting = _read_waiting_payments(reader.session, chain)
+    return state
+
+
+def _match_coin_kinds(deployed: Description, app: Deployed) -> list[int]:
+    """Return the class's number for each kind of coin. An old compiler may have reordered them."""
+    names = [coin_class.name for coin_class in app.outline.coins]
+    kinds = []
+    for coin_class in deployed.coins:
+        if coin_class.name in names:
+            kind = names.index(coin_class.name, 1) if kinds else 0
+            count = len(app.plain.kinds[kind].names)
+            if coin_class.fields[:count] == app.outline.coins[kind].fields[:count]:
+                kinds.append(kind)
+                continue
+        raise InvalidInput(f"an earlier compiler gave {coin_class.name} other fields")
+    return kinds
+
+
+def _convert_escrow(world: World, state: AppState, escrow: OpenEscrow) -> Order:
+    units = [escrow.coin.units(world.directory.tokens[token]) for token in state.tokens[:-1]]
+    coin = Coin(ESCROW, escrow.terms.numbers, (*units, escrow.coin.sats - CARRIER))
+    # An unconfirmed order gets into the fork's next block.
+    take_back_at = escrow.take_back_at or world.height + 1 + escrow.terms.delay
+    return Order(coin, script_fe(escrow.terms.owner_script), take_back_at)
+
+
+def _read_waiting_payments(session: Session, chain: AppOnChain) -> PendingPayments:
+    payments: dict[int, list[int]] = {}
+    for token, units, _ in list_waiting_payments(session, chain):
+        payments.setdefault(SATS_NUMBER if token is None else token.fe, []).append(units)
+    return {token: sorted(amounts, reverse=True) for token, amounts in payments.items()}

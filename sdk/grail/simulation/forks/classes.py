@@ -1,0 +1,84 @@
+"""Finds the Python class of a deployed app among the classes of this program."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cache
+from importlib import import_module
+from typing import NamedTuple
+
+from grail.apps.pool.rules import Pool
+from grail.client.apps import related_apps
+from grail.client.find_app import find_app_class
+from grail.contract.description import Description
+from grail.contract.guarded import PooledApp
+from grail.contract.pooled_compiler import describe_as_released
+from grail.errors import GrailError
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract
+from grail.simulation.forks.source import Omission
+
+_SHIPPED_MODULES = {
+    "Bank": "grail.apps.lending.bank",
+    "Exchange": "grail.apps.batch.rules",
+    "Lending": "grail.apps.lending.rules",
+    "OwnTokenMinter": "grail.contract.own_tokens.minter",
+}
+"""The SDK's classes, which a user need not import."""
+
+
+class AppClass(NamedTuple):
+    """A deployed app's class. `is_exact` is False if a compiler bug has changed the app's rules."""
+
+    python: type[PooledApp]
+    description: Description
+    is_exact: bool = True
+
+
+class ClassFinder:
+    """Searches once for all apps that have the same rules."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._results: dict[bytes, AppClass | Omission] = {}
+        # Thirty students may each deploy their own `Shop`. Each old compiler runs only once.
+        self._compile_as_released = cache(describe_as_released)
+
+    async def find(self, contract: Contract) -> AppClass | Omission:
+        """Return the class that compiles to an app's id, or the reason why there is none."""
+        if contract.vk not in self._results:
+            try:
+                self._results[contract.vk] = await self._search(contract)
+            except GrailError as error:
+                self._results[contract.vk] = Omission(str(error), error.hint)
+        return self._results[contract.vk]
+
+    async def _search(self, contract: Contract) -> AppClass | Omission:
+        session = self._session
+        description = await related_apps.fetch_description(session, contract)
+        if description is None:
+            return Omission("it is not a PooledApp, so it cannot run as plain Python")
+        if contract.vk == session.apps.pool.vk:
+            return AppClass(Pool, description)
+        name = description.name
+        if name in _SHIPPED_MODULES:
+            import_module(_SHIPPED_MODULES[name])
+        classes = dict.fromkeys(_iter_subclasses(PooledApp))
+        candidates = [app for app in classes if app.__name__ == name]
+        if any(contract.vk.hex() in vars(app).get("_earlier", ()) for app in candidates):
+            return Omission(f"it has the rules of an earlier version of {name}")
+        match = await find_app_class(session, contract, candidates, self._compile_as_released)
+        if match is not None:
+            app, is_exact = match
+            return AppClass(app, description, is_exact)
+        return Omission(
+            f"this program has no class {name}" + (" with the same rules" if candidates else ""),
+            f"import or define {name} as it was deployed, and fork again",
+        )
+
+
+def _iter_subclasses(base: type[PooledApp]) -> Iterator[type[PooledApp]]:
+    """Yield the newest definition first: a repeated cell may have added an invariant."""
+    for subclass in reversed(base.__subclasses__()):
+        yield subclass
+        yield from _iter_subclasses(subclass)

@@ -1,0 +1,44 @@
+"""What a fork remembers about its network. It holds no connection."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from grail.contract.plain.stored import Content
+from grail.wallet.account import Account
+
+
+class ForkWarning(UserWarning):
+    """A fork lacks a part of its network's state, or may behave differently from the network."""
+
+
+class Omission(NamedTuple):
+    """Why a fork cannot run an app, and what the user can do."""
+
+    reason: str
+    hint: str = "use this app on the network"
+
+
+@dataclass
+class ForkSource:
+    """The network and the block from which a fork starts. Only `loading.py` changes this.
+
+    - `omitted`: the apps that the fork cannot run, by key.
+    - `guarded`: the addresses of all apps and of the vault, as owners.
+    - `complete_owners`: the owners whose sats are all known; None if that holds for everybody.
+    - `exchange_maps`: the maps of each exchange at the start, for its price history.
+    - `accounts`: this machine's wallets by name, for notes and messages. A pickle omits them.
+    """
+
+    name: str
+    height: int
+    omitted: dict[bytes, Omission] = field(default_factory=dict)
+    guarded: set[int] = field(default_factory=set)
+    complete_owners: frozenset[int] | None = None
+    exchange_maps: dict[bytes, Mapping[str, Content]] = field(default_factory=dict, repr=False)
+    accounts: dict[str, Account] = field(default_factory=dict, repr=False)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "accounts": {}}

@@ -1,0 +1,114 @@
+"""A fork runs each app with the class that it was deployed from, or says why it cannot."""
+
+# ruff: noqa: ARG002 -- every action takes `tx`, and every invariant `step`
+
+from contextvars import ContextVar
+
+import corrected_apps
+import pytest
+
+import grail
+from grail import U64, action
+from grail.contract import pooled_compiler
+from grail.contract.language import edition
+from grail.errors import InvalidInput
+from grail.simulation.forks import classes
+
+
+def make_stepper(step):
+    class Stepper(grail.PooledApp):
+        count: U64 = 0
+
+        @action
+        def add(self, tx):
+            self.count += step
+
+    return Stepper
+
+
+One = make_stepper(1)
+Two = make_stepper(2)
+
+
+class Driver(grail.PooledApp):
+    stepper: One
+
+    @action
+    def drive(self, tx):
+        tx.call(self.stepper.add())
+
+
+class Left(grail.PooledApp):
+    count: U64 = 0
+
+    @action
+    def add(self, tx):
+        self.count += 1
+
+
+class Right(Left):
+    pass
+
+
+class Twins(grail.PooledApp):
+    @action
+    def create(self, tx):
+        tx.deploy(Left())
+        tx.deploy(Right())
+
+
+@pytest.fixture
+def net():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        yield net
+
+
+def test_classes_with_one_name_are_told_apart_by_their_rules(net):
+    net.wallet("alice").deploy(One, name="ONE")
+    net.wallet("alice").deploy(Two, name="TWO")
+    sim = grail.simulate(fork=net)
+    for name, count in ("ONE", 1), ("TWO", 2):
+        sim.wallet("alice").use(sim.app(name).add())
+        assert sim.app(name).state.count == count
+
+
+def test_an_app_without_its_class_is_omitted_with_its_callers(net, monkeypatch):
+    one = net.wallet("alice").deploy(One, name="ONE")
+    net.wallet("alice").deploy(Driver(stepper=one), name="DRIVER")
+    monkeypatch.setattr(classes, "_iter_subclasses", lambda _: [Two, Driver])
+    with pytest.warns(grail.ForkWarning) as caught:
+        sim = grail.simulate(fork=net)
+    assert len(caught) == 2
+    assert sim.token("ONE") == one.token
+    for use in sim.app, sim.pool, sim.set:
+        with pytest.raises(InvalidInput, match="Stepper"):
+            use("ONE")
+    with pytest.raises(InvalidInput, match="stepper"):
+        sim.app("DRIVER")
+    assert sim.wallet("alice").deploy(Two, name="ONE").name == "ONE"
+
+
+def test_an_app_of_an_earlier_compiler_runs_with_a_warning(net, monkeypatch):
+    with monkeypatch.context() as release:
+        release.setattr(edition, "_edition", ContextVar("edition", default=edition.Edition.SECOND))
+        release.setattr(pooled_compiler, "_compiled_apps", {})
+        old = net.wallet("alice").deploy(corrected_apps.Swaps, name="OLD")
+    with pytest.warns(UserWarning, match="OLD") as caught:
+        sim = grail.simulate(fork=net)
+    assert grail.ForkWarning in [warning.category for warning in caught]
+    assert sim.app("OLD").state.as_dict() == old.state.as_dict()
+
+
+def test_two_children_of_one_transaction_stay_apart(net):
+    alice = net.wallet("alice")
+    twins = alice.deploy(Twins)
+    before = net.session.ledger.contracts()
+    alice.use(twins.create())
+    sim = grail.simulate(fork=net)
+    first, second = map(sim.app, net.session.ledger.contracts() - before)
+    assert first.contract.identity == second.contract.identity
+    sim.set(first, count=5)
+    sim.mint(grail.SATS, 700, second)
+    sim.wallet("alice").use(second.add())
+    assert (first.state.count, first.state.holds) == (5, {})
+    assert (second.state.count, second.state.holds) == (1, {"sats": 700})

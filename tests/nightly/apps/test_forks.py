@@ -1,0 +1,26 @@
+"""A fork and its network give the same results: for the gallery, and for every effect of a call."""
+
+import os
+import time
+
+import forked_networks
+import pytest
+from gallery import NAMES
+
+# Random calls get warnings about their size and their privacy.
+pytestmark = [pytest.mark.nightly, pytest.mark.filterwarnings("ignore::UserWarning")]
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_random_calls_agree_on_a_fork_and_its_network(name):
+    seed = int(os.environ.get("SEED", time.time_ns() % 10**9))
+    print(f"SEED={seed}")
+    count = forked_networks.compare_gallery_app(name, seed, rounds=2)
+    print(name, dict(count))
+    assert count["accepted"]
+
+
+def test_each_effect_agrees_on_a_fork_and_its_network():
+    count = forked_networks.compare_effects()
+    print(dict(count))
+    assert count["equal"] > count["deploys"] > 0
