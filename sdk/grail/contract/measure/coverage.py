@@ -11,7 +11,6 @@ import hashlib
 import inspect
 import json
 import linecache
-import os
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -33,6 +32,7 @@ from grail.contract.merging.guards import Guard
 from grail.contract.pooled_compiler import describe
 from grail.display import Cell, text_table
 from grail.errors import escaped
+from grail.storage.relative_paths import format_relative_path
 
 PRAGMA = re.compile(r"#\s*pragma:\s*no cover")
 
@@ -112,7 +112,7 @@ class Coverage:
                 )
             table = text_table(("action", "line", "accepted", "rejected", "path or rule"), rows)
             suffix = f" ({variant})" if variant_counts[home, app] > 1 else ""
-            title = escaped(f"{os.path.relpath(home, root)}: {app}{suffix}")
+            title = escaped(f"{format_relative_path(home, root)}: {app}{suffix}")
             parts.append(f"{title}, {_format_coverage_ratio(items)}\n{table}")
         return "\n\n".join([*parts, f"total: {_format_coverage_ratio(self.items.items())}"])
 
@@ -132,7 +132,7 @@ class Coverage:
                     cases += [
                         (item.line, block, i, n) for i, n in enumerate(count) if n is not None
                     ]
-            records += ["TN:", f"SF:{Path(os.path.relpath(file, root)).as_posix()}"]
+            records += ["TN:", f"SF:{format_relative_path(file, root)}"]
             records += [f"BRDA:{line},{block},{i},{n}" for line, block, i, n in sorted(cases)]
             records += [f"BRF:{len(cases)}", f"BRH:{sum(n > 0 for *_, n in cases)}"]
             records += [f"DA:{line},{n}" for line, n in sorted(lines.items())]
