@@ -117,7 +117,9 @@ def compare_gallery_app(name, seed, rounds):
         contracts = list_contracts(both.sim)
         first_height = net.height
         first_state = read_state(net, contracts)
-        for _ in range(rounds):
+        for index in range(5 * rounds):
+            if index >= rounds and both.count["accepted"]:  # some apps accept few random calls
+                break
             for outcome in ["accepted"] * 5 + ["rejected"] * 2:
                 both.compare_call(outcome)
             both.fork()

@@ -17,12 +17,13 @@ class Savings(grail.PooledApp):
 
     class Ticket(Guarded):
         owner: Owner
+        label: grail.Bytes32
 
     @action
     def put(self, tx, n: U64, to: Owner):
         tx.pay_in(self.usd, n)
         self.credit[to] += n
-        tx.open(self.Ticket(owner=to))
+        tx.open(self.Ticket(owner=to, label=b"\xfe" * 32))
 
     @action
     def take(self, tx, n: U64):

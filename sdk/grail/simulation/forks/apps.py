@@ -35,7 +35,9 @@ def read_app_state(world: World, reader: AppReader, app_class: type[PooledApp]) 
     coins = [to_plain_coin(chain, utxo) for utxo in reader.list_guarded_coins()]
     for coin in sorted(coins, key=lambda coin: coin.fields[0]):  # in the order of their opening
         if kind := kinds[coin.kind]:
-            state.coins[kind, coin.fields[0]] = Position(coin._replace(kind=kind), birth=0)
+            # A chain stores the rest of each `Bytes32` in extra fields, which are joined by now.
+            fields = coin.fields[: len(app.plain.kinds[kind].names)]
+            state.coins[kind, fields[0]] = Position(Coin(kind, fields, coin.holds), birth=0)
     for outpoint, escrow in reader.escrows().items():
         state.orders[outpoint] = _convert_escrow(world, state, escrow)
     state.waiting = _read_waiting_payments(reader.session, chain)

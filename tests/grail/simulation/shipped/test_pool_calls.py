@@ -199,6 +199,19 @@ def test_the_last_prices_are_those_that_the_pool_had(puts, last):
     assert sim.pool(pair).price == seen[-1]
 
 
+def test_a_forks_prices_start_from_the_maps_of_its_network(chain):
+    with chain.undo():
+        alice, gold, usd = rich(chain, "GOLD", "USD")
+        alice.deploy(Bonus(coin=gold, usd=usd, extra={2: 50}), name="PAIR")
+        sim = grail.simulate(fork=chain)
+    assert not sim.prices("PAIR")
+    prices = []
+    for key in 1, 2:
+        sim.wallet("alice").use(sim.app("PAIR").put(key, 300))
+        prices.append(sim.pool("PAIR").price)
+    assert [point.price for point in sim.prices("PAIR")] == prices
+
+
 def test_the_last_price_reads_one_row(monkeypatch):
     sim = grail.simulate()
     alice, gold, usd = rich(sim, "GOLD", "USD")
