@@ -53,6 +53,7 @@ TREES = {
         ],
         "Wallets and tools": [
             "how-to/wallets",
+            "how-to/token-decimals",
             "how-to/passkey-recovery",
             "how-to/notebooks",
             "how-to/web-ui",

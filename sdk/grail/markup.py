@@ -28,6 +28,12 @@ class Html(str):
     __slots__ = ()
 
 
+class NumberText(str):
+    """A formatted number, such as 1.50. Tables align it like an integer."""
+
+    __slots__ = ()
+
+
 Cell = str | int | None
 
 SHORT = 12
@@ -214,7 +220,7 @@ def text_of(cell: Cell | Enum) -> str:
 
 def is_numeric(rows: Sequence[Sequence[Cell]], column: int) -> bool:
     """Whether a column has only numbers and empty cells. Tables align it to the right."""
-    return all(isinstance(row[column], int) or row[column] is None for row in rows)
+    return all(isinstance(row[column], int | NumberText) or row[column] is None for row in rows)
 
 
 def html_table(head: Sequence[str], rows: Sequence[Sequence[Cell]], **attributes: str) -> Html:

@@ -196,7 +196,7 @@ def test_wrong_arguments_are_one_line_and_what_to_do(arguments, said, hint) -> N
     [
         ("20,000", "write 20000;"),
         ("1e6", "write 1000000;"),
-        ("0.0002 BTC", "0.0002 BTC is 20000 sats: write 20000;"),
+        ("0.0002", "0.0002 BTC is 20000 sats: write 20000;"),
         ("many", "write it as in 20000: no point, no separator, no quotes;"),
     ],
 )

@@ -6,11 +6,11 @@ that a user has left for the app to take, such as an order.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, Protocol, cast
+from typing import Any, Literal, Protocol, cast
 
 from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
@@ -25,6 +25,7 @@ from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
 from grail.contract.maps.journal import Column
 from grail.display import Cell, Renderable, Table, amount, text_of
+from grail.display.amounts import Denomination, get_denominations
 from grail.display.frames import frame, rows_to_columns
 from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
@@ -79,7 +80,7 @@ class CoinView(Renderable):
 
     what: str
     fields: Mapping[str, Any]
-    holds: Mapping[str, int]
+    holds: Gets
     handle: CoinHandle | OutPoint
     _warning: str = field(default="", compare=False, kw_only=True)
 
@@ -119,7 +120,9 @@ class CoinView(Renderable):
         """Plain values, ready for JSON."""
         stale = {"stale because": self._warning} if self._warning else {}
         fields = {name: plain(value) for name, value in self.fields.items()}
-        return {**fields, "holds": dict(self.holds), **stale}
+        tokens = get_denominations(self.holds).select(self.holds)
+        decimals = tokens.as_dict("token decimals" if "decimals" in fields else "decimals")
+        return {**fields, "holds": dict(self.holds), **decimals, **stale}
 
     def _title(self) -> str:
         return f"{self.what}\n{self._warning}" if self._warning else self.what
@@ -134,7 +137,8 @@ class CoinView(Renderable):
         rows: list[Sequence[Cell]] = [
             (name, format_field_value(self.fields[name])) for name in names
         ]
-        holdings = [amount(units, token) for token, units in self.holds.items()]
+        tokens = get_denominations(self.holds)
+        holdings = [amount(units, tokens.of(token)) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
 
 
@@ -281,7 +285,7 @@ class CoinViews:
         # The description has no types for what a method reads from other apps.
         return U64 if self._session.ledger.owner_script(value) is None else OWNER
 
-    def gets(self, planned: Planned) -> dict[str, int]:
+    def gets(self, planned: Planned) -> Gets:
         """What the sender of an action receives, by token; negative for what the sender pays."""
         gets = dict(sorted((self._app.shown(app), n) for app, n in planned.flows.items()))
         return self._make_gets(gets | ({"sats": planned.sats} if planned.sats else {}))
@@ -291,7 +295,7 @@ class CoinViews:
 
     def paid(
         self, outcome: Outcome, answered: Sequence[OpenEscrow], sender: bytes | None = None
-    ) -> dict[str, dict[str, int]]:
+    ) -> dict[str, Gets]:
         """What people receive from an action, by receiver and token.
 
         Payments and payouts to the script `sender` are left out, because `gets` has them.
@@ -302,7 +306,7 @@ class CoinViews:
         owners = [script_fe(escrow.terms.owner_script) for escrow in answered]
         outputs: list[tuple[int, PaymentOut | Payout]] = [*zip(owners, path.payouts, strict=False)]
         outputs += [(outcome.value(payment.to), payment) for payment in path.payments]
-        by_owner: dict[str, dict[str, int]] = {}
+        by_owner: dict[str, Gets] = {}
         for owner, output in (pair for pair in outputs if pair[0] != sender_id):
             gets = by_owner.setdefault(self.owner(owner), self._make_gets({}))
             token_units = self._app.units(outcome, output.units, main_fields)
@@ -391,7 +395,7 @@ class CoinViews:
                 app_owners[script_fe(script)] = f"app {name}" if is_taken else name, script
         return app_owners
 
-    def _label_holdings(self, units: Mapping[App, int], sats: int) -> dict[str, int]:
+    def _label_holdings(self, units: Mapping[App, int], sats: int) -> Gets:
         """An output's units by token name, and its sats beyond the 1,000 that carry tokens."""
         units_by_name = {self._app.shown(app): n for app, n in units.items()}
         return self._make_gets(units_by_name | ({"sats": sats - CARRIER} if sats > CARRIER else {}))
@@ -427,9 +431,16 @@ def beside(
     return {**first, **app_fields, **(last or {})}
 
 
-def units_told(held: Mapping[str, int]) -> str:
+def units_told(held: Gets) -> str:
     """Format amounts of tokens as one line."""
-    return ", ".join(amount(units, token) for token, units in held.items())
+    tokens = get_denominations(held)
+    return ", ".join(amount(units, tokens.of(token)) for token, units in held.items())
+
+
+def format_flows(gets: Gets, sign: Literal[-1, 1]) -> str:
+    """Format what a sender pays (-1), or receives (1), as one line."""
+    tokens = get_denominations(gets)
+    return ", ".join(amount(abs(n), tokens.of(token)) for token, n in gets.items() if n * sign > 0)
 
 
 def coin_told(coin: CoinView) -> str:
@@ -442,9 +453,12 @@ def coin_told(coin: CoinView) -> str:
     return ", ".join([*fields, f"holds {units_told(coin.holds) or 'nothing'}"])
 
 
-def flow_rows(gets: Mapping[str, int]) -> list[Sequence[Cell]]:
+def flow_rows(gets: Gets) -> list[Sequence[Cell]]:
     """What a sender receives and pays, with a row for each token."""
-    return [("gets" if n > 0 else "pays", amount(abs(n), token)) for token, n in gets.items()]
+    tokens = get_denominations(gets)
+    return [
+        ("gets" if n > 0 else "pays", amount(abs(n), tokens.of(token))) for token, n in gets.items()
+    ]
 
 
 def iter_changed_parts(path: str, old: Any, new: Any) -> Iterator[tuple[str, Any, Any]]:
@@ -456,15 +470,22 @@ def iter_changed_parts(path: str, old: Any, new: Any) -> Iterator[tuple[str, Any
         yield path, old, new
 
 
+def list_held_tokens(coins: Iterable[CoinView]) -> list[Denomination]:
+    """Return the tokens that any of these coins holds."""
+    tokens = (get_denominations(coin.holds).of(name) for coin in coins for name in coin.holds)
+    return list(dict.fromkeys(tokens))
+
+
 def diff_main_utxo(before: CoinView | None, after: CoinView) -> dict[str, tuple[str, str]]:
     """The old and the new text of each field and holding that differs, apart from maps.
 
     Without `before`, these are all of them, except `last_block` and the SDK's unused counters.
     """
-    tokens = {**(before.holds if before else {}), **after.holds}
+    tokens = list_held_tokens([before, after] if before else [after])
 
     def collect_values(coin: CoinView) -> dict[str, Any]:
-        return {**coin.fields, **{f"holds {token}": coin.holds.get(token, 0) for token in tokens}}
+        holdings = {f"holds {t.name}": t.format_number(coin.holds.get(t.name, 0)) for t in tokens}
+        return {**coin.fields, **holdings}
 
     new = collect_values(after)
     unused = {"last_block": new.get("last_block"), "shares": 0, "opened": 0}

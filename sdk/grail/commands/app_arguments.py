@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -78,7 +79,7 @@ def parse_argument(type_: AbiType, text: str) -> object:
     """Convert a word, or the file that `@FILE` names, to a value. Raises `InvalidInput`."""
     match type_.file if text.startswith("@") else "":
         case "table" if is_file_reference(text):
-            return parse_file_reference(text)
+            return parse_list_reference(text)
         case "text":
             return _read_text_file(parse_file_reference(text))
         case "json":
@@ -89,6 +90,19 @@ def parse_argument(type_: AbiType, text: str) -> object:
 def parse_file_reference(text: str) -> Path:
     """Return the path that `@FILE` names."""
     return Path(text[1:]).expanduser() if text.startswith("@~/") else Path(text[1:])
+
+
+def parse_list_reference(text: str) -> object:
+    """Return the list that `@FILE`, `@FILE:TOKEN` or `@FILE:TOKEN:FIELD` names."""
+    from grail.client.lists.amounts import Amounts
+
+    # A path may have colons of its own, as on Windows, so the longest one that exists wins.
+    for count in range(3):
+        reference, *options = text.rsplit(":", count)
+        path = parse_file_reference(reference)
+        if os.path.exists(path):  # noqa: PTH110 -- `Path.exists` raises for an invalid name
+            return Amounts(path, *options) if options else path
+    return parse_file_reference(text)
 
 
 def is_file_reference(text: str) -> bool:

@@ -6,9 +6,12 @@ import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from grail.commands.amounts import read_token_amount, report_bare_numbers, split_token_amount
 from grail.commands.console import split_words
 from grail.commands.map_arguments import parse_arguments_with_notes
-from grail.commands.shared_options import open_app, parse_token_amount
+from grail.commands.shared_options import open_app
+from grail.display import amount
+from grail.display.amounts import get_denominations
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -66,6 +69,9 @@ def _resolve_step_reference(
             hint="steps count from 1; write a step before those that use its amounts",
         )
     gets = previews[int(reference["step"]) - 1].gets
+    token = get_denominations(gets).of(reference["token"])
+    if token.decimals and reference["plus"]:
+        report_bare_numbers([f"{value} adds units: {amount(int(reference['plus']), token)}"])
     try:
         return abs(gets[reference["token"]]) + int(reference["plus"] or 0)
     except KeyError:
@@ -75,11 +81,16 @@ def _resolve_step_reference(
         ) from None
 
 
-def parse_token_limits(texts: Sequence[str]) -> dict[str, int]:
-    """Read each TOKEN:UNITS, where UNITS may be negative. Raises `InvalidInput`."""
+def split_token_limit(text: str) -> tuple[str, str]:
+    """As `split_token_amount`, but the amount may be negative. Raises `InvalidInput`."""
+    token, number = split_token_amount(text.replace(":-", ":", 1))
+    return token, f"-{number.lstrip('-')}" if ":-" in text else number
+
+
+def read_token_limits(net: Connection, texts: Sequence[tuple[str, str]]) -> dict[str, int]:
+    """Resolve the results of `split_token_limit`. The strictest limit of each token counts."""
     limits: dict[str, int] = {}
     for text in texts:
-        token, units = parse_token_amount(text.replace(":-", ":", 1))
-        units = -units if ":-" in text else units
+        token, units = read_token_amount(net, *text)
         limits[token] = max(units, limits.get(token, units))
     return limits

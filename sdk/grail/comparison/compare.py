@@ -24,6 +24,7 @@ from grail.comparison.results import Comparison
 from grail.comparison.runs import Comparisons, run_in_parallel
 from grail.comparison.step_hook import OnStep, guard_hook
 from grail.comparison.venue import copy_without_history
+from grail.display.amounts import PriceScale
 from grail.display.progress import showing
 from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput
@@ -118,6 +119,7 @@ def compare(
     series = read_prices(prices if price_factory is None else price_factory(0), column, order)
     apps = _index_exchanges_by_name(exchanges)
     entries, names = _build_exchange_entries(apps, token)
+    denominations = next(iter(entries.values())).world.labels.denominations.select(names)
     steps = len(series.path) - 1
     sampled_steps = choose_sample_steps(steps, SAMPLES if runs is None else SAMPLES_OF_RUNS)
     game = _Game(entries, traders or Traders(per_step=0), seed, sampled_steps, on_step)
@@ -135,6 +137,7 @@ def compare(
             series.times,
             series.about,
             _warn_and_count_rejections([results]),
+            denominations=denominations,
             notes=_list_notes(entries, [results]),
         )
     if price_factory is None and not game.traders.per_step:
@@ -163,6 +166,7 @@ def compare(
         about,
         _warn_and_count_rejections(all_results),
         notes=_list_notes(entries, all_results),
+        denominations=denominations,
     )
 
 
@@ -367,10 +371,17 @@ def _build_exchange_entries(
             )
         price = pool.price if pool.names == names else 1 / pool.price
         market_price = market_price or price
-        if abs(price / market_price - 1) > START_PRICE_TOLERANCE:
+        tokens = pool.denominations.of_pair(*names)
+        if tokens != next(iter(pools.values())).denominations.of_pair(*names):
             raise InvalidInput(
-                f"{name} starts at the price {price:.6g}, "
-                f"and {next(iter(apps))} at {market_price:.6g}",
+                f"{' and '.join(names)} have other decimals at {name} than at {next(iter(apps))}",
+                hint="issue each token with the same decimals in all simulations",
+            )
+        if abs(price / market_price - 1) > START_PRICE_TOLERANCE:
+            scale = PriceScale.from_pair(*tokens)
+            raise InvalidInput(
+                f"{name} starts at the price {scale.convert(price):.6g}, "
+                f"and {next(iter(apps))} at {scale.convert(market_price):.6g}",
                 hint="choose reserves that give all exchanges the same price: sim.pool(app).price",
             )
         base = pool.names.index(names[0])

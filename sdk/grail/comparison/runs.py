@@ -13,6 +13,7 @@ from grail.comparison.backtest import MEASURES, Columns
 from grail.comparison.estimates import Estimate, estimate_mean
 from grail.comparison.results import format_rejection_lines
 from grail.display import Cell, Html, Table, pandas
+from grail.display.amounts import NO_DECIMALS, Denominations, PriceScale
 from grail.display.user_input import as_given, nearest
 from grail.errors import InvalidInput, Unavailable
 
@@ -51,6 +52,7 @@ class Comparisons(Table):
     about: str = ""
     refused: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     notes: Sequence[str] = ()
+    denominations: Denominations = field(default=NO_DECIMALS, compare=False, kw_only=True)
 
     def mean(self, exchange: str, measure: str = "result") -> Estimate:
         """The mean of a measure at the last step. Raises `InvalidInput` for an unknown name."""
@@ -110,7 +112,8 @@ class Comparisons(Table):
             }
             for name in self.measured
         }
-        return plots.draw_bands(figure, bands, self.steps, self.tokens)
+        scale = PriceScale.from_pair(*self.denominations.of_pair(*self.tokens))
+        return plots.draw_bands(figure, bands, self.steps, scale)
 
     def _title(self) -> str:
         runs = len(next(iter(self.measured.values())))

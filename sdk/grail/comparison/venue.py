@@ -186,7 +186,14 @@ class Venue:
             self._reads_height = True  # `before` or the declared method may read it
         self._other_holdings = holds[first] - reserves[0], holds[second] - reserves[1]
         self.market = Market(
-            old.contract, old.name, old.pair, old.names, reserves, old.shares, self._simulate_swap
+            old.contract,
+            old.name,
+            old.pair,
+            old.names,
+            reserves,
+            old.shares,
+            self._simulate_swap,
+            denominations=old.denominations,
         )
 
     def _simulate_swap(self, side: int, units: int, sender: int = NO_SENDER) -> Run:

@@ -23,6 +23,7 @@ from grail.contract.compiler import CompiledApp, Private, compile_app
 from grail.contract.keys.zkeys import rekey_app
 from grail.contract.pooled_compiler import describe
 from grail.display import Html
+from grail.display.amounts import NO_DECIMALS
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.draft.fee_limit import ANY_USUAL, FeeLimit
@@ -186,7 +187,7 @@ def draw(names: tuple[str, str], now: PoolState, after: PoolState | None = None)
 
 def warn_of_rounding(state: PoolState, quote: ShareQuote) -> None:
     """Warn if new shares are worth less than nine tenths of their cost."""
-    fairness.check_deposit(state, quote.a, quote.b, quote, ("A", "B"))
+    fairness.check_deposit(state, quote.a, quote.b, quote, NO_DECIMALS.of_pair("A", "B"))
 
 
 @dataclass(frozen=True)

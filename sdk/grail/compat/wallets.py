@@ -47,6 +47,7 @@ from grail.views import views
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
+from grail.wallet.named_values import Gets
 from grail.wallet.names import Labels
 from grail.wallet.payee import wallet_names
 
@@ -341,7 +342,7 @@ async def take_back(
     app: AsyncDeployedApp, wallet: AsyncWallet, outpoint: OutPoint, *, fee_limit: int | None
 ) -> Receipt:
     """Take back an order that no action has answered."""
-    placed = CoinView("order", {}, {}, outpoint)
+    placed = CoinView("order", {}, Gets(), outpoint)
     return await app_escrows.take_back(wallet, _blocking(app), placed, fee_limit=fee_limit)
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from grail.contract.language.formula_text import simplify_formula
 from grail.contract.values import DIVISION, division_fault
 from grail.display import amount
+from grail.display.amounts import Denomination
 from grail.errors import RefusalKind, Unsatisfied
 from grail.zk.location import centered, unsatisfied
 from grail.zk.r1cs import MODULUS
@@ -24,8 +25,8 @@ OPPOSITE = {word: opposite for pair in _OPPOSITE_PAIRS for word, opposite in (pa
 HASHES = 1 << 200
 """Values of at least this size are hashes, such as owners and keys. Errors do not show them."""
 
-Unit = Callable[[str], str]
-"""Returns the unit of a named number, such as "USD", or an empty string."""
+Unit = Callable[[str], Denomination | None]
+"""Returns the token that a named number counts, if that is known."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +53,7 @@ class Claim:
         self,
         wires: Sequence[int],
         message: str = "",
-        unit: Unit = lambda _: "",
+        unit: Unit = lambda _: None,
         *,
         holds: bool = False,
         secrets: Collection[str] = (),
@@ -86,10 +87,10 @@ class Claim:
                 got = got // scale
                 limit = -(-limit // scale) if rounds_up else limit // scale
             name = unscaled_name or simplify_formula(name)
-            unit_name = unit(name) or unit(limit_name)
+            token = unit(name) or unit(limit_name)
 
             def format_number(number: int) -> str:
-                return amount(number, unit_name) if unit_name else f"{number:,}"
+                return amount(number, token) if token else f"{number:,}"
 
             expected = "" if expected == "just" else f"{expected} "
             subject = f"{name} is" if name else "got"

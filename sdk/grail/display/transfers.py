@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from itertools import chain, pairwise
 
 from grail.display import Html, amount, tag
+from grail.display.amounts import Denominations
 
 SATS = ""
 """The key for sats in mappings by token name. No token has an empty name, so it cannot clash."""
@@ -111,7 +112,9 @@ def order_transfers(transfers: Sequence[Transfer], initiators: Sequence[str]) ->
 
 
 def draw_transfers(
-    transfers: Sequence[Transfer], get_url: Callable[[str], str] = lambda _: ""
+    transfers: Sequence[Transfer],
+    denominations: Denominations,
+    get_url: Callable[[str], str] = lambda _: "",
 ) -> Html:
     """Return the picture: a row for each pair of parties, with an arrow for each transfer.
 
@@ -144,7 +147,7 @@ def draw_transfers(
         text = (
             amount(transfer.units)
             if transfer.token == SATS
-            else amount(transfer.units, transfer.token)
+            else amount(transfer.units, denominations.of(transfer.token))
         )
         note = [" ", tag("span", transfer.note)] if transfer.note else []
         direction, sign = ("there", "→") if transfer.giver == left_party else ("back", "←")

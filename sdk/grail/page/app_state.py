@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from fractions import Fraction
 from itertools import islice
 from urllib.parse import quote
 
-from grail.client.app_coins import INTERNAL_FIELDS, CoinView, build_record_columns
+from grail.client.app_coins import INTERNAL_FIELDS, CoinView, build_record_columns, list_held_tokens
 from grail.client.app_history import AppEvent
 from grail.client.maps.views import MapView, Record, format_nested_key
 from grail.display import Cell, Html, Id, html_table, tag, text_of
 from grail.page.api.apps import iter_map_entries
 from grail.page.api.formatting import (
+    format_amounts,
     format_app_value,
     format_change_rows,
     format_holdings,
@@ -76,7 +78,7 @@ def _format_state_rows(
         holdings_by_kind.setdefault(coin.what, Counter()).update(coin.holds)
     parts = [format_holdings(state.holds)] if state.holds else []
     parts += [
-        f"{format_holdings(units)} in {kind} coins"
+        f"{format_amounts(units, state.holds.denominations)} in {kind} coins"
         for kind, units in holdings_by_kind.items()
         if units
     ]
@@ -224,9 +226,10 @@ def render_chart_section(
         series[name] = [
             (height, cell) for height, cell in zip(heights, cells, strict=True) if type(cell) is int
         ]
-    for token in dict.fromkeys(token for _, past_state in steps for token in past_state.holds):
-        series[f"holds {abbreviate_id(token)}"] = [
-            (height, past_state.holds.get(token, 0)) for height, past_state in steps
+    for token in list_held_tokens(past_state for _, past_state in steps):
+        series[f"holds {abbreviate_id(token.name)}"] = [
+            (height, Fraction(past_state.holds.get(token.name, 0), token.scale))
+            for height, past_state in steps
         ]
     series = {name: points for name, points in series.items() if len(points) > 1}
     if not series:

@@ -14,7 +14,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.rosters import books
 from grail.contract.abi.composites import ForeignCoinType
-from grail.display import Html, amount, html_table, inside, tag
+from grail.display import Html, html_table, inside, tag
 from grail.errors import GrailError
 from grail.page import app_forms, app_state
 from grail.page.api.apps import Coin as ApiCoin
@@ -38,6 +38,7 @@ from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract, units
 from grail.views.views import pool_view
 from grail.wallet.coins import Coin
+from grail.wallet.named_values import Gets
 from grail.wallet.payee import learn_owners
 from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
 
@@ -86,7 +87,7 @@ def _format_coin_totals(session: Session, coins: Iterable[Coin]) -> str:
     for coin in coins:
         tokens = {token: n for token, n in named(coin.charms, session.labels).items() if n}
         total.update(tokens if coin.charms else {"sats": coin.sats})
-    return ", ".join(amount(n, abbreviate_id(token)) for token, n in sorted(total.items()))
+    return format_holdings(Gets(sorted(total.items()), session.labels))
 
 
 async def render_app_page(request: PageRequest) -> PageResponse:

@@ -15,7 +15,7 @@ from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
 from grail.page.names import abbreviate_id, find_view_path
 from grail.page.requests import render_signers_section
-from grail.payments.flow import VAULT, Flow, Part, flow_of, format_senders, named
+from grail.payments.flow import VAULT, Flow, Part, flow_of, format_charms, format_senders, named
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE, Validated
@@ -248,5 +248,4 @@ def render_coin_table(session: Session, coins: Sequence[Coin], title: str, empty
 
 
 def _format_coin_charms(session: Session, coin: Coin) -> str:
-    holdings = named(coin.charms, session.labels).items()
-    return ", ".join(name if n is None else amount(n, name) for name, n in holdings)
+    return ", ".join(format_charms(named(coin.charms, session.labels)))

@@ -13,6 +13,7 @@ from grail.bitcoin import addresses
 from grail.bitcoin.script import Op
 from grail.bitcoin.tx import Tx
 from grail.display import Cell, Html, amount, tag, transfers
+from grail.display.amounts import DenominatedDict, Denominations, get_denominations
 from grail.display.coin_bands import CoinBand, draw_coin_bands
 from grail.display.transfers import CREATED, DESTROYED, MINER, SATS, Transfer
 from grail.draft.draft import CARRIER
@@ -63,7 +64,7 @@ class Part:
     outpoint: OutPoint
     whose: str
     sats: int
-    charms: Mapping[str, int | None]
+    charms: DenominatedDict[int | None]
     locked: bool = False
     kept: bool = False
     waiting: bool = False
@@ -81,9 +82,7 @@ class Part:
     @property
     def charmed(self) -> list[str]:
         """The coin's units and states, as text."""
-        return [
-            name if units is None else amount(units, name) for name, units in self.charms.items()
-        ]
+        return format_charms(self.charms)
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +100,14 @@ class Flow:
     operators: Mapping[str, bool]
     doubt: str = ""
     """Why the token data (the spell) is invalid or unchecked. Then no tokens are shown."""
+
+    @property
+    def denominations(self) -> Denominations:
+        """The decimals of the transaction's tokens."""
+        decimals: dict[str, int] = {}
+        for part in (*self.spent, *self.made):
+            decimals.update(get_denominations(part.charms).decimals)
+        return Denominations(decimals)
 
     @property
     def happened(self) -> str:
@@ -128,25 +135,30 @@ class Flow:
         self, nets: Mapping[str, Counter[str]], input_owners: Collection[str]
     ) -> str:
         """Return what the signers and the other parties paid and received, as text."""
+        tokens = self.denominations
         recipients = dict.fromkeys(
             part.whose for part in self.made if part.whose not in input_owners
         )
         received_by = {
             owner: text
             for owner in recipients
-            if (text := _format_amounts(self._compute_balance_change(owner)))
+            if (text := _format_amounts(self._compute_balance_change(owner), tokens))
         }
         newly_locked = _sum_amounts(part for part in self.made if part.locked)
         newly_locked.subtract(_sum_amounts(part for part in self.spent if part.locked))
         clauses = []
         for owner, net in nets.items():
             locked = -net & newly_locked if len(nets) == 1 else Counter[str]()
-            paid = _format_amounts(-net - locked)
-            gained = _format_amounts(net)
+            paid = _format_amounts(-net - locked, tokens)
+            gained = _format_amounts(net, tokens)
             if paid and len(nets) == 1 and list(received_by.values()) == [paid]:
                 suffix = f", and got {gained}" if gained else ""
                 return f"{owner} paid {next(iter(received_by))} {paid}{suffix}"
-            amounts_by_verb = {"paid": paid, "locked": _format_amounts(locked), "got": gained}
+            amounts_by_verb = {
+                "paid": paid,
+                "locked": _format_amounts(locked, tokens),
+                "got": gained,
+            }
             if phrases := [
                 f"{verb} {amounts}" for verb, amounts in amounts_by_verb.items() if amounts
             ]:
@@ -164,7 +176,7 @@ class Flow:
             return ""
         return (
             f"{inputs[0].whose} of {inputs[0].held} became, after the fee, "
-            f"{_format_amounts(_sum_amounts(outputs))}"
+            f"{_format_amounts(_sum_amounts(outputs), self.denominations)}"
         )
 
     def gets(self, who: str, fee: int) -> dict[str, int]:
@@ -317,7 +329,9 @@ class Flow:
         )
         parts = {part.whose: part for part in (*self.spent, *outputs)}
         diagram = transfers.draw_transfers(
-            self.transfers, lambda owner: to(parts[owner]) if owner in parts else ""
+            self.transfers,
+            self.denominations,
+            lambda owner: to(parts[owner]) if owner in parts else "",
         )
         unsigned = {name for name, signed in self.operators.items() if not signed}
         legend = ["hollow: not needed"] if unsigned - {*absent} else []
@@ -382,10 +396,12 @@ def _sum_amounts(parts: Iterable[Part]) -> Counter[str]:
     return total
 
 
-def _format_amounts(net: Counter[str]) -> str:
+def _format_amounts(net: Counter[str], tokens: Denominations) -> str:
     """Return the positive amounts as text, with the tokens first."""
     phrases = [
-        amount(count, token) for token, count in sorted(net.items()) if count > 0 and token != SATS
+        amount(count, tokens.of(token))
+        for token, count in sorted(net.items())
+        if count > 0 and token != SATS
     ]
     sats = net[SATS]
     if sats > 0:
@@ -425,7 +441,10 @@ def _build_strands(
 
 def _format_coin_label(part: Part) -> list[str]:
     """Return the lines of a coin's label, without the sats of a coin that only carries charms."""
-    units = [amount(count, token) for token, count in part.charms.items() if count is not None]
+    tokens = get_denominations(part.charms)
+    units = [
+        amount(count, tokens.of(token)) for token, count in part.charms.items() if count is not None
+    ]
     if part.sats == CARRIER and part.charms:
         return units or ["app state"]
     return [*units, *part.plain]
@@ -455,7 +474,9 @@ def flow_of(
     outputs = Outputs(ledger, labels)
     signer_names = set[str]()
     if tx.inputs[0].outpoint == COINBASE:
-        input_parts = [Part(COINBASE, MINED, sum(output.sats for output in tx.outputs), {})]
+        input_parts = [
+            Part(COINBASE, MINED, sum(output.sats for output in tx.outputs), DenominatedDict())
+        ]
     else:
         parents = [ledger.ever_seen(txin.outpoint.txid) for txin in tx.inputs]
         prevouts = [
@@ -483,7 +504,7 @@ def flow_of(
         _read_unchecked_charms(tx) if verdict is None else dict(enumerate(verdict.charms))
     )
     output_parts = [
-        Part(outpoint, NOBODY, output.sats, {})
+        Part(outpoint, NOBODY, output.sats, DenominatedDict())
         if output.script[:1] == bytes([Op.RETURN])
         else outputs.part(outpoint, output, output_charms.get(outpoint.vout) or {})
         for outpoint, output in (
@@ -552,7 +573,7 @@ class Outputs:
         return _format_address(output.script, self._ledger.network.chain.hrp), False
 
 
-def named(charms: Mapping[App, Data], labels: Labels) -> dict[str, int | None]:
+def named(charms: Mapping[App, Data], labels: Labels) -> DenominatedDict[int | None]:
     """Return charms by their local names: first tokens with their units, then states with None."""
     holdings: dict[str, int | None] = {}
     for app, data in charms.items():
@@ -560,7 +581,15 @@ def named(charms: Mapping[App, Data], labels: Labels) -> dict[str, int | None]:
             holdings[labels.show(app)] = data
         else:
             holdings[f"state of {labels.show(app.contract.token)}"] = None
-    return dict(sorted(holdings.items(), key=lambda item: (item[1] is None, item[0])))
+    ordered = DenominatedDict(sorted(holdings.items(), key=lambda item: (item[1] is None, item[0])))
+    ordered.denominations = labels.denominations.select(holdings)
+    return ordered
+
+
+def format_charms(charms: DenominatedDict[int | None]) -> list[str]:
+    """Format each token and each state in a result of `named`."""
+    tokens = get_denominations(charms)
+    return [name if n is None else amount(n, tokens.of(name)) for name, n in charms.items()]
 
 
 def _read_unchecked_charms(tx: Tx) -> dict[int, Mapping[App, Data]]:

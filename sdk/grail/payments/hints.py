@@ -267,5 +267,8 @@ def _describe_pending_tx(session: SendContext, script: bytes, job: Outgoing) -> 
     flow = flow_of(job.psbt.tx, session.ledger, session.labels)
     owner = session.labels.owners.get(script)
     gets = flow.gets(owner, job.fee) if flow and owner else {}
-    payments = ", ".join(amount(-units, token) for token, units in gets.items() if units < 0)
+    tokens = session.labels.denominations
+    payments = ", ".join(
+        amount(-units, tokens.of(token)) for token, units in gets.items() if units < 0
+    )
     return f"{job.what}, which pays {payments}" if payments else job.what

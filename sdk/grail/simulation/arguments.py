@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any, NamedTuple
 
-from grail.client.app_arguments import ArgumentReader, CoinHandle
+from grail.client.amount_checks import check_moved_tokens
+from grail.client.app_arguments import ArgumentReader, Arguments, CoinHandle
 from grail.client.list_arguments import expand_signed_groups
 from grail.contract.abi import scalars
 from grail.contract.abi.types import AbiType, prefix_errors
@@ -38,6 +40,37 @@ class Coins(NamedTuple):
     """The field that names the coin's app, if that is another app."""
 
 
+class WrittenArguments(list[Any]):
+    """A call's arguments, if a list among them has amounts such as "1.5 USD"."""
+
+    def __init__(self, arguments: Iterable[Any], parsed: Arguments) -> None:
+        super().__init__(arguments)
+        self._amounts = parsed.amounts
+        self._inputs = list(parsed.flatten().values())
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return list, (list(self),)  # the inputs may be secret
+
+    def check_moves(self, world: World, moves: Iterable[tuple[int, int]]) -> None:
+        """See `check_moved_tokens`. `moves` has the numbers of tokens, with their units."""
+        tokens = world.directory.tokens
+        moved = [(tokens.get(number, world.labels.zkbtc), units) for number, units in moves]
+        check_moved_tokens(world.labels, self._amounts, self._inputs, moved)
+
+
+def _list_amount_tokens(world: World, app: Deployed, numbers: Iterable[int]) -> list[App]:
+    """See `AppReader.list_amount_tokens`."""
+    tokens = world.directory.tokens
+    candidates = {world.labels.zkbtc.fe, *numbers}
+    states = [world.apps[app.key]] if app.key in world.apps else []
+    for state in states:
+        for number in world.tokens.intersection((*state.tokens, *state.pool.fields)) - candidates:
+            candidates.add(number)
+            if peer := world.apps.get(tokens[number].identity):
+                states.append(peer)
+    return sorted(tokens[number] for number in candidates & world.tokens)
+
+
 class SimulatedReader(ArgumentReader):
     """Reads arguments for an app of a simulation."""
 
@@ -45,7 +78,13 @@ class SimulatedReader(ArgumentReader):
         def is_only_token(token: App) -> bool:
             return token.fe in world.tokens and not world.is_app(token)
 
-        super().__init__(app.outline, world.labels, world.script, is_only_token=is_only_token)
+        super().__init__(
+            app.outline,
+            world.labels,
+            world.script,
+            is_only_token=is_only_token,
+            list_tokens=partial(_list_amount_tokens, world, app),
+        )
         self._world = world
         self._plain_app = app.plain
 
@@ -166,6 +205,8 @@ class Parameters:
             else:
                 with prefix_errors(self._method.name, name):
                     arguments.append(_read_named_parts(hint, values[name]))
+        if parsed.amounts:
+            arguments = WrittenArguments(arguments, parsed)
         return arguments, parsed.private
 
 

@@ -75,7 +75,14 @@ def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
             raise rejection
         return {}
 
-    check_order(escrow.name, fields[limit_index], views.units([*units, 0]), sats, quote_payout)
+    check_order(
+        escrow.name,
+        fields[limit_index],
+        views.units([*units, 0]),
+        sats,
+        quote_payout,
+        tokens=world.labels.denominations,
+    )
 
 
 def can_leak_secret(app: Deployed, action: str) -> bool:

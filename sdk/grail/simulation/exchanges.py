@@ -167,6 +167,7 @@ def _build_pair_market(
         is_declared=declared,
         index=index,
         siblings=siblings,
+        denominations=world.labels.denominations,
         mints=directions[0].field in minted_fields or directions[1].field in minted_fields,
         source=ExchangeClass(app.plain, partial(read_exchange_state, world, state, sender)),
     )
@@ -260,7 +261,7 @@ def compute_price_history(world: World, state: AppState, last: int | None) -> Pr
         past_state = replace(state, pool=row.pool, maps=maps)
         price = build_market(world.at(row.height + 1), past_state).price
         points.append(PricePoint(row.height + 1, row.action, price))
-    return Prices(points, names)
+    return Prices(points, names, world.labels.denominations)
 
 
 def _rewind_maps(world: World, state: AppState, row: int) -> list[Stored]:

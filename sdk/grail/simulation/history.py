@@ -36,6 +36,7 @@ from grail.contract.debug.trace import (
     make_no_trace_error,
 )
 from grail.contract.plain.coins import Coin
+from grail.display.amounts import Denomination
 from grail.display.frames import Columns, rows_to_columns
 from grail.errors import InvalidInput, Unsatisfied
 from grail.payments.receipt import Receipts
@@ -326,4 +327,10 @@ def build_trace(world: World, subject: Any) -> Trace:
 
 
 def _make_tracer(world: World, state: AppState) -> CallTraceBuilder:
-    return CallTraceBuilder(state.app.outline, world.app_name(state.app), world.directory.name_of)
+    def find_denomination(number: int) -> Denomination | None:
+        # `name_of` has each token's first name, which one with other decimals may have taken.
+        is_known = world.labels.decimals and number in world.directory.tokens
+        return world.denomination(number) if is_known else None
+
+    name = world.app_name(state.app)
+    return CallTraceBuilder(state.app.outline, name, world.directory.name_of, find_denomination)

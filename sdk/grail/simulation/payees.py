@@ -33,7 +33,7 @@ def check_payments_to_apps(plan: Plan) -> None:
             if payee is not None:
                 _check_can_receive(payee.app, plan)
             if units and payee is not None and not _can_collect_token(payee, token):
-                amount_text = amount(units, world.shown(token))
+                amount_text = amount(units, world.denomination(token))
                 is_argument = _is_in_arguments(owner, plan) and not _is_owner_stored(owner, plan)
                 report_lost_payment(
                     plan.what(), world.app_name(payee.app), amount_text, is_user_chosen=is_argument

@@ -29,7 +29,7 @@ from grail.contract.plain.refusal import Refusal
 from grail.draft.app_call import compute_carrier_sats
 from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput, Unsatisfied
-from grail.simulation.arguments import Coins, find_coin_key
+from grail.simulation.arguments import Coins, WrittenArguments, find_coin_key
 from grail.simulation.changes import BalanceChange, Effect, NewBalances, compute_balances
 from grail.simulation.compiling import warn_of_too_many_writes
 from grail.simulation.log import Row
@@ -128,6 +128,11 @@ class Plan:
         )
         if tx.paid or tx.escrows or len(tx.ever) > 1 or tx._deploys or tx.received or tx.called:  # noqa: SLF001
             self._add_other_coins()
+        if type(arguments) is WrittenArguments:
+            moves = list(zip(self.tokens, self.gets, strict=True))
+            for plan in (self, *self.called):
+                moves += [(token, units) for _, token, units in plan.payments()]
+            arguments.check_moves(world, moves)
 
     def show(self) -> None:
         """Run the call again with its prints and breakpoints, if it has any."""

@@ -30,6 +30,7 @@ from grail.contract.call import DEPLOY
 from grail.contract.plain.maps import get_map_reads, get_map_writes
 from grail.contract.plain.stored import Snapshot
 from grail.display import Cell, Html
+from grail.display.amounts import NO_DECIMALS, get_denominations
 from grail.display.transfers import SATS, Transfer, draw_transfers
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.payments.receipt import Issued, Receipt
@@ -38,6 +39,7 @@ from grail.simulation.plans import Plan, QuotePlan
 from grail.simulation.unsupported_features import REAL_NETWORK_HINT, raise_missing_attribute
 from grail.simulation.views import Views, get_owner_name
 from grail.simulation.world import World
+from grail.wallet.named_values import Gets
 
 CHAIN_ONLY_MEMBERS = {
     **dict.fromkeys(("fee", "fee_rate"), "fees"),
@@ -106,7 +108,8 @@ class Simulated:
 
     def _format_transaction_rows(self) -> list[Sequence[Cell]]:
         payment_rows = self._format_payment_rows() if isinstance(self, ActionResult) else []
-        return [*flow_rows(getattr(self, "gets", {})), *payment_rows]
+        gets: Gets | None = getattr(self, "gets", None)
+        return [*flow_rows(gets or Gets()), *payment_rows]
 
     def _picture(self) -> Html:
         return Html("")
@@ -198,12 +201,12 @@ class _Result(Simulated, ActionResult):
         return ActionName(self.plan.name)
 
     @cached_property
-    def gets(self) -> Mapping[str, int]:
+    def gets(self) -> Gets:
         """What the sender gets, in units by token; negative for what the sender pays."""
         return self._views.named(_label_gets(self.plan))
 
     @cached_property
-    def paid(self) -> Mapping[str, Mapping[str, int]]:
+    def paid(self) -> Mapping[str, Gets]:
         """What other people get, by their names."""
         return self._views.paid(self.plan.others, self.plan.tokens)
 
@@ -287,17 +290,19 @@ class SimulatedReceipt(_Result, SimulatedTransaction, AppReceipt):
 def draw_steps(steps: Sequence[SimulatedReceipt]) -> Html:
     """Draw what each step's app got from the sender, and what it paid to anybody."""
     transfers = []
+    denominations = NO_DECIMALS
     for step in steps:
         plan = vars(step).get("plan")  # a pickle has none
         sender = str(get_owner_name(plan.world, plan.sender)) if plan else "the sender"
         for party, amounts in [(sender, step.gets), *step.paid.items()]:
+            denominations |= get_denominations(amounts)
             for name, units in sorted(amounts.items(), key=itemgetter(1)):
                 token = SATS if name == "sats" else name
                 if units < 0:
                     transfers.append(Transfer(party, step.app, token, -units))
                 elif units > 0:
                     transfers.append(Transfer(step.app, party, token, units))
-    return draw_transfers(transfers) if transfers else Html("")
+    return draw_transfers(transfers, denominations) if transfers else Html("")
 
 
 class SimulatedPreview(_Result, Preview):
@@ -404,7 +409,10 @@ def format_size_warning(plan: Plan) -> str:
         return _label_gets(trial)
 
     return format_large_trade_warning(
-        flatten_inputs(types, numbers), _label_gets(plan), quote_trade
+        flatten_inputs(types, numbers),
+        _label_gets(plan),
+        plan.world.labels.denominations,
+        quote_trade,
     )
 
 

@@ -68,7 +68,7 @@ class SimulatedSum(SimulatedTransaction, TogetherReceipt):
         return _add_carrier_sats(parts)
 
     @cached_property
-    def gets(self) -> Mapping[str, int]:
+    def gets(self) -> Gets:
         """What the sender got in all, by token; negative for what the sender paid."""
         return _sum_gets(self.steps)
 
@@ -221,7 +221,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         return world
 
     @property
-    def gets(self) -> Mapping[str, int]:
+    def gets(self) -> Gets:
         """The sum of the steps so far, by token; negative for what the sender pays."""
         if not self._steps:
             return Gets({}, self._world.labels)
@@ -301,7 +301,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
     def _check_limits(self, plans: Sequence[Plan]) -> None:
         original_plans = [step.plan for step in self._steps]
         limits = self._limits
-        limits.check_minimums(_list_gains(plans))
+        limits.check_minimums(_list_gains(plans), self._world.labels)
         previews = [
             (f"{plan.app_name}: {plan.name}", step.shown, quote_plan(plan))
             for step, plan in zip(self._steps, plans, strict=True)
@@ -318,7 +318,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         """What the steps so far would do now. `send` then requires this, within `slippage`."""
         plans = self._replan_steps()
         _check_transaction(plans, OPERATION_NAME)
-        self._limits.check_minimums(_list_gains(plans))
+        self._limits.check_minimums(_list_gains(plans), self._world.labels)
         self._limits = replace(self._limits, previewed=_quote_plans(plans))
         steps = _add_carrier_sats([*map(SimulatedPreview, plans)])
         return SimulatedPlans(gets=_sum_gets(steps), steps=steps)

@@ -23,6 +23,7 @@ from grail.contract.plain.maps import Stored
 from grail.contract.plain.outline import describe_without_circuits
 from grail.contract.pooled_compiler import compile_dependencies, trace_if_needed
 from grail.display import user_input
+from grail.display.amounts import Denomination
 from grail.errors import InvalidInput, WrongArguments
 from grail.payments.status import TxStatus
 from grail.protocol.charms.app import App, Contract, fe, script_fe
@@ -400,6 +401,10 @@ class World:
     def shown(self, token: int) -> str:
         """Return the name of a token, or else its id. No two tokens have the same text."""
         return "sats" if token == SATS_NUMBER else self.labels.show(self.directory.tokens[token])
+
+    def denomination(self, token: int) -> Denomination:
+        """Return a token's name as `shown` gives it, with its decimals."""
+        return self.labels.denominations.of(self.shown(token))
 
     def app_name(self, app: Deployed) -> str:
         """Return the name of an app, or else that of its class, as `AppReader.name` does."""

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from grail.bitcoin import addresses
 from grail.client.find_app import find_app
 from grail.display import Cell, Table, unit
+from grail.display.amounts import Denominations
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput
 from grail.payments.session import Session
@@ -246,7 +247,8 @@ class Words:
         return f"{name} {j + 1}" if j else name
 
     def _format_unit(self, ref: AppRef) -> str:
-        return unit(self._format_token_ref(ref))
+        decimals = {self._format_token(token): n for token, n in self._labels.decimals.items()}
+        return unit(Denominations(decimals).of(self._format_token_ref(ref)))
 
     def _format_token_ref(self, ref: AppRef) -> str:
         if isinstance(ref, FieldRef):

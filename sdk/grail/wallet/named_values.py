@@ -10,6 +10,7 @@ from typing import Any, Self, TypeVar
 
 from grail.contract.held import Sats
 from grail.contract.values import NOBODY
+from grail.display.amounts import NO_DECIMALS, DenominatedDict
 from grail.display.plain_data import PlainScalar, register_yaml_representer
 from grail.protocol.charms.app import App, script_fe
 from grail.wallet.names import Labels
@@ -137,6 +138,7 @@ class _ByName(dict[str, V]):
 
 
 register_yaml_representer(_ByName, dict)
+register_yaml_representer(DenominatedDict, dict)
 
 
 class Gets(_ByName[int]):
@@ -144,6 +146,8 @@ class Gets(_ByName[int]):
 
     It keeps which token each name meant: an undo may end a name, or a newer token may take it.
     """
+
+    denominations = NO_DECIMALS
 
     def __init__(
         self,
@@ -153,6 +157,10 @@ class Gets(_ByName[int]):
         """Without `labels`, as in a copy by `dataclasses.asdict`, tokens are known only by id."""
         super().__init__(units)
         self._labels = labels
+        if isinstance(units, Gets):
+            self.denominations = units.denominations
+        elif labels is not None and labels.decimals:
+            self.denominations = labels.denominations
         self._names: dict[str, str] = dict(units._names) if isinstance(units, Gets) else {}  # noqa: SLF001 -- the same class
         for name in self.keys() - self._names.values():
             if labels is not None and "/" not in name and (token := labels.known(name)):
@@ -160,7 +168,10 @@ class Gets(_ByName[int]):
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the ids of these tokens in place of all names of this machine."""
-        return Gets, (dict(self),), {"_names": self._names}
+        state: dict[str, object] = {"_names": self._names}
+        if (denominations := self.denominations.select(self)).decimals:
+            state["denominations"] = denominations
+        return Gets, (dict(self),), state
 
     def _resolve_key(self, raw_key: object) -> object:
         if isinstance(raw_key, Sats):

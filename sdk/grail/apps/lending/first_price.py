@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from typing import Any, Protocol
 
 from grail.display import amount, notebook
+from grail.display.amounts import short_amount
 from grail.display.user_input import whole
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
@@ -47,7 +48,7 @@ def tell_first_price(
     is invalid.
     """
     price, tokens = whole(price, "units"), [session.labels.token(t) for t in (collateral, asset)]
-    one, other = map(session.labels.show, tokens)
+    one, other = map(session.labels.denomination, tokens)
     said = f"the bank begins at {amount(price, other)} for {amount(UNIT, one)}"
     for each in exchanges:
         if {*each.pair} != {*tokens} or not each.price:
@@ -57,7 +58,8 @@ def tell_first_price(
             market = round(UNIT / each.price)
         if not market <= price * FAR <= market * FAR * FAR:
             warnings.warn(
-                f"{said}, and the pool {pool} gives {market:,}: is the price mistyped? It cannot "
+                f"{said}, and the pool {pool} gives {short_amount(market, other)}: "
+                "is the price mistyped? It cannot "
                 "be changed later, and the bank refuses prices that are far from it",
                 stacklevel=2,
             )

@@ -94,7 +94,9 @@ def check_payments_collectable(
             amounts.update(call.app.units(outcome, payment.units, main_fields).items())
             for token, units in amounts.items():
                 if units > 0 and not _can_collect(session.ledger, apps[script], script, token):
-                    lost_amount = amount(units, "sats" if token is None else show(token))
+                    lost_amount = amount(
+                        units, "sats" if token is None else session.labels.denomination(token)
+                    )
                     is_user_chosen = owner in arguments and not _is_stored_owner(
                         owner, planned.app, calls
                     )
@@ -160,7 +162,7 @@ def check_plain_payment(session: Session, script: bytes, token: App | None, unit
     app = find_payable_apps(session.ledger).get(script)
     show = session.labels.show
     if app is not None and not _can_collect(session.ledger, app, script, token):
-        amount_text = amount(units, "sats" if token is None else show(token))
+        amount_text = amount(units, "sats" if token is None else session.labels.denomination(token))
         report_lost_payment("this wallet", show(app.token), amount_text, is_user_chosen=True)
 
 

@@ -272,7 +272,7 @@ class StatedReserves:
             token = tx.types[values.Token].read(number)
             if reserve and reserve > (held := int(instance.holds(token))):
                 raise InvalidInput(
-                    f"{self._subject}: got {reserve:,} {token}, "
+                    f"{self._subject}: got {reserve:,} units of {token}, "
                     f"expected at most the {held:,} that it holds",
                     hint="declare real reserves, not virtual ones, in the order of the tokens",
                 )

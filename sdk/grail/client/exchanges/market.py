@@ -24,6 +24,7 @@ from grail.contract.description_checks.sales import Sale, resolve_pairs
 from grail.contract.held import CARRIER
 from grail.contract.language.trades import EXAMPLE
 from grail.display import amount
+from grail.display.amounts import NO_DECIMALS, Denomination, Denominations, PriceScale, short_amount
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 
@@ -136,6 +137,9 @@ class Market:
     """The app's class, if this program has it."""
     fixed_fee: Fraction | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The fee of a built-in pool, which is known without its class."""
+    denominations: Denominations = field(
+        default=NO_DECIMALS, compare=False, repr=False, kw_only=True
+    )
     _fills: dict[tuple[int, int], Fill] = field(
         default_factory=dict, init=False, compare=False, repr=False
     )
@@ -145,6 +149,7 @@ class Market:
         """A pickle keeps the prices. It lacks the app, and so gives no quotes."""
         rates = {side: self._get_cached_rate(side) for side in (0, 1)}
         state = {**vars(self), "run": _unpickled, "siblings": None, "source": None}
+        state["denominations"] = self.denominations.select(self.names)
         with suppress(InvalidInput):  # a wrong declaration must not keep a receipt from being saved
             state["declared_reserves"] = self.declared_reserves
         return state | {"_fills": {}, "_rates": rates}
@@ -179,6 +184,15 @@ class Market:
         if self.siblings is not None:
             return self.siblings.names
         return dict(zip(self.pair, self.names, strict=True))
+
+    def denomination(self, side: int) -> Denomination:
+        """The name and the decimals of one token of the pair."""
+        return self.denominations.of(self.names[side])
+
+    @property
+    def price_scale(self) -> PriceScale:
+        """How displays show `price`."""
+        return PriceScale.from_pair(self.denomination(0), self.denomination(1))
 
     def each_pair(self) -> list[Market]:
         """The markets of all pairs of the exchange."""
@@ -231,18 +245,19 @@ class Market:
         try:
             run = self.run(side, units)
         except GrailError as exc:
-            message = f"{self.name} refuses {amount(units, self.names[side])}: {exc.args[0]}"
+            message = f"{self.name} refuses {amount(units, self.denomination(side))}: {exc.args[0]}"
             raise InvalidInput(message, hint=exc.hint or "try another amount") from exc
         amount_in = -run.gets[side]
         amount_out = run.gets[1 - side]
         is_costly = run.takes_more or run.sats > min(run.carriers, MAX_CARRIER_SATS)
         if amount_in > units or amount_out < 0 or is_costly:
             raise InvalidInput(
-                f"{self.name} would take more than the {amount(units, self.names[side])} offered",
+                f"{self.name} would take more than "
+                f"the {amount(units, self.denomination(side))} offered",
                 hint="its action is no plain trade: app.preview(..) shows what it does",
             )
         if amount_in < 1 or amount_out < 1:
-            message = f"{amount(units, self.names[side])} buys nothing at {self.name}"
+            message = f"{amount(units, self.denomination(side))} buys nothing at {self.name}"
             idle_hint = (
                 "its action takes nothing now. If it only moves the price, as across a gap between "
                 "ranges, send it once with wallet.use(..); else try another exchange"
@@ -278,8 +293,8 @@ class Market:
             if (fill := self._find_smallest_offer(side, wanted, guess, accepted_offer)) is not None:
                 return fill
         raise InvalidInput(
-            f"no payment buys {amount(wanted, self.names[1 - side])} at {self.name}, which holds "
-            f"{self.reserves[1 - side]:,}",
+            f"no payment buys {amount(wanted, self.denomination(1 - side))} at {self.name}, "
+            f"which holds {short_amount(self.reserves[1 - side], self.denomination(1 - side))}",
             hint="buy less",
         )
 

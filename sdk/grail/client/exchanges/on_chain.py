@@ -35,6 +35,7 @@ from grail.contract.description_checks.sales import OWN_TOKEN, Sale
 from grail.contract.maps.tree import Tree
 from grail.contract.own_tokens.fields import list_own_token_fields
 from grail.contract.plain.around import ReplayResolver
+from grail.display.amounts import NO_DECIMALS, Denominations
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import CARRIER, Purse
 from grail.draft.other_apps import follow_route
@@ -142,6 +143,7 @@ def build_market_at(app: AsyncDeployedApp, chain: AppOnChain, sender: bytes = b"
             mints=any(sale.field in minted_fields for sale in sales),
             source=source,
             fixed_fee=fixed_fee,
+            denominations=chain.denominations,
         )
 
     return build_pair_market(0)
@@ -268,7 +270,9 @@ def _apply_outcome(chain: AppOnChain, outcome: Outcome, holdings: dict[App, int]
     return chain.after(outcome, replace(main_utxo, outpoint=NO_COIN, output=output, charms=charms))
 
 
-def build_constant_product_market(pool: PoolPort, name: str, names: tuple[str, str]) -> Market:
+def build_constant_product_market(
+    pool: PoolPort, name: str, names: tuple[str, str], denominations: Denominations = NO_DECIMALS
+) -> Market:
     """A constant-product pool without a description to run, such as one of the first release."""
     state = pool.state
     pair = (pool.asset_a, pool.asset_b)
@@ -276,7 +280,7 @@ def build_constant_product_market(pool: PoolPort, name: str, names: tuple[str, s
     def simulate_trade(side: int, units: int) -> Run:
         after = quote_swap(state, units, (Side.A, Side.B)[side]).after
         next_market = partial(
-            build_constant_product_market, replace(pool, state=after), name, names
+            build_constant_product_market, replace(pool, state=after), name, names, denominations
         )
         return Run((state.a - after.a, state.b - after.b), (after.a, after.b), next_market)
 
@@ -289,4 +293,5 @@ def build_constant_product_market(pool: PoolPort, name: str, names: tuple[str, s
         state.lp,
         simulate_trade,
         fixed_fee=Fraction(state.fee, SCALE),
+        denominations=denominations,
     )

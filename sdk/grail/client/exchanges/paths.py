@@ -18,6 +18,7 @@ from typing import NamedTuple
 from grail.client.exchanges.budget import WORK_PER_EXCHANGE, SearchBudget
 from grail.client.exchanges.market import Fill, Market
 from grail.client.together.receipts import total
+from grail.display.amounts import Denomination, Denominations
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.spell import MAX_CONTRACTS
@@ -125,6 +126,21 @@ class PathQuote:
         """The name of the token that is paid, then of the token that each exchange gives."""
         market, side = self.hops[0]
         return [market.names[side], *(hop.market.names[1 - hop.side] for hop in self.hops)]
+
+    @property
+    def denominations(self) -> Denominations:
+        """The decimals of the tokens in `names`."""
+        denominations = self.hops[0].market.denominations
+        for hop in self.hops[1:]:
+            denominations |= hop.market.denominations
+        return denominations
+
+    @property
+    def ends(self) -> tuple[Denomination, Denomination]:
+        """The token that is paid, and the token that the last exchange gives."""
+        first = self.hops[0]
+        last = self.hops[-1]
+        return first.market.denomination(first.side), last.market.denomination(1 - last.side)
 
     @property
     def gets(self) -> dict[str, int]:

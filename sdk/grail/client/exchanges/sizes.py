@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
-from grail.apps.pool.fairness import check_limit, check_size, size_warning
+from grail.apps.pool.fairness import check_limit, check_size, format_limit, size_warning
 from grail.calls.user_warnings import warn
 from grail.display import amount
+from grail.display.amounts import Denominations
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 
 MUCH = 50_000
@@ -24,7 +25,10 @@ QuoteFunction = Callable[[dict[str, int]], Mapping[str, int]]
 
 
 def format_large_trade_warning(
-    arguments: Mapping[str, int], flows: Mapping[str, int], *planners: QuoteFunction
+    arguments: Mapping[str, int],
+    flows: Mapping[str, int],
+    tokens: Denominations,
+    *planners: QuoteFunction,
 ) -> str:
     """Return a warning if a trade gets a far worse price than a hundredth of it would; else "".
 
@@ -37,7 +41,7 @@ def format_large_trade_warning(
     trade = sorted((units, token) for token, units in flows.items())
     if [units > 0 for units, _ in trade] == [False, False, True]:
         return _format_lopsided_deposit_warning(
-            arguments, [(-units, token) for units, token in trade[:2]]
+            arguments, [(-units, token) for units, token in trade[:2]], tokens
         )
     if [units > 0 for units, _ in trade] != [False, True]:
         return ""
@@ -59,7 +63,9 @@ def format_large_trade_warning(
             small_flows = plan(reduced_arguments)
             small_trade = -small_flows.get(token_in, 0), small_flows.get(token_out, 0)
             if not (
-                warning := size_warning(-flow_in, amount_out, small_trade, (token_in, token_out))
+                warning := size_warning(
+                    -flow_in, amount_out, small_trade, tokens.of_pair(token_in, token_out)
+                )
             ):
                 break
             if (
@@ -72,7 +78,7 @@ def format_large_trade_warning(
 
 
 def _format_lopsided_deposit_warning(
-    arguments: Mapping[str, int], payments: list[tuple[int, str]]
+    arguments: Mapping[str, int], payments: list[tuple[int, str]], tokens: Denominations
 ) -> str:
     """Return a warning if a deposit takes a far smaller part of one offer than of the other."""
     offers = sorted(units for name, units in arguments.items() if "amount" in name)
@@ -83,15 +89,23 @@ def _format_lopsided_deposit_warning(
     low_ratio, high_ratio = sorted(units / max(offer, 1) for (units, _), offer in pairs)
     if not 0 < low_ratio * MAX_PRICE_RATIO < high_ratio <= 1:
         return ""
+    taken = " and ".join(amount(units, tokens.of(name)) for units, name in sorted(payments))
+    suffix = " units" if any(name in tokens.decimals for _, name in payments) else ""
     return (
-        f"of the amounts {offers[0]:,} and {offers[1]:,}, this takes "
-        f"{' and '.join(amount(*payment) for payment in sorted(payments))}: the app's price is far "
+        f"of the amounts {offers[0]:,} and {offers[1]:,}{suffix}, this takes "
+        f"{taken}: the app's price is far "
         "from yours. Anybody can set the price of an almost empty pool, so trade it to yours first"
     )
 
 
 def check_order(
-    label: str, min_out: int, holdings: dict[str, int], sats: int, quote_payout: QuoteFunction
+    label: str,
+    min_out: int,
+    holdings: dict[str, int],
+    sats: int,
+    quote_payout: QuoteFunction,
+    *,
+    tokens: Denominations,
 ) -> None:
     """Warn if an order would move the price a lot, has a minimum far from the quote, or many sats.
 
@@ -109,15 +123,20 @@ def check_order(
             ) from None
     if len(holdings) == len(payout) == 1:
         [(token_in, amount_in)], [(token_out, amount_out)] = holdings.items(), payout.items()
-        check_limit(min_out, amount_out, token_out, waits=True)
+        check_limit(min_out, amount_out, tokens.of(token_out), waits=True)
         small_out = 0
         with suppress(Unsatisfied):
             small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
-        check_size(amount_in, amount_out, (amount_in // 100, small_out), (token_in, token_out))
+        check_size(
+            amount_in,
+            amount_out,
+            (amount_in // 100, small_out),
+            tokens.of_pair(token_in, token_out),
+        )
         if min_out > 2 * amount_out:
             message = (
-                f"{label}: least={min_out:,}, "
-                f"and this would get {amount(amount_out, token_out)} now"
+                f"{label}: {format_limit('least', min_out, tokens.of(token_out))}, "
+                f"and this would get {amount(amount_out, tokens.of(token_out))} now"
             )
             warn(
                 UserWarning(

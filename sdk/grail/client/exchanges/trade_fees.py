@@ -11,6 +11,7 @@ from grail.apps.pool.quotes import fee_text
 from grail.client.exchanges.declarations import find_stated_fee
 from grail.client.exchanges.market import Market
 from grail.display import amount
+from grail.display.amounts import Denomination
 
 
 class TradeFee(NamedTuple):
@@ -33,14 +34,14 @@ class TradeFee(NamedTuple):
         """Whether the real fee may differ."""
         return self.share is None
 
-    def describe(self, name_in: str, name_out: str) -> str:
-        """Format the fee, given the names of the tokens that are paid and bought."""
+    def describe(self, token_in: Denomination, token_out: Denomination) -> str:
+        """Format the fee, given the tokens that are paid and bought."""
         if self.share is None:
-            return f"about {amount(self.units, name_in)} (estimate)"
+            return f"about {amount(self.units, token_in)} (estimate)"
         percent = _format_share(self.share)
         if self.output_units:
-            return f"{amount(self.output_units, name_out)} ({percent} of the output)"
-        return f"{fee_text(self.units, name_in)} ({percent})"
+            return f"{amount(self.output_units, token_out)} ({percent} of the output)"
+        return f"{fee_text(self.units, token_in)} ({percent})"
 
 
 def report_trade_fee(

@@ -16,6 +16,7 @@ from grail.contract.debug.trace import (
     get_rejected_call,
     make_no_trace_error,
 )
+from grail.display.amounts import Denomination
 from grail.errors import InvalidInput, Unsatisfied
 from grail.payments.receipt import txid_of
 from grail.payments.session import Session
@@ -79,4 +80,9 @@ def _make_tracer(session: Session, call: Recorded) -> CallTraceBuilder:
     if call.description is None or not isinstance(call.app, Contract):
         raise InvalidInput("got a call of a simulation", hint="give it to sim.trace()")
     app = AppReader(session, call.description, call.app)
-    return CallTraceBuilder(call.description, app.name, app.name_of)
+
+    def find_denomination(number: int) -> Denomination | None:
+        token = session.ledger.token(number)
+        return None if token is None else session.labels.denomination(token)
+
+    return CallTraceBuilder(call.description, app.name, app.name_of, find_denomination)

@@ -28,6 +28,9 @@ from grail.errors import InvalidInput
 NOTE_PART = "note's secret"
 """The name of a note's private input. No part of another argument has this name."""
 
+_GROUPED_AMOUNT = re.compile(r"(?<![\w.])[0-9]{1,3}(?:,[0-9]{3}){1,9}(?:\.[0-9]+)? +[A-Za-z]\w*")
+"""An amount such as `1,500.25 USD`, which must not become two items."""
+
 _THOUSANDS_GROUPED = re.compile(r"(?<![0-9])[0-9]{1,3}(?:,[0-9]{3}(?![\w:]))+")
 
 
@@ -127,6 +130,8 @@ class ListOf(AbiType):
         """
         groups = _THOUSANDS_GROUPED.findall(text) if isinstance(self.types[-1], Integer) else []
         grouped = next((group for group in groups if ",0" in group or ", " in text), "")
+        if isinstance(self.types[-1], Integer) and (amount := _GROUPED_AMOUNT.search(text)):
+            grouped = amount[0]
         if grouped:
             raise InvalidInput(
                 f"got {grouped[:60]!r}, which looks like one number, but a comma ends an item",

@@ -28,6 +28,7 @@ from grail.contract.maps.hashes import Note
 from grail.contract.parameters import format_keywords
 from grail.contract.secret import Secret
 from grail.display import amount
+from grail.display.amounts import NO_DECIMALS
 
 
 class _Wording(NamedTuple):
@@ -42,7 +43,7 @@ class _Wording(NamedTuple):
 
     def format_amount(self, number: int, unit: str) -> str:
         is_singular = number == 1 and unit in self.countable_units
-        return amount(number, unit.removesuffix("s") if is_singular else unit)
+        return amount(number, NO_DECIMALS.of(unit.removesuffix("s") if is_singular else unit))
 
 
 _RELEASED = _Wording(
@@ -83,10 +84,11 @@ def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
     for move in (*honest, *calls):
         yield format_step(chain, move.step, move.result)
     when = "one transaction" if len(calls) == 1 else f"{len(calls)} transactions of one block"
-    capital = f"a capital of {amount(plan.capital, unit)}" if plan.capital else "no capital"
+    money = NO_DECIMALS.of(unit)
+    capital = f"a capital of {amount(plan.capital, money)}" if plan.capital else "no capital"
     needs = f"a pool and {capital}" if plan.reserves else capital
-    gain = f"zoe gains {amount(plan.profit, unit)} in {when}"
-    funds = f"{amount(plan.capital, unit)} of her own" if plan.capital else "no funds of her own"
+    gain = f"zoe gains {amount(plan.profit, money)} in {when}"
+    funds = f"{amount(plan.capital, money)} of her own" if plan.capital else "no funds of her own"
     market = " and another exchange for these tokens" if plan.reserves else ""
     yield Reworded(f"with {needs}, {gain}", f"{gain}, using {funds}{market}")
     yield theft.cause
@@ -95,7 +97,7 @@ def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
 def format_skimming(chain: AuditChain, skim: collecting.Skimming) -> tuple[str, ...]:
     """Return the steps that steal a waiting payment, their gain and its cause."""
     lines = (format_step(chain, move.step, move.result) for move in skim.moves)
-    gains = f"zoe gains {amount(skim.gain, chain.units[skim.at])} in one block"
+    gains = f"zoe gains {amount(skim.gain, NO_DECIMALS.of(chain.units[skim.at]))} in one block"
     return *lines, gains, collecting.CAUSE
 
 

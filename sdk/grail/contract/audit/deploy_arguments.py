@@ -17,6 +17,7 @@ from grail.contract.declarations.list_parameters import ListType
 from grail.contract.held import FIELD_CLASSES, defaults_of, maps_of, several_of
 from grail.contract.signed.keys import PublicKey
 from grail.contract.values import NOBODY, OracleKey, Token
+from grail.display.amounts import AmountText
 from grail.errors import InvalidInput
 
 
@@ -121,6 +122,12 @@ class _AuditResolver:
 
     def app(self, _value: object, /) -> int:
         raise _make_unsupported_error()
+
+    def units(self, text: AmountText, /) -> int:
+        raise InvalidInput(
+            f"got {text!r}, expected a whole number, digits only",
+            hint="give the smallest units: the audit's own tokens have no decimals",
+        )
 
     def seal(self, _number: int, _salt: int, /) -> int:
         raise _make_unsupported_error()

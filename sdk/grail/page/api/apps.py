@@ -20,15 +20,19 @@ from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.arguments import Parameter, describe_parameters, parse_json_arguments
 from grail.page.api.rejections import explain_rejections
+from grail.page.api.units import check_typed_arguments
 from grail.page.api.values import (
     Amount,
+    Decimals,
     Event,
     Input,
+    RequireUnits,
     Value,
     WalletName,
     format_app_id,
     format_app_name,
     open_local_wallet,
+    reject_bare_numbers,
     resolve_contract,
     to_api_events,
     to_json_value,
@@ -54,6 +58,7 @@ class Listed(Struct):
     id: str
     kind: ContractKind
     trades: list[str]
+    decimals: int
 
 
 class Method(Struct):
@@ -82,6 +87,7 @@ class Coin(Struct):
     id: str
     fields: dict[str, Value]
     holds: dict[str, Amount]
+    decimals: Decimals = {}
 
 
 class State(Struct):
@@ -96,6 +102,7 @@ class State(Struct):
     coins: list[Coin]
     maps: dict[str, int]
     waiting: dict[str, Amount]
+    decimals: Decimals
 
 
 class Part(Input):
@@ -166,6 +173,7 @@ class Question(Input):
 
     arguments: dict[str, Any] = {}  # noqa: RUF012 -- msgspec copies it
     wallet: WalletName | None = None
+    require_units: RequireUnits = False
 
 
 class Answer(Struct):
@@ -204,7 +212,10 @@ async def open_requested_app(call: ApiCall) -> AsyncDeployedApp:
 def to_api_coin(view: CoinView) -> Coin:
     """A coin as the API reports it."""
     handle = view.handle if isinstance(view.handle, OutPoint) else view.handle.serial
-    return Coin(view.what, str(handle), to_json_value(view.fields), to_json_value(view.holds))
+    decimals = dict(view.holds.denominations.select(view.holds).decimals)
+    return Coin(
+        view.what, str(handle), to_json_value(view.fields), to_json_value(view.holds), decimals
+    )
 
 
 def serialize_state_fields(state: CoinView) -> dict[str, Any]:
@@ -262,6 +273,7 @@ async def list_apps(call: ApiCall) -> list[Listed]:
             format_app_id(contract),
             classify_contract(session, contract, pools),
             [*pools.get(contract, ())],
+            session.labels.decimals.get(contract.token, 0),
         )
         for contract in session.ledger.contracts()
     )
@@ -280,12 +292,14 @@ async def get_state(call: ApiCall) -> State:
     coins = await app.positions()
     maps = {name: len(value) for name, value in state.fields.items() if formatting.is_map(value)}
     waiting = to_json_value(await app.waiting())
+    tokens = [*waiting, *(token for coin in (state, *coins) for token in coin.holds)]
     return State(
         serialize_state_fields(state),
         to_json_value(state.holds),
         [*map(to_api_coin, coins)],
         maps,
         waiting,
+        dict(app.labels.denominations.select(tokens).decimals),
     )
 
 
@@ -371,7 +385,11 @@ async def ask(call: ApiCall, body: Question) -> Answer:
         hint = f"available: {', '.join(view_names) or 'none'}"
         raise NotFound(f"{app.name} has no question {name[:80]!r}", hint=hint)
     wallet = None if body.wallet is None else open_local_wallet(call.session, body.wallet)
-    arguments = parse_json_arguments(app, app.description.method(name), body.arguments, wallet)
+    method = app.description.method(name)
+    arguments = parse_json_arguments(app, method, body.arguments, wallet)
+    notes = check_typed_arguments(app, method, arguments)
+    if body.require_units:
+        reject_bare_numbers(notes)
     with explain_rejections(app):
         answer = await app.ask(name, (), arguments)
     return Answer(to_json_value(answer), formatting.format_app_value(answer))

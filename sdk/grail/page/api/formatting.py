@@ -12,9 +12,11 @@ from grail.client.maps.views import MapView, Published, Record, SetView, get_ent
 from grail.contract.bytes32.halves import HexBytes
 from grail.contract.maps.hashes import Digest
 from grail.display import Id, amount, text_of
+from grail.display.amounts import Denominations, get_denominations
 from grail.errors import escaped
 from grail.markup import is_enum_member
-from grail.page.names import ID, abbreviate_id
+from grail.page.names import ID, abbreviate_id, abbreviate_token
+from grail.wallet.named_values import Gets
 
 HASH = re.compile(r"[0-9a-f]{64}")
 
@@ -63,9 +65,14 @@ def format_named_values(values: Mapping[str, Any]) -> str:
     return ", ".join(f"{name} {format_inline(value)}" for name, value in values.items())
 
 
-def format_holdings(holds: Mapping[str, int]) -> str:
+def format_holdings(holds: Gets) -> str:
     """Units of tokens, as one line."""
-    return ", ".join(amount(n, abbreviate_id(token)) for token, n in holds.items())
+    return format_amounts(holds, get_denominations(holds))
+
+
+def format_amounts(units: Mapping[str, int], tokens: Denominations) -> str:
+    """As `format_holdings`, for amounts that do not know their decimals."""
+    return ", ".join(amount(n, abbreviate_token(tokens.of(name))) for name, n in units.items())
 
 
 def is_map(value: object) -> bool:
@@ -98,7 +105,11 @@ def format_change_rows(
         label = (
             "units issued" if name == "shares" else " ".join(map(abbreviate_id, name.split(" ")))
         )
-        label = f"app {label}" if name.startswith("holds ") else label
+        if name.startswith("holds "):
+            token = after.holds.denominations.of(name.removeprefix("holds "))
+            text = f"{token.format_number(old)} {ARROW} {token.format_number(new)}"
+            rows.append((f"app {label}", text))
+            continue
         for path, old_part, new_part in iter_changed_parts(label, old, new):
             rows.append((path, f"{format_inline(old_part)} {ARROW} {format_inline(new_part)}"))
     return rows + _format_write_rows(published)
@@ -156,7 +167,7 @@ def format_callee_rows(callees: Iterable[CalledApp]) -> list[tuple[str, str]]:
     rows = []
     for app in callees:
         app_rows = [
-            ("gets" if n > 0 else "pays", format_holdings({t: abs(n)}))
+            ("gets" if n > 0 else "pays", format_amounts({t: abs(n)}, app.gains.denominations))
             for t, n in app.gains.items()
         ]
         app_rows = app_rows if app.state is None else [("is new", format_coin_contents(app.state))]

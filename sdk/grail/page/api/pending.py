@@ -9,7 +9,7 @@ from msgspec import Meta, Struct
 
 from grail.display import user_input
 from grail.errors import NodeError, Refused
-from grail.page.api.formatting import format_holdings
+from grail.page.api.formatting import format_amounts
 from grail.page.api.values import (
     Input,
     Paying,
@@ -147,8 +147,12 @@ def summarize_call(session: Session, job: Outgoing) -> str:
     if len(recipients) > MAX_RECIPIENTS:
         recipients[MAX_RECIPIENTS:] = ["others"]
     details = {
-        "pays": format_holdings({token: -units for token, units in changes.items() if units < 0}),
-        "gets": format_holdings({token: units for token, units in changes.items() if units > 0}),
+        "pays": format_amounts(
+            {token: -units for token, units in changes.items() if units < 0}, flow.denominations
+        ),
+        "gets": format_amounts(
+            {token: units for token, units in changes.items() if units > 0}, flow.denominations
+        ),
         "to": ", ".join(recipients),
     }
     text = "; ".join(f"{label} {value}" for label, value in details.items() if value)

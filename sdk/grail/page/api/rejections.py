@@ -9,7 +9,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.tracing.rule_lines import find_failed_line
 from grail.display import amount
 from grail.errors import GrailError, RefusalKind, Unsatisfied
-from grail.page.names import abbreviate_id
+from grail.page.names import abbreviate_token
 from grail.web.api import SOURCE_ATTRIBUTE
 from grail.zk.location import unsatisfied
 
@@ -42,6 +42,8 @@ def _reword_underflow(app: AsyncDeployedApp, error: GrailError, rejection: Unsat
     assert chain.pool is not None
     holds = app.views(chain).of(chain.pool).holds
     if reserves := [
-        amount(n, abbreviate_id(token)) for token, n in holds.items() if n == available
+        amount(n, abbreviate_token(holds.denominations.of(token)))
+        for token, n in holds.items()
+        if n == available
     ]:
         error.hint = f"ask for less: {app.name} holds only {' and '.join(reserves)}"

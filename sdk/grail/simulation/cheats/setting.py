@@ -115,6 +115,7 @@ class _FieldEncoder:
         shape = plain.maps[index].shape
         defaults = find_map_defaults(plain.layout.app, name)
         parsed = read_entries(shape, value, self._reader.part, defaults)
+        [parsed] = self._reader.check_lists([parsed], {})
         for warning in parsed.warnings:
             warn(AppWarning(f"set: {name}: {warning}"))
         stored = self._state.maps[index]

@@ -100,4 +100,6 @@ class MarketViews:
         if not is_bank({*fields, *state.app.outline.methods}):
             raise make_not_a_bank_error(app.name)
         history = map(rows.__getitem__, range(len(rows)))
-        return build_loans_view(app.name, fields, app.positions, history, future_prices)
+        return build_loans_view(
+            app.name, fields, app.positions, history, future_prices, labels=self.world.labels
+        )

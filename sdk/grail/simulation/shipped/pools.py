@@ -18,7 +18,7 @@ from grail.client.together.block import AtLeast, read_total_limits
 from grail.client.together.checks import check_apps_fit_one_tx
 from grail.client.together.routes import OWN_LIMIT_HINT, check_deadline
 from grail.client.together.steps import TotalLimits
-from grail.display import unit
+from grail.display.amounts import get_denominations
 from grail.display.user_input import SLIPPAGE, limit, whole
 from grail.draft.fee_limit import FeeLimit
 from grail.payments.receipt import Opened
@@ -78,8 +78,8 @@ class PoolCalls(Owned):
         world = self.simulation.world
         first = world.labels.token(asset_a)
         second = world.labels.token(asset_b)
-        a = whole(a, unit(first.name))
-        b = whole(b, unit(second.name))
+        a = whole(a, world.labels.format_unit(first))
+        b = whole(b, world.labels.format_unit(second))
         fee = whole(fee, "hundredths of a percent")
 
         def pay() -> SimulatedOpened:
@@ -154,7 +154,10 @@ class PoolCalls(Owned):
         takes = [hop.take for hop in path if hop.market.siblings]
         receipt = pay_once(self, once, (*identity, *takes), pay)
         order.check(
-            receipt.gave, receipt.got, receipt.names, "an earlier call with other limits made you"
+            receipt.gave,
+            receipt.got,
+            get_denominations(receipt.gets).of_pair(*receipt.names),
+            "an earlier call with other limits made you",
         )
         return receipt
 
@@ -213,7 +216,7 @@ class PoolCalls(Owned):
             check_deadline(world.height, deadline)
             if (port := get_builtin_pool_state(world, state)) is None:
                 raise not_a_pool(world.app_name(state.app))
-            names = world.labels.show(port.asset_a), world.labels.show(port.asset_b)
+            names = world.labels.denomination(port.asset_a), world.labels.denomination(port.asset_b)
             action = SimulatedApp(self.simulation, state.app).action(request.action)
             arguments = action.parameters.read(
                 world, [request.compute_shares(port.state, names)], {}

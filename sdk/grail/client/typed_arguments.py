@@ -1,0 +1,42 @@
+"""Checks arguments that come from a shell or a form, where every number was typed by a person."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from grail.client.amount_checks import iter_number_cells
+from grail.contract.abi.types import AbiType, prefix_errors
+from grail.display.amounts import AmountText
+from grail.protocol.charms.app import App
+from grail.wallet.amount_parser import explain_bare_number, parse_amount
+from grail.wallet.names import Labels
+
+
+def find_named_tokens(labels: Labels, value: object) -> list[App]:
+    """Return the tokens whose names or ids are among typed values, at any depth."""
+    if isinstance(value, str):
+        return [token for word in value.split(":") if (token := labels.known(word.strip()))]
+    if isinstance(value, Mapping):
+        value = list(value.values())
+    parts = value if isinstance(value, list | tuple) else ()
+    return [token for part in parts for token in find_named_tokens(labels, part)]
+
+
+def list_bare_number_notes(
+    labels: Labels, name: str, type_: AbiType, value: object, tokens: Collection[App]
+) -> list[str]:
+    """Return a note if an argument has a bare number, and one of the tokens has decimals."""
+    numbers = (cell for cell in iter_number_cells(type_, value) if isinstance(cell, int))
+    first_number = next(filter(None, numbers), 0)
+    note = explain_bare_number(name, first_number, map(labels.denomination, tokens))
+    return [note] if note else []
+
+
+def check_typed_tokens(
+    labels: Labels, name: str, type_: AbiType, value: object, tokens: Collection[App]
+) -> None:
+    """Raise `InvalidInput` if an argument has an amount of a token that is not among these."""
+    for cell in iter_number_cells(type_, value):
+        if isinstance(cell, AmountText):
+            with prefix_errors(name):
+                parse_amount(labels, cell, tokens)

@@ -1,0 +1,222 @@
+"""Formats and parses amounts of tokens. All displays, forms, commands and files use this module.
+
+A number counts whole tokens only if the token's name is written with it, as in `1.5 USD`. Every
+other number counts the smallest units. Nothing is rounded.
+
+The formatters take a `Denomination`, and no `str`. So mypy finds a display that knows a token's
+name but not its decimals, which would show a million times too much.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from fractions import Fraction
+from typing import Literal, Protocol, TypeVar
+
+from grail.errors import InvalidInput
+from grail.markup import Cell, NumberText
+
+V = TypeVar("V")
+
+_AMOUNT = re.compile(
+    r"(?P<number>-?\.?[0-9][0-9,.]{0,79})\s+(?:(?P<raw>units?|sats?)\s+of\s+)?"
+    r"(?P<unit>(?=\S*[A-Za-z])[A-Za-z0-9._@/-]{1,131})"
+)
+"""The unit needs a letter, because `1 000` is one number."""
+
+_NUMBER = re.compile(
+    r"(?P<integer>-?(?:[0-9]{1,80}|[1-9][0-9]{0,2}(?:,[0-9]{3}){1,26}|(?=\.)))"
+    r"(?:\.(?P<fraction>[0-9]+))?"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Denomination:
+    """How a token's amounts are written: its name, and the number of digits after the point."""
+
+    name: str
+    decimals: int
+
+    def __str__(self) -> str:
+        return self.name
+
+    @property
+    def symbol(self) -> str:
+        """The unit of the numbers of `format_number`."""
+        # "50,000 zkBTC" would look like 50,000 bitcoins.
+        return "sats of zkBTC" if self.name == "zkBTC" else self.name or "units"
+
+    @property
+    def scale(self) -> int:
+        """The number of smallest units in one token."""
+        return int(10**self.decimals)
+
+    def format_number(self, units: int) -> str:
+        """Format units exactly. With decimals there is always a point, which units never have."""
+        if not self.decimals:
+            return f"{units:,}"
+        integer, fraction = divmod(abs(int(units)), self.scale)
+        digits = f"{fraction:0{self.decimals}}"
+        sign = "-" if units < 0 else ""
+        return f"{sign}{integer:,}.{digits[:2]}{digits[2:].rstrip('0')}"
+
+    def parse_number(self, text: str) -> int:
+        """Convert a number of whole tokens to units. Raises `InvalidInput` instead of rounding."""
+        match = _NUMBER.fullmatch(text)
+        # "1,500" is 1.5 in many countries, and a wallet of 0.8.0 shows units in this way.
+        if match is None or (self.decimals and "," in text and "." not in text):
+            raise InvalidInput(
+                f"got {text[:80]!r}, expected digits with at most one decimal point",
+                hint="write 1500 or 1.5: a comma may only separate thousands, before a point",
+            )
+        if match["fraction"] and not self.decimals:
+            raise InvalidInput(
+                f"got {text[:80]} {self.symbol}, expected a whole number",
+                hint="only a token that was issued with decimals has fractions",
+            )
+        fraction = (match["fraction"] or "").rstrip("0")
+        if len(fraction) > self.decimals:
+            raise InvalidInput(
+                f"got {text[:80]} {self.symbol}, expected at most {self.decimals} decimals",
+                hint=f"round it: the smallest unit is {amount(1, self)}",
+            )
+        return int(match["integer"].replace(",", "") + fraction.ljust(self.decimals, "0"))
+
+
+BTC = Denomination("BTC", 8)
+SATS_DENOMINATION = Denomination("sats", 0)
+
+AnyDenomination = Denomination | Literal["sats", "zkBTC", "shares", "units"]
+"""A token's denomination, or a unit that never has decimals."""
+
+
+def to_denomination(what: AnyDenomination) -> Denomination:
+    """Convert a plain name. Programs for earlier releases pass the names of tokens too."""
+    return what if isinstance(what, Denomination) else Denomination(what, 0)
+
+
+def amount(number: int, what: AnyDenomination = "sats") -> str:
+    """Format units, such as 50,000 sats, 50,000 sats of zkBTC, 700 TOK or 1.50 USD."""
+    token = to_denomination(what)
+    return f"{token.format_number(number)} {token.symbol}"
+
+
+def short_amount(units: int, what: AnyDenomination) -> str:
+    """Format units where the token is clear from the context. A scaled number keeps its name."""
+    return amount(units, what) if to_denomination(what).decimals else f"{units:,}"
+
+
+def unit(what: AnyDenomination) -> str:
+    """The label for a number of smallest units, such as "TOK" or "units of USD"."""
+    token = to_denomination(what)
+    return f"units of {token.name}" if token.decimals else token.symbol
+
+
+def amount_cell(units: int, token: Denomination) -> Cell:
+    """Return units for a table, whose row or column has the label `token.symbol`."""
+    return NumberText(token.format_number(units)) if token.decimals else units
+
+
+@dataclass(frozen=True, eq=False)
+class Denominations:
+    """The decimals of tokens at one moment, by their names. Other names have none.
+
+    A result keeps these, because an undo can end a token, and a newer token can take its name.
+    """
+
+    decimals: Mapping[str, int]
+
+    def of(self, name: str) -> Denomination:
+        """Return the denomination of the token with this name."""
+        return Denomination(str(name), self.decimals.get(name, 0))
+
+    def of_pair(self, first: str, second: str) -> tuple[Denomination, Denomination]:
+        """Return the denominations of two tokens."""
+        return self.of(first), self.of(second)
+
+    def select(self, names: Iterable[str]) -> Denominations:
+        """Return only these tokens."""
+        if not self.decimals:
+            return self
+        return Denominations({n: self.decimals[n] for n in names if n in self.decimals})
+
+    def __or__(self, other: Denominations) -> Denominations:
+        return self if other is self else Denominations({**self.decimals, **other.decimals})
+
+    def as_dict(self, key: str = "decimals") -> dict[str, dict[str, int]]:
+        """Return the member that a result's JSON has if one of its tokens has decimals."""
+        return {key: dict(self.decimals)} if self.decimals else {}
+
+
+NO_DECIMALS = Denominations({})
+
+
+class HasDenominations(Protocol):
+    """Amounts by the names of tokens, with the decimals of these tokens."""
+
+    @property
+    def denominations(self) -> Denominations:
+        """The decimals by name."""
+
+
+class DenominatedDict(dict[str, V]):
+    """A dict whose keys are the names of tokens, with the decimals of these tokens."""
+
+    denominations = NO_DECIMALS
+
+
+def get_denominations(amounts: HasDenominations) -> Denominations:
+    """Return `amounts.denominations`. Programs and pickles of earlier releases have plain dicts."""
+    return getattr(amounts, "denominations", NO_DECIMALS)
+
+
+@dataclass(frozen=True)
+class PriceScale:
+    """How displays show a price: in whole `quote` tokens for one whole `base` token."""
+
+    base: Denomination
+    quote: Denomination
+
+    @classmethod
+    def from_pair(cls, base: Denomination, quote: Denomination) -> PriceScale:
+        """Beside a token with decimals, zkBTC counts in BTC, unless that token is called so."""
+        scale = cls(base, quote)
+        if not scale.has_decimals or BTC.name in (base.name.upper(), quote.name.upper()):
+            return scale
+        return cls(*(BTC if token.name == "zkBTC" else token for token in (base, quote)))
+
+    @property
+    def has_decimals(self) -> bool:
+        """Whether one of the tokens has decimals."""
+        return bool(self.base.decimals or self.quote.decimals)
+
+    def convert(self, price: float) -> float:
+        """Convert a price in units per unit."""
+        return price * Fraction(self.base.scale, self.quote.scale)
+
+
+@dataclass(frozen=True, repr=False)
+class AmountText:
+    """An amount as a user wrote it. Only a network can resolve its unit: see `parse_amount`.
+
+    `raw` is "units" in `100 units of USD`, and "sats" in `100 sats of zkBTC`.
+    """
+
+    number: str
+    unit: str
+    raw: str = ""
+
+    @classmethod
+    def from_text(cls, text: str) -> AmountText | None:
+        """Split a string such as `1.5 USD`. Returns None unless it has a number and a unit."""
+        match = _AMOUNT.fullmatch(text.strip())
+        return None if match is None else cls(match["number"], match["unit"], match["raw"] or "")
+
+    def __str__(self) -> str:
+        prefix = f"{self.raw} of " if self.raw else ""
+        return f"{self.number} {prefix}{self.unit}"
+
+    def __repr__(self) -> str:
+        return repr(str(self))

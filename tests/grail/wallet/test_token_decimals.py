@@ -1,0 +1,281 @@
+"""No display, file, form or command is silently off by a token's power of ten."""
+
+import pickle
+import re
+from contextlib import nullcontext
+from typing import Annotated, NamedTuple
+
+import pytest
+from page_world import Served
+from shell import grail as shell
+from shell import told
+from shown_amounts import check_round_trip, render
+
+import grail
+from grail import U64, Map, Owner, Token, action
+from grail.errors import InvalidInput, Refused
+from grail.page import exchanges
+from grail.wallet import class_names
+
+
+class Grant(NamedTuple):
+    amount: U64
+    cliff: U64
+
+
+class Drop(grail.PooledApp):
+    usd: Token
+    winners: Map[Owner, U64]
+    grants: Map[Owner, Grant] = Map()
+
+    @action
+    def claim(self, tx):
+        tx.pay_out(self.usd, self.winners[tx.sender] + self.grants[tx.sender].amount)
+
+
+class Shop(grail.PooledApp):
+    usd: Token
+    gold: Token
+
+    @action
+    def put(self, tx, is_gold: bool, amount: U64):
+        tx.pay_in(self.gold, grail.where(is_gold, amount, 0))
+        tx.pay_in(self.usd, grail.where(is_gold, 0, amount))
+
+    @action
+    def put_gold(self, tx, amounts: Annotated[list[U64], grail.Length(1, 2)]):
+        tx.pay_in(self.gold, sum(amounts))
+
+
+def furnish(net):
+    alice = net.wallet("alice")
+    net.wallet("bob")
+    alice.issue(10**12, "USD", decimals=6)
+    alice.issue(10**10, "WBTC", decimals=8)
+    alice.issue(10**9, "GOLD")
+    alice.create_pool("WBTC", 2 * 10**8, "USD", 130_000 * 10**6, name="POOL")
+    alice.deploy(Shop, usd="USD", gold="GOLD", name="SHOP")
+    return net
+
+
+@pytest.fixture(scope="module")
+def first_sim():
+    return furnish(grail.simulate())
+
+
+@pytest.fixture
+def sim(first_sim):
+    return first_sim.copy()
+
+
+@pytest.fixture(scope="module")
+def served():
+    with grail.local(1, 1, proofs=False, automine=True) as net, Served(furnish(net)) as served:
+        yield served
+
+
+@pytest.fixture
+def net(served, monkeypatch):
+    monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(served.net))
+    with served.net.undo():
+        yield served.net
+
+
+def test_only_a_number_with_a_known_unit_is_parsed(sim):
+    texts = ["1.5 usd", "1,500,000 GOLD", "1500000 units of USD", "0.015 BTC"]
+    texts += [sim.format_units(1_500_000, token) for token in ("USD", "zkBTC", "sats")]
+    assert {sim.parse_units(text) for text in texts} == {1_500_000}
+    for text in (1.5, "1.5", "100", "1 zkBTC", "1 EUR", "1.0 GOLD", f"1 t/{'a' * 64}/{'b' * 64}"):
+        with pytest.raises(InvalidInput):
+            sim.parse_units(text)
+
+
+def test_a_classmates_token_does_not_change_what_a_name_means(sim):
+    token = sim.wallet("bob").issue(1_000, decimals=2).token
+    labels = sim.world.labels
+    names = class_names.ClassNames(tokens={"USD@eve": token})
+    labels.store.write(class_names.FILE, names.serialize())
+    labels.read_class()
+    assert (sim.parse_units("1.5 USD"), sim.parse_units("1.5 USD@eve")) == (1_500_000, 150)
+
+
+def test_prices_are_shown_in_whole_tokens_and_data_stays_in_units(sim):
+    pool = sim.pool("POOL")
+    for text in render(pool, sim.prices("POOL"), pickle.loads(pickle.dumps(pool))):
+        assert "65,000" in text
+    assert re.search(r"USD +130,000\.00\n", str(pool))
+    assert round(pool.price) == 650
+    assert list(pool.to_frame()["amount"][:2]) == [2 * 10**8, 130_000 * 10**6]
+    assert pool.as_dict()["decimals"][str(sim.token("USD"))] == 6
+
+
+def test_results_keep_their_decimals_after_another_token_takes_the_name(sim):
+    alice = sim.wallet("alice")
+    results = [alice.swap("POOL", "WBTC", 10**6), alice.balance(), sim.app("POOL").state]
+    results += [sim.trace(), sim.pool("POOL").quote("WBTC", 10**6)]
+    texts = list(map(str, results))
+    alice.issue(1_000, "USD", decimals=2)
+    assert list(map(str, results)) == texts
+    assert list(map(str, pickle.loads(pickle.dumps(results)))) == texts
+
+
+@pytest.mark.parametrize("kind", ["sim", "net"])
+def test_previews_receipts_and_errors_round_trip(kind, request):
+    net = request.getfixturevalue(kind)
+    alice = net.wallet("alice")
+    pool = net.app("POOL")
+
+    def show():
+        with pytest.raises(Refused) as missed:
+            alice.swap("POOL", "WBTC", 10**6, min_out=700 * 10**6)
+        preview = pool.preview(alice, pool.swap(10**6, True))
+        results = [preview, net.trace(preview), net.route("USD", "WBTC", 10**8)]
+        results += [net.pool("POOL").quote("USD", 10**8), alice.transfer("USD", 7, "bob")._title()]
+        return [*render(*results[:-1]), results[-1], str(missed.value).partition(", but")[0]]
+
+    labels = net.world.labels if kind == "sim" else net.labels
+    assert check_round_trip(net, labels, show) > 20
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        "address,amount\nalice,1000000000000.000001\nbob,0.00001\n",
+        'alice;"1,000,000,000,000.000001"\nbob;10 units\n',
+        '{"alice": 1000000000000.000001, "bob": 1e-05}',
+    ],
+)
+def test_a_list_in_whole_tokens_is_exact(sim, tmp_path, content):
+    file = tmp_path / "list"
+    file.write_text(content, encoding="utf-8")
+    drop = sim.wallet("alice").deploy(Drop, usd="USD", winners=grail.Amounts(file, "USD"))
+    assert dict(drop.state.winners) == {"alice": 10**18 + 1, "bob": 10}
+
+
+def test_a_list_is_never_silently_in_another_unit(sim, tmp_path):
+    drop = sim.wallet("alice").deploy(Drop, usd="USD", winners={"bob": 5})
+    file = tmp_path / "grants.csv"
+    file.write_text("address,amount,cliff\nbob,100,7\n", encoding="utf-8")
+    with pytest.warns(UserWarning, match=r"0\.0001 USD"):
+        sim.set(drop, grants=file)
+    for wrong in (grail.Amounts(file, "USD"), grail.Amounts(file, "WBTC", "amount")):
+        with pytest.raises(InvalidInput):
+            sim.set(drop, grants=wrong)
+    for cell in ("0x10", "1 000", "1,000", "1.2E+11", 0.1 + 0.2):
+        with pytest.raises(InvalidInput):
+            sim.set(drop, winners=grail.Amounts({"bob": cell}, "USD"))
+    sim.set(drop, grants=grail.Amounts(file, "USD", field="amount"))
+    grant = drop.state.grants["bob"]
+    assert (grant.amount, grant.cliff) == (10**8, 7)
+
+
+@pytest.mark.parametrize("kind", ["sim", "net"])
+def test_an_amount_is_rejected_if_the_call_moves_its_number_of_another_token(kind, request):
+    net = request.getfixturevalue(kind)
+    alice = net.wallet("alice")
+    shop = net.app("SHOP")
+    for amounts in (["1.5 USD"], ["1 USD", "0.5 USD"]):
+        with pytest.raises(InvalidInput, match="1,500,000 GOLD"):
+            alice.use(shop.put_gold(amounts))
+    with pytest.raises(InvalidInput, match="WBTC"):
+        alice.use(shop.put_gold(["1 WBTC"]))
+    assert alice.use(shop.put_gold([1_500_000, "7 GOLD"])).gets == {"GOLD": -1_500_007}
+
+
+def test_the_same_id_can_return_with_other_decimals(net):
+    tokens = set()
+    for decimals in (6, 0, 2):
+        with net.undo():
+            tokens.add(token := net.wallet("bob").issue(100, decimals=decimals).token)
+            assert net.decimals(token) == decimals
+        with pytest.raises(InvalidInput):
+            net.parse_units(f"1 {token}")
+    assert len(tokens) == 1
+
+
+def test_forks_and_replays_carry_decimals(net):
+    assert grail.simulate(fork=net).parse_units("1 USD") == 10**6
+    sim = grail.simulate(height=net.height)
+    sim.wallet("carol").issue(100, "EUR", decimals=2)
+    sim.replay(net)
+    assert net.decimals("EUR") == 2
+
+
+def test_commands_take_amounts_and_report_bare_numbers(net):
+    def run(*words):
+        return told(*words, "-w", "alice")
+
+    run("issue", "1000 EUR", "--name", "EUR", "--decimals", "2")
+    run("transfer", "EUR", "1.5 EUR", "bob")
+    assert "0.07 EUR" in shell("transfer", "EUR", "7", "bob", "-w", "alice").stderr
+    assert net.wallet("bob").balance()["EUR"] == 157
+    run("pool", "create", "100 EUR", "USD:110 USD", "--name", "FX")
+    assert list(net.pool("FX").reserves.values()) == [10**4, 110 * 10**6]
+    assert run("pool", "add", "FX", "10 EUR", "20 USD")["gets"]["EUR"] == -1_000
+    run("pool", "remove", "FX", "100000", "--min-out", "9 EUR", "10 USD")
+    swap = run("swap", "POOL", "WBTC", "0.01 WBTC", "--min-out", "640 USD")
+    assert (swap["gave"], swap["decimals"]) == (10**6, {"USD": 6, "WBTC": 8})
+    together = run("app", "together", "SHOP put no '2 USD'", "--at-least", "USD:-2 USD")
+    assert together["gets"] == {"USD": -2 * 10**6}
+    sats = net.wallet("bob").balance().sats
+    run("pay", "0.0002 BTC", "bob")
+    assert net.wallet("bob").balance().sats == sats + 20_000
+    for words in (
+        ("transfer", "GOLD", "1.5 USD", "bob"),
+        ("swap", "POOL", "WBTC", "0.01 WBTC", "--min-out", "0.01 WBTC"),
+        ("pool", "add", "FX", "20 USD", "10 EUR"),
+        ("app", "use", "SHOP", "put", "yes", "1.5 USD"),
+        ("app", "use", "SHOP", "put_gold", "1,500 GOLD"),
+    ):
+        assert shell(*words, "-w", "alice").returncode == 2, words
+
+
+@pytest.mark.usefixtures("net")
+def test_forms_reject_bare_numbers_and_programs_keep_units(served):
+    payment = {"wallet": "alice", "to": "bob", "token": "USD"}
+    served.post("pay", 400, amount="100", require_units=True, **payment)
+    served.post("pay", 400, amount="1 GOLD", **payment)
+    served.post("pay", amount="100", **payment)
+    served.post("pay", amount="1.5 USD", require_units=True, **payment)
+    [holding] = served.get("wallets/bob")["tokens"]
+    assert (holding["amount"], holding["decimals"], holding["text"]) == ("1500100", 6, "1.5001 USD")
+    form = {"wallet": "alice", "require_units": True}
+    served.post("apps/SHOP/preview/put", 400, arguments={"is_gold": False, "amount": "5"}, **form)
+    served.post("apps/SHOP/preview/put_gold", 400, arguments={"amounts": ["5"]}, **form)
+    served.get("quote", 400, give="USD", get="WBTC", amount="5", require_units="true")
+
+
+def test_amounts_of_the_web_ui_and_the_commands_round_trip(net, served):
+    trade = {"wallet": "alice", "give": "WBTC", "pools": ["POOL"]}
+    txid = served.post("swap", amount="0.01 WBTC", min_out="640 USD", **trade)["txid"]
+    paths = ["apps", "apps/POOL", "wallets", "wallets/alice", f"transactions/{txid}"]
+
+    def show():
+        exchanges._SUMMARIES.clear()
+        pages = [served.http.get(f"../{path}").raise_for_status().text for path in paths]
+        return [*pages, *(shell("app", verb, "POOL").stdout for verb in ("show", "history"))]
+
+    assert check_round_trip(net, net.labels, show) > 20
+
+
+def test_plots_count_whole_tokens(sim):
+    from matplotlib import pyplot as plt
+
+    pool = sim.app("POOL")
+    [holdings] = pool.history().plot("holds USD")
+    [prices] = sim.prices(pool).plot()
+    [[price, depth], *_] = grail.compare([pool], [1, 1.01], progress=False).plot()
+    values = [axis.lines[0].get_ydata()[0] for axis in (holdings, prices, price, depth)]
+    plt.close("all")
+    assert values[:3] == pytest.approx([130_000, 65_000, 65_000], rel=1e-4)
+    assert 100 < values[3] < 130_000
+
+
+def test_a_command_reads_a_list_in_whole_tokens(net, tmp_path, monkeypatch):
+    monkeypatch.setattr("grail.commands.app.load_app_class", lambda _: Drop)
+    file = tmp_path / "winners.csv"
+    file.write_text("bob,12.5\n", encoding="utf-8")
+    words = ["app", "deploy", "Drop", "usd=USD", "--name", "DROP", "-w", "alice"]
+    assert "@FILE:TOKEN" in shell(*words, f"winners=@{file}").stderr
+    assert "12.50 USD in all" in shell(*words, f"winners=@{file}:USD").stderr
+    assert net.app("DROP").state.winners["bob"] == 12_500_000
