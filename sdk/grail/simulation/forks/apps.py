@@ -47,7 +47,7 @@ def read_app_state(world: World, reader: AppReader, app_class: type[PooledApp]) 
 def _match_coin_kinds(deployed: Description, app: Deployed) -> list[int]:
     """Return the class's number for each kind of coin. An old compiler may have reordered them."""
     names = [coin_class.name for coin_class in app.outline.coins]
-    kinds = []
+    kinds: list[int] = []
     for coin_class in deployed.coins:
         if coin_class.name in names:
             kind = names.index(coin_class.name, 1) if kinds else 0

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from grail.apps.pool.rules import Pool
 from grail.client.apps import related_apps
-from grail.client.find_app import find_app_class
+from grail.client.find_app import OldCompiler, find_app_class
 from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
 from grail.contract.pooled_compiler import describe_as_released
@@ -42,7 +42,7 @@ class ClassFinder:
         self._session = session
         self._results: dict[bytes, AppClass | Omission] = {}
         # Thirty students may each deploy their own `Shop`. Each old compiler runs only once.
-        self._compile_as_released = cache(describe_as_released)
+        self._compile_as_released = cast(OldCompiler, cache(describe_as_released))
 
     async def find(self, contract: Contract) -> AppClass | Omission:
         """Return the class that compiles to an app's id, or the reason why there is none."""
