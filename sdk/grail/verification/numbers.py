@@ -86,7 +86,8 @@ _HARMLESS = frozenset(
 def check_ordinary(kind: type, *allowed: str) -> None:
     """Raise `Unreadable` if the author has given a class its own meaning for an operator."""
     if issubclass(kind, Enum):
-        allowed += ("__init__", "__new_member__")
+        # Newer Pythons give enums a property `__signature__`, which only `inspect` reads.
+        allowed += ("__init__", "__new_member__", "__signature__")
     if issubclass(kind, IntEnum) and any(int.__int__(member) != member._value_ for member in kind):
         raise Unreadable(f"{kind.__name__}, whose members differ from their values")
     for base in (*getmro(kind), *getmro(type(kind))):

@@ -23,7 +23,7 @@ pytestmark = [
     ),
 ]
 
-TESTS = "tests/grail/contract --ignore-glob=*/contract/audit/test_*"
+TESTS = "tests/grail/contract tests/grail/verification --ignore-glob=*/contract/audit/test_*"
 PACKAGES = ("sdk", "enclave", "devnet")
 
 

@@ -212,6 +212,10 @@ class _InstructionRewriter:
         name = self.instruction.name
         if name == "UNARY_INVERT":
             yield from self._emit_hook(Operation.INVERT)
+        elif self._is_guard_of_inlined_builtin():
+            yield self.instruction
+            yield self._build("POP_TOP")
+            yield self._build("LOAD_CONST", False)
         elif name == "LOAD_GLOBAL" or name in _ATTRIBUTE_LOADS:
             yield from self._emit_named_load()
         elif name == "LOAD_SUPER_ATTR":  # binds the method, so that `self` is not taken for it
@@ -224,6 +228,15 @@ class _InstructionRewriter:
             is_subscript = self._find_binary_operation() is Operation.SUBSCRIPT
             if is_subscript or name in _CALLS or name == "LOAD_DEREF":
                 yield from self._emit_hook(Operation.VALUE)
+
+    def _is_guard_of_inlined_builtin(self) -> bool:
+        """Whether this tests that a name such as `all` is still the builtin.
+
+        If so, Python 3.14 runs `all(x for x in xs)` as a loop, in which no hook sees the call.
+        """
+        if self.instruction.name != "IS_OP" or self.previous.name != "LOAD_COMMON_CONSTANT":
+            return False
+        return cast(Enum, self.previous.arg).name.startswith("BUILTIN_")
 
     def _emit_named_load(self) -> Iterator[Instr]:
         instruction = self.instruction
