@@ -194,7 +194,8 @@ def test_the_same_id_can_return_with_other_decimals(net):
 
 
 def test_forks_and_replays_carry_decimals(net):
-    assert grail.simulate(fork=net).parse_units("1 USD") == 10**6
+    for height in (None, net.height - 2):
+        assert grail.simulate(fork=net, height=height).parse_units("1 USD") == 10**6
     sim = grail.simulate(height=net.height)
     sim.wallet("carol").issue(100, "EUR", decimals=2)
     sim.replay(net)
