@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import os
+import re
 import sys
 from contextlib import redirect_stdout
 from functools import cache
@@ -26,14 +27,38 @@ from grail.cli import build, main
 PAGE = ROOT / "docs/reference/cli.md"
 HEAD = """# Command-line reference
 
-What `--help` prints for every subcommand; `make cli-page` writes this page. Each one takes `--json`. Results go
-to stdout; an error is one line on stderr, with what to do on a second one. Exit codes are those of
-[the errors](exceptions.md): 0 done, 1 failed, 2 wrong input, 3 an operator refused, 4 a node, operator or network is
-unreachable, 130 stopped by Ctrl-C.
+What `--help` prints for every subcommand, with the shared parts stated once; `make cli-page` writes this page.
+Each subcommand takes `--json`, which prints JSON for programs. Results go to stdout; an error is one line on stderr,
+with what to do on a second one. [The exit codes](exceptions.md#exit-codes) are 0 success, 1 failed, 2 invalid input
+and 4 unreachable, unless a section lists its own. Ctrl-C gives 130.
 
 Completion for bash, zsh and fish: `grail --install-completion` sets it up for the shell that it runs in. Or write the
 script yourself: `_GRAIL_COMPLETE=source_bash grail` (or `source_zsh`, `source_fish`) prints it.
+
+Where a section lists one of these options without a description, it means:
+
+| option | meaning |
+|---|---|
 """
+# A text is left out only where it matches exactly, so a command's own wording stays on the page.
+SHARED_OPTIONS = {
+    "-w, --wallet NAME": "The name of the wallet. [required]",
+    "--network NAME": "The network, if there are several.",
+    "--name, --network NAME": "Which devnet, if several run.",
+    "--fee-rate RATE": "Sats per virtual byte; by default the node's estimate. [x>=1]",
+    "--fee-limit SATS": (
+        "The highest fee to pay; by default it depends on the amount or the size. [x>=1]"
+    ),
+    "--once KEY": (
+        "An idempotency key (any string), for scripts and cron jobs. "
+        "A second command with the same KEY pays nothing, and shows the first receipt."
+    ),
+}
+LINES_IN_HEAD = (
+    "--json Print JSON for programs.",
+    "--help Show this message and exit.",
+    "Exit code: 0 success, 1 failed, 2 invalid input, 4 unreachable.",
+)
 
 
 @cache
@@ -72,9 +97,28 @@ def all_helps() -> dict[str, str]:
     return {name: help_of(name) for name in all_commands()}
 
 
+def replace_entry(text: str, entry: str, replacement: str) -> str:
+    """Replace a whole entry of a help text, however it is aligned and wrapped."""
+    words = r"\s+".join(map(re.escape, entry.split()))
+    return re.sub(rf"^  {words}\n(?!   )", replacement, text, flags=re.MULTILINE)
+
+
+def remove_shared_text(text: str) -> str:
+    """A help text without the parts that the page's head explains."""
+    for option, meaning in SHARED_OPTIONS.items():
+        text = replace_entry(text, f"{option} {meaning}", f"  {option}\n")
+    for line in LINES_IN_HEAD:
+        text = replace_entry(text, line, "")
+    return text.replace("Options:\n\n", "").rstrip()
+
+
 def page(helps: dict[str, str]) -> str:
     """The whole page."""
-    return HEAD + "".join(f"\n## {name}\n\n```\n{text}```\n" for name, text in helps.items())
+    rows = [f"| `{option}` | {meaning} |\n" for option, meaning in SHARED_OPTIONS.items()]
+    sections = [
+        f"\n## {name}\n\n```\n{remove_shared_text(text)}\n```\n" for name, text in helps.items()
+    ]
+    return "".join([HEAD, *rows, *sections])
 
 
 if __name__ == "__main__":

@@ -64,6 +64,13 @@ def test_page_of_the_command_is_what_it_prints() -> None:
     )
 
 
+def test_page_of_the_command_keeps_an_options_own_description() -> None:
+    shared = "  --network NAME  The network, if there\n                  are several.\n"
+    extended = shared + "                  It must be stopped.\n"
+    assert command_line.remove_shared_text(shared) == "  --network NAME"
+    assert command_line.remove_shared_text(extended) == extended.rstrip()
+
+
 def test_page_of_attestation_names_every_check() -> None:
     sources = (ROOT / "sdk/grail/protocol/attestation").glob("*.py")
     raised = r'AttestationInvalid\(\s*"(\w+)"'
