@@ -30,7 +30,7 @@ from grail.wallet.names import Labels
 TokenLister = Callable[[Iterable[int]], Collection[App]]
 """Returns the tokens that an amount may name: an app's, and those with these stored numbers."""
 
-FILE_UNIT_HINT = "or give the unit of a whole file: grail.Amounts(file, unit), or @FILE:UNIT"
+FILE_UNIT_HINT = "Or give the unit of a whole file: grail.Amounts(file, unit), or @FILE:UNIT"
 
 _MAYBE_THOUSANDS = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")
 
@@ -150,7 +150,7 @@ def _iter_bare_number_warnings(
             continue
         number = max((cell for cell in cells if isinstance(cell, int)), key=abs, default=0)
         if message := explain_bare_number(entry.location, number, tokens):
-            yield f"{message}, {FILE_UNIT_HINT}"
+            yield f"{message}. {FILE_UNIT_HINT}"
             return
 
 
@@ -173,8 +173,9 @@ def check_moved_tokens(
 ) -> None:
     """Raise `InvalidInput` if a call moves an amount's number of another token, and not its token.
 
-    If it moves the amount's token too, as a swap does, the numbers may be equal by chance, and this
-    only warns. `inputs` has all numbers of the call. In `moves`, zkBTC also stands for sats.
+    If it moves the amount's token too, as a swap does, and both have the same decimals, the numbers
+    may be equal by chance, and this only warns.
+    `inputs` has all numbers of the call. In `moves`, zkBTC also stands for sats.
     """
     moved = {(token, abs(units)) for token, units in moves if units}
     totals = Counter[App]()
@@ -194,7 +195,9 @@ def check_moved_tokens(
             f"but the call moves {_format_moved(labels, abs(units), min(others))}"
         )
         hint = f'name the token that this number counts; if it is right, write "{units} units"'
-        if all(other != token for other, _ in moved):
+        decimals = labels.decimals
+        is_rescaled = all(decimals.get(other) != decimals.get(token) for other in others)
+        if is_rescaled or all(other != token for other, _ in moved):
             raise InvalidInput(message, hint=hint)
         warn(UserWarning(f"{message}: {hint}"))
 

@@ -169,6 +169,19 @@ class ExecutionPath:
         facts = (entry[0] for entry in self.inputs if isinstance(entry, tuple))
         return tuple(dict.fromkeys(fact for fact in facts if fact.number in LINKS))
 
+    def find_tokens_moved_by(self, name: str) -> set[AppRef | TokenOf]:
+        """Return the tokens, or "sats", whose outputs have a named number as a term."""
+        wires = {
+            terms[0][0]
+            for claim in self.claims
+            for _, side_name, terms in claim.sides
+            if side_name == name and len(terms) == 1
+        }
+        outputs: list[CoinAfter | PaymentOut | Payout] = [*self.coins, *self.payments]
+        outputs += self.payouts
+        amounts = [pair for output in outputs for pair in (*output.units, ("sats", output.sats))]
+        return {token for token, terms in amounts if any(wire in wires for wire, _ in terms)}
+
     def is_private(self, outcome: Outcome, maps: Sequence[MapShape]) -> bool:
         """Return whether a call proves map membership with a note, and hides its sender."""
         has_note = any(isinstance(name, str) and name.endswith(NOTE_PART) for name in self.inputs)

@@ -62,6 +62,7 @@ class Plan:
     """
 
     carrier = 0
+    _sats_without_carriers = 0
     others: Sequence[Payment] = ()
     orders: Mapping[OutPoint, Order] = {}
     coins: Mapping[tuple[int, int], Position] = {}
@@ -129,7 +130,9 @@ class Plan:
         if tx.paid or tx.escrows or len(tx.ever) > 1 or tx._deploys or tx.received or tx.called:  # noqa: SLF001
             self._add_other_coins()
         if type(arguments) is WrittenArguments:
-            moves = list(zip(self.tokens, self.gets, strict=True))
+            *units_by_token, sats = self.gets
+            moves = list(zip(self.tokens, (*units_by_token, sats - self.carrier), strict=True))
+            moves.append((SATS_NUMBER, self._sats_without_carriers))
             for plan in (self, *self.called):
                 moves += [(token, units) for _, token, units in plan.payments()]
             arguments.check_moves(world, moves)
@@ -213,6 +216,7 @@ class Plan:
         for run in (plan.tx for plan in plans):
             closed_coins += len(run.before) - len(run.after) + sum(run.collected.values())
             closed_coins -= run._deploys  # noqa: SLF001
+        self._sats_without_carriers = gets[-1]
         gets[-1] += CARRIER * closed_coins
         for plan, (owner, token, units) in [
             (call, payment) for call in plans for payment in call.payments()

@@ -57,6 +57,8 @@ def _format_unit_name(labels: Labels, token: App) -> str:
 
 def _resolve_unit(labels: Labels, text: AmountText) -> tuple[App | None, Denomination]:
     word = text.unit.lower()
+    if word == "btc":
+        labels.read()  # another program may have given this name to a token
     token = labels.known(text.unit)
     if word in ("units", "unit") and not text.raw:
         if token in labels.decimals:
@@ -68,6 +70,11 @@ def _resolve_unit(labels: Labels, text: AmountText) -> tuple[App | None, Denomin
     if token is None and word in BITCOIN_UNITS and not text.raw:  # the user's own BTC wins
         return labels.zkbtc, BITCOIN_UNITS[word]
     token = token or labels.find(text.unit)
+    if text.raw.startswith("sat") and token != labels.zkbtc:
+        raise InvalidInput(
+            f"got {text}, but only zkBTC counts in sats",
+            hint=f'for its smallest units, write "{text.number} units of {text.unit}"',
+        )
     if text.raw:
         return token, _UNITS
     if token == labels.zkbtc:
@@ -85,8 +92,8 @@ def explain_bare_number(label: str, number: int, tokens: Iterable[Denomination])
         return ""
     del scaled_tokens[MAX_LISTED_TOKENS:]
     meanings = " or ".join(amount(number, token) for token in scaled_tokens)
-    spellings = ", ".join(f'"{number} {token.name}"' for token in scaled_tokens)
+    spellings = " or ".join(f'"{number} {token.name}"' for token in scaled_tokens)
     return (
         f"{label}: {number} has no unit, so as an amount it is {meanings}. "
-        f'Write {spellings} or "{number} units"'
+        f'If that is right, write "{number} units"; for {number:,} whole tokens, write {spellings}'
     )

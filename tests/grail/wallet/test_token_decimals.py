@@ -16,6 +16,8 @@ from grail import U64, Map, Owner, Token, action
 from grail.errors import InvalidInput, Refused
 from grail.page import exchanges
 from grail.wallet import class_names
+from grail.wallet.amount_parser import explain_bare_number
+from grail.wallet.names import Labels
 
 
 class Grant(NamedTuple):
@@ -45,6 +47,30 @@ class Shop(grail.PooledApp):
     @action
     def put_gold(self, tx, amounts: Annotated[list[U64], grail.Length(1, 2)]):
         tx.pay_in(self.gold, sum(amounts))
+
+    class Box(grail.Guarded):
+        price: U64
+
+    @action
+    def lock(self, tx, amounts: Annotated[list[U64], grail.Length(1, 2)]):
+        tx.pay_in(grail.SATS, sum(amounts), to=tx.open(self.Box(price=0)))
+
+    @action
+    def put_either(self, tx, is_usd: bool, amount: U64):
+        tx.require(amount < 10**7, "too much")
+        if is_usd:
+            tx.pay_in(self.usd, amount)
+        else:
+            tx.pay_in(self.gold, amount)
+
+    @action
+    def put_at(self, tx, side: U64, amount: U64):
+        tx.pay_in(self.usd, grail.where(side == 0, amount, 0))
+        tx.pay_in(self.gold, grail.where(side == 0, 0, amount))
+
+    @action
+    def tip(self, tx, amount: U64 = 500):
+        tx.pay_in(self.usd, amount)
 
 
 def furnish(net):
@@ -177,6 +203,9 @@ def test_an_amount_is_rejected_if_the_call_moves_its_number_of_another_token(kin
     for amounts in (["1.5 USD"], ["1 USD", "0.5 USD"]):
         with pytest.raises(InvalidInput, match="1,500,000 GOLD"):
             alice.use(shop.put_gold(amounts))
+    with pytest.raises(InvalidInput, match="1,500,000 sats"):
+        alice.use(shop.lock(["1.5 USD"]))
+    assert alice.use(shop.lock(["0.015 BTC"])).gets == {"sats": -1_501_000}
     with pytest.raises(InvalidInput, match="WBTC"):
         alice.use(shop.put_gold(["1 WBTC"]))
     assert alice.use(shop.put_gold([1_500_000, "7 GOLD"])).gets == {"GOLD": -1_500_007}
@@ -226,6 +255,9 @@ def test_commands_take_amounts_and_report_bare_numbers(net):
         ("swap", "POOL", "WBTC", "0.01 WBTC", "--min-out", "0.01 WBTC"),
         ("pool", "add", "FX", "20 USD", "10 EUR"),
         ("app", "use", "SHOP", "put", "yes", "1.5 USD"),
+        ("app", "use", "SHOP", "put_either", "no", "1.5 USD"),
+        ("app", "use", "POOL", "swap", "1.5 USD", "yes"),
+        ("transfer", "USD", "5 sats of USD", "bob"),
         ("app", "use", "SHOP", "put_gold", "1,500 GOLD"),
     ):
         assert shell(*words, "-w", "alice").returncode == 2, words
@@ -243,7 +275,52 @@ def test_forms_reject_bare_numbers_and_programs_keep_units(served):
     form = {"wallet": "alice", "require_units": True}
     served.post("apps/SHOP/preview/put", 400, arguments={"is_gold": False, "amount": "5"}, **form)
     served.post("apps/SHOP/preview/put_gold", 400, arguments={"amounts": ["5"]}, **form)
+    served.post("apps/SHOP/preview/tip", 400, arguments={"amount": "500"}, **form)
+    served.post("apps/SHOP/preview/tip", arguments={"amount": "0.0005 USD"}, **form)
     served.get("quote", 400, give="USD", get="WBTC", amount="5", require_units="true")
+
+
+def test_a_parameter_may_count_another_token_in_each_branch(served):
+    def preview(status, **arguments):
+        form = {"wallet": "alice", "require_units": True, "arguments": arguments}
+        return served.post("apps/SHOP/preview/put_either", status, **form)
+
+    preview(400, is_usd=True, amount="5")
+    assert preview(200, is_usd=True, amount="5 USD")["gets"] == {"USD": "-5000000"}
+    assert preview(200, is_usd=False, amount="5 GOLD")["gets"] == {"GOLD": "-5"}
+    assert "GOLD" not in preview(409, is_usd=True, amount="50 USD")["message"]
+
+
+def test_a_number_may_select_the_token_of_another_parameter(net, served):
+    net.wallet("alice").use(net.app("SHOP").put_at(1, 10**6))  # a trial needs holdings
+    for amount, status in ("5", 400), ("5 USD", 200):
+        form = {"arguments": {"side": "0", "amount": amount}, "require_units": True}
+        served.post("apps/SHOP/preview/put_at", status, wallet="alice", **form)
+
+
+def test_a_token_that_another_program_calls_btc_is_not_bitcoin(net):
+    token = net.wallet("alice").issue(1_000, decimals=2).token
+    Labels(net.labels.store, net.labels.zkbtc).give("BTC", token)
+    assert net.parse_units("1 BTC") == 100
+    assert shell("pay", "0.01 BTC", "bob", "-w", "alice").returncode == 2
+
+
+def test_hints_do_not_guess_the_scale_of_a_number(sim):
+    def get_hint(call, *args, **kwargs):
+        with pytest.raises(InvalidInput) as caught:
+            call(*args, **kwargs)
+        return caught.value.hint
+
+    alice = sim.wallet("alice")
+    for hint in (
+        get_hint(alice.transfer, "USD", 3_000_000 / 2, "bob"),
+        get_hint(alice.swap, "POOL", "WBTC", buy=100.0),
+        shell("transfer", "USD", "100.00", "bob", "-w", "alice").stderr,
+    ):
+        assert re.search("smallest units.*whole", hint)
+    assert "WBTC" not in get_hint(alice.transfer, "USD", "1.5 WBTC", "bob")
+    note = explain_bare_number("n", 1_500_000, [sim.world.labels.denominations.of("USD")])
+    assert sim.parse_units(note.split('"')[1]) == 1_500_000
 
 
 def test_amounts_of_the_web_ui_and_the_commands_round_trip(net, served):
