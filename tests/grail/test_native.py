@@ -36,7 +36,7 @@ def test_the_stub_names_what_the_extension_has():
 
 
 def test_every_kind_of_decode_fault_is_a_class_of_ours():
-    source = (Path(native.__file__).parents[1] / "native" / "src" / "edge.rs").read_text()
+    source = (Path(__file__).parents[2] / "sdk/native/src/edge.rs").read_text()
     body = source.split("pub enum Kind {")[1].split("}")[0]
     kinds = {line.strip(" ,") for line in body.splitlines() if line.strip().endswith(",")}
     assert kinds == set(native._DECODE)

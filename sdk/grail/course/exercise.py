@@ -14,6 +14,7 @@ from typing import Any
 
 from grail.course import results
 from grail.display import Cell, Html, Renderable, notebook, tag
+from grail.display.encoding import can_print
 from grail.errors import GrailError
 
 PACKAGE_FOLDER = str(Path(__file__).parents[1])
@@ -113,9 +114,11 @@ class Result(Renderable):
         return ()
 
     def _describe_picture(self) -> Sequence[Sequence[Cell]]:
+        passed = PASS_MARK if can_print(PASS_MARK) else "ok"
+        failed = FAIL_MARK if can_print(FAIL_MARK) else "no"
         lines: list[Sequence[Cell]] = []
         for step in self.tried:
-            lines.append((FAIL_MARK if step.wrong else PASS_MARK, step.what))
+            lines.append((failed if step.wrong else passed, step.what))
             if step.wrong:
                 lines.append(("", step.wrong))
         return lines

@@ -71,7 +71,7 @@ def record_attempt(name: str, *, solved: bool, hints: int) -> None:
 
 def _write_file_atomically(path: Path, text: str) -> None:
     temp_path = path.with_name(f"{path.name}.{os.getpid()}")
-    temp_path.write_text(text, encoding="utf-8")
+    temp_path.write_text(text, encoding="utf-8", newline="")
     system.retry_while_busy(lambda: temp_path.replace(path))
 
 

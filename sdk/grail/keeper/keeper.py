@@ -15,6 +15,7 @@ from typing import Any, Literal, Self, TypeVar
 from grail.calls import block_hooks
 from grail.calls.sync_calls import StaysHere
 from grail.display import Cell, Html, Listed, Renderable, inside, notebook
+from grail.display.encoding import escape_for_stdout
 from grail.display.user_input import as_given, limit, whole
 from grail.errors import ChainFull, GrailError, InsufficientFunds, InvalidInput, escaped
 from grail.keeper.backend import Backend, LineCallback, make_wallet_in_use_error
@@ -486,5 +487,4 @@ def _tabulate_errors(title: str, failures: Sequence[Failure]) -> Listed[Failure]
 
 def _print_escaped(line: str) -> None:
     """Print a line. An event's text must not stop a keeper whose log is not UTF-8."""
-    encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
-    print(line.encode(encoding, "backslashreplace").decode(encoding), flush=True)  # noqa: T201
+    print(escape_for_stdout(line), flush=True)  # noqa: T201

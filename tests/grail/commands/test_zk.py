@@ -49,7 +49,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A folder with the example's files, and the repository's own beside it."""
     for name in NAMES:
         shutil.copy(ROOT / "examples" / "multiplier" / name, tmp_path)
-    (tmp_path / "examples").symlink_to(ROOT / "examples")
+    shutil.copytree(ROOT / "examples/multiplier", tmp_path / "examples/multiplier")
     monkeypatch.chdir(tmp_path)
     return tmp_path
 
@@ -198,7 +198,7 @@ def test_files_that_are_not_there(name: str) -> None:
 @pytest.mark.parametrize("line", [PROVE, "key --zkey circuit.zkey --out p.json"])
 def test_places_that_cannot_be_written(line: str) -> None:
     found = fails(line.replace("p.json", "nowhere/p.json"))
-    assert str(found) == "nowhere/p.json: No such file or directory"
+    assert str(found) == f"{Path('nowhere/p.json')}: No such file or directory"
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,10 @@
 """A keeper loses nothing in kills, outages and reorganisations, and leaves others' calls alone."""
 
+import io
 import json
 import multiprocessing
 import os
-from contextlib import nullcontext
+from contextlib import nullcontext, redirect_stdout
 from copy import copy
 from dataclasses import replace
 from itertools import count
@@ -195,6 +196,19 @@ def test_a_keeper_backs_off_in_an_outage_and_needs_no_block_after_it(
     history = chain.bell.history()
     assert ([*slept.values()], rung(history), keeper.errors) == (pauses, [1, 2], [])
     assert sum(str(history[-1].txid) in line for line in lines) == 1
+
+
+def test_the_log_survives_a_pipe_that_is_not_utf8(chain):
+    keeper = chain.net.wallet("kim").keep()
+
+    @keeper.on_block
+    def fail():
+        keeper.stop()
+        raise ValueError("金")
+
+    with redirect_stdout(io.TextIOWrapper(io.BytesIO(), "cp1252")) as pipe:
+        keeper.run()
+    assert rb"\u91d1" in pipe.buffer.getvalue()
 
 
 def test_the_command_waits_for_a_node_that_is_away_at_its_start(chain, monkeypatch):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import random
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -72,7 +73,7 @@ def test_another_program_sees_them_until_it_dies(store: DiskStore, tmp_path: Pat
 
 def test_a_file_that_cannot_be_read_is_named(store: DiskStore) -> None:
     store.write(CLAIMS, b"{")
-    with pytest.raises(DecodeError, match=store.shown(CLAIMS)):
+    with pytest.raises(DecodeError, match=re.escape(store.shown(CLAIMS))):
         CoinLocks(store).locked()
     store.write(CLAIMS, json.dumps({"format": 2, "coins": {}}).encode())
     with pytest.raises(TooNew):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -70,7 +71,7 @@ def test_a_damaged_file_is_named_and_not_taken_for_none(
     path = tmp_path / "unfinished" / str(txid)
     for raw in (b"\x80", path.read_bytes()[:-9], job(1).serialize()):
         path.write_bytes(raw)
-        with pytest.raises(DecodeError, match=str(path)):
+        with pytest.raises(DecodeError, match=re.escape(str(path))):
             list(again.jobs())
 
 

@@ -147,7 +147,8 @@ def test_nobody_else_gets_the_port_by_ipv6(page: Page) -> None:
             other.bind(("::1", 0))
         except OSError:
             pytest.skip("this machine has no IPv6")
-    with socket.socket(socket.AF_INET6) as other, pytest.raises(OSError, match="in use"):
+    is_in_use = pytest.raises(OSError, check=lambda error: error.errno == errno.EADDRINUSE)
+    with socket.socket(socket.AF_INET6) as other, is_in_use:
         other.bind(("::1", page.port))
     with pytest.raises(Unavailable, match="taken"):
         Page(lambda: pytest.fail("nobody asked"), VIEWS, port=page.port)
