@@ -1,4 +1,5 @@
 # The manual on GitHub Pages, with the course for browsers below lite/.
+# It needs one setting of the repository: Settings, Pages, Source: GitHub Actions. Until then, a push skips it.
 name: pages
 on:
   push:
@@ -10,6 +11,7 @@ concurrency:
   group: pages
 jobs:
   build:
+    if: github.event_name == 'workflow_dispatch' || github.event.repository.has_pages
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     permissions:

@@ -11,17 +11,21 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
+        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, windows-2025]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     env:
       RUSTUP_TOOLCHAIN: 1.95.0
       CIBW_BUILD: cp311-* cp315-*
-      CIBW_SKIP: "*-musllinux_*"
+      CIBW_SKIP: "*-musllinux_* *-win32"
       CIBW_BEFORE_ALL_LINUX: curl --proto '=https' -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain 1.95.0
       CIBW_ENVIRONMENT_LINUX: PATH=$HOME/.cargo/bin:$PATH
       CIBW_ENVIRONMENT_MACOS: MACOSX_DEPLOYMENT_TARGET=11.0
       CIBW_TEST_COMMAND: python {project}/examples/demo.py --local
+      # Python does not ship MSVC's C++ runtime, which Bitcoin Core's script interpreter needs.
+      CIBW_BEFORE_BUILD_WINDOWS: python -m pip install delvewheel
+      CIBW_REPAIR_WHEEL_COMMAND_WINDOWS: delvewheel repair --wheel-dir {dest_dir} {wheel}
+      CIBW_TEST_COMMAND_WINDOWS: python {project}/.ci/readme_example.py
     steps:
       - uses: actions/checkout@v6
         with:
