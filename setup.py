@@ -36,6 +36,13 @@ class CachedRust(build_rust):
             Path(partial).replace(cached)
         return [(ext.name, cached)], None
 
+    def get_dylib_ext_path(self, ext: RustExtension, target_fname: str) -> str:
+        """Keep the suffix of a library that was cross-compiled for Windows."""
+        path = super().get_dylib_ext_path(ext, target_fname)
+        if os.environ.get("CRATE_LIBRARY", "").endswith(".pyd"):
+            return str(Path(path).with_name("_native.pyd"))
+        return path
+
 
 crate = RustExtension(
     "grail._native",
