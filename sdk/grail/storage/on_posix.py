@@ -142,6 +142,8 @@ def read_start_time(pid: int) -> int | None:
 
 
 def _is_process_alive(pid: int) -> bool:
+    if pid == os.getpid():
+        return True
     try:
         os.kill(pid, 0)
     except ProcessLookupError:
