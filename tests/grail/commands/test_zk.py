@@ -49,7 +49,8 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A folder with the example's files, and the repository's own beside it."""
     for name in NAMES:
         shutil.copy(ROOT / "examples" / "multiplier" / name, tmp_path)
-    shutil.copytree(ROOT / "examples/multiplier", tmp_path / "examples/multiplier")
+    example = "examples/multiplier"  # Wine 8 has neither symbolic links nor `copy2`
+    shutil.copytree(ROOT / example, tmp_path / example, copy_function=shutil.copy)
     monkeypatch.chdir(tmp_path)
     return tmp_path
 
