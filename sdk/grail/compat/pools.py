@@ -180,8 +180,12 @@ def without_surplus(state: PoolState, quote: SwapQuote) -> SwapQuote:
 
 def draw(names: tuple[str, str], now: PoolState, after: PoolState | None = None) -> Html:
     """Draw a constant product's curve, with its present state and its state after a trade."""
-    curve = partial(pool_curve.points, now)
-    market: Any = SimpleNamespace(names=names, reserves=(now.a, now.b), curve=curve, mints=False)
+    market: Any = SimpleNamespace(
+        denomination=lambda side: NO_DECIMALS.of(names[side]),
+        provider_reserves=(now.a, now.b),
+        curve=partial(pool_curve.points, now),
+        mints=False,
+    )
     return pool_curve.draw_curve(market, None if after is None else (after.a, after.b))
 
 
