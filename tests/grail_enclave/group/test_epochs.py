@@ -193,10 +193,10 @@ class Peers:
 
     linked: frozenset[XOnlyKey]
 
-    def show(self, _message: bytes) -> bytes:
+    def attest_message(self, _message: bytes) -> bytes:
         return b""
 
-    def has_shown(self, *_shown: object) -> bool:
+    def is_message_attested(self, *_arguments: object) -> bool:
         return False
 
 
