@@ -125,7 +125,7 @@ class CoinView(Renderable):
         return {**fields, "holds": dict(self.holds), **decimals, **stale}
 
     def _title(self) -> str:
-        return f"{self.what}\n{self._warning}" if self._warning else self.what
+        return "\n".join(filter(None, (self.what, self._warning, format_units_note(self))))
 
     def _head(self) -> Sequence[str]:
         return ("field", "value")
@@ -140,6 +140,15 @@ class CoinView(Renderable):
         tokens = get_denominations(self.holds)
         holdings = [amount(units, tokens.of(token)) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
+
+
+def format_units_note(*coins: CoinView) -> str:
+    """Say what bare numbers count, if these coins hold or name a token with decimals."""
+    for coin in coins:
+        names = [*coin.holds, *(str(v) for v in coin.fields.values() if isinstance(v, str))]
+        if get_denominations(coin.holds).select(names).decimals:
+            return "amounts in fields, maps and events are in the smallest units"
+    return ""
 
 
 def make_lazy_view(source: CoinSource) -> CoinView:

@@ -8,7 +8,7 @@ from grail.client.amount_checks import iter_number_cells
 from grail.contract.abi.types import AbiType, prefix_errors
 from grail.display.amounts import AmountText
 from grail.protocol.charms.app import App
-from grail.wallet.amount_parser import explain_bare_number, parse_amount
+from grail.wallet.amount_parser import explain_bare_number, keep_released_message, parse_amount
 from grail.wallet.names import Labels
 
 
@@ -38,5 +38,6 @@ def check_typed_tokens(
     """Raise `InvalidInput` if an argument has an amount of a token that is not among these."""
     for cell in iter_number_cells(type_, value):
         if isinstance(cell, AmountText):
-            with prefix_errors(name):
+            message = f"got {cell!r:.60}, expected a whole number, digits only"
+            with prefix_errors(name), keep_released_message(labels, message):
                 parse_amount(labels, cell, tokens)

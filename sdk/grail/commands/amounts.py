@@ -53,12 +53,13 @@ def report_bare_numbers(notes: Iterable[str]) -> None:
 def read_amount(net: Connection, label: str, text: str, *tokens: Token) -> int:
     """Read an amount of one of these tokens. Raises `InvalidInput`."""
     from grail.contract.abi.types import prefix_errors  # not needed for `--help`
-    from grail.wallet.amount_parser import explain_bare_number, parse_amount
+    from grail.wallet.amount_parser import explain_bare_number, keep_released_message, parse_amount
 
     expected = [net.token(token) for token in tokens]
     net.portal.call(net.session.refresh)
     if written := AmountText.from_text(text):
-        with prefix_errors(label):
+        message = f"Invalid value for {label!r}: got {text!r}, expected a whole number, digits only"
+        with keep_released_message(net.labels, message), prefix_errors(label):
             return parse_amount(net.labels, written, expected).units
     denominations = map(net.labels.denomination, expected)
     report_bare_numbers([explain_bare_number(label, int(text), denominations)])
@@ -100,7 +101,7 @@ def split_token_amount(text: str) -> tuple[str, str]:
 
 def read_token_amount(net: Connection, token: str, text: str) -> tuple[str, int]:
     """Resolve a result of `split_token_amount` to a token's name, or "sats", and its units."""
-    from grail.wallet.amount_parser import read_amount_text
+    from grail.wallet.amount_parser import keep_released_message, read_amount_text
 
     if not token:
         token = read_amount_text(text).unit
@@ -109,6 +110,9 @@ def read_token_amount(net: Connection, token: str, text: str) -> tuple[str, int]
                 f"got {text!r}, expected its token too",
                 hint=f'write "zkBTC:{text}", "sats:{text}" or "TOKEN:{text}"',
             )
+        if token.lower() != "sats":
+            with keep_released_message(net.labels, f"got {text!r}, expected TOKEN:UNITS"):
+                net.token(token)
     return token, read_amount(net, token, text, "zkBTC" if token.lower() == "sats" else token)
 
 

@@ -8,7 +8,13 @@ from fractions import Fraction
 from itertools import islice
 from urllib.parse import quote
 
-from grail.client.app_coins import INTERNAL_FIELDS, CoinView, build_record_columns, list_held_tokens
+from grail.client.app_coins import (
+    INTERNAL_FIELDS,
+    CoinView,
+    build_record_columns,
+    format_units_note,
+    list_held_tokens,
+)
 from grail.client.app_history import AppEvent
 from grail.client.maps.views import MapView, Record, format_nested_key
 from grail.display import Cell, Html, Id, html_table, tag, text_of
@@ -73,6 +79,8 @@ def _format_state_rows(
             (collapsed_rows if name in INTERNAL_FIELDS or name.startswith("_") else rows).append(
                 (name, text)
             )
+    if note := format_units_note(state, *coins):
+        rows.append(("units", note))
     holdings_by_kind: dict[str, Counter[str]] = {}
     for coin in coins:
         holdings_by_kind.setdefault(coin.what, Counter()).update(coin.holds)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager
 from typing import NamedTuple
 
 from grail.display.amounts import BTC, SATS_DENOMINATION, AmountText, Denomination, amount
@@ -49,6 +50,20 @@ def parse_amount(
             hint='name the right token, or write the smallest units as in "100 units"',
         )
     return ParsedAmount(denomination.parse_number(text.number), token)
+
+
+@contextmanager
+def keep_released_message(labels: Labels, message: str) -> Iterator[None]:
+    """Unless a token has decimals, move an error about an amount into the hint of `message`.
+
+    Earlier releases rejected every number with a unit, and programs may match their messages.
+    """
+    try:
+        yield
+    except InvalidInput as exc:
+        if labels.decimals:
+            raise
+        raise InvalidInput(message, hint=f"{exc}; {exc.hint}") from None
 
 
 def _format_unit_name(labels: Labels, token: App) -> str:

@@ -305,6 +305,20 @@ def test_a_token_that_another_program_calls_btc_is_not_bitcoin(net):
     assert shell("pay", "0.01 BTC", "bob", "-w", "alice").returncode == 2
 
 
+def test_a_state_labels_its_bare_numbers_only_beside_decimals(sim, served):
+    assert "smallest units" in str(sim.app("SHOP").state)
+    assert "smallest units" in served.http.get("../apps/SHOP").text
+    drop = sim.wallet("alice").deploy(Drop, usd="GOLD", winners={"bob": 5})
+    assert "smallest units" not in str(drop.state)
+
+
+def test_an_unknown_unit_keeps_its_released_message_without_decimals(served, monkeypatch):
+    served.net.decimals("USD")  # a later refresh must not restore the decimals
+    monkeypatch.setattr(served.net.labels, "decimals", {})
+    error = served.post("pay", 400, wallet="alice", to="bob", amount="5 apples")
+    assert error["message"] == "amount: got '5 apples', expected a whole number"
+
+
 def test_hints_do_not_guess_the_scale_of_a_number(sim):
     def get_hint(call, *args, **kwargs):
         with pytest.raises(InvalidInput) as caught:
