@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import platform
 import sys
 import time
 from collections.abc import Coroutine
@@ -32,12 +33,19 @@ HELP_SECTIONS = {
 POLL_SECONDS = 0.25
 AGREE_SECONDS = 15.0
 
+
+def _reject_windows() -> None:
+    # macOS has what the commands need to import, and not all of them start an operator.
+    if platform.system() == "Windows":
+        require_linux("grail operator")
+
+
 verbs = typer.Typer(
     name="operator",
     cls=make_help_group_class(HELP_SECTIONS),
     help="Run one operator of a network of independent operators.",
     no_args_is_help=True,
-    callback=lambda: require_linux("grail operator"),
+    callback=_reject_windows,
 )
 
 Home = Annotated[

@@ -5,9 +5,11 @@ import subprocess
 import sys
 
 import pytest
+from typer.testing import CliRunner
 
 from grail.errors import Unavailable
 from grail_devnet import Devnet
+from grail_operator import cli as operator_cli
 
 AS_WINDOWS = """
 import os, platform, sys
@@ -45,12 +47,19 @@ def test_a_devnet_on_a_mac_points_to_what_runs_there(monkeypatch, tmp_path):
     assert not (tmp_path / "net").exists()
 
 
-@pytest.mark.parametrize("words", ["devnet up", "operator status"])
-def test_the_command_says_so_too(words):
+@pytest.mark.parametrize(("system", "exit_code"), [("Darwin", 0), ("Windows", 1)])
+def test_only_windows_rejects_all_operator_commands(monkeypatch, system, exit_code):
+    monkeypatch.setattr(platform, "system", lambda: system)
+    result = CliRunner().invoke(operator_cli.verbs, ["status", "--help"])
+    assert result.exit_code == exit_code
+    assert isinstance(result.exception, Unavailable) == (system == "Windows")
+
+
+def test_the_command_says_so_too():
     program = (
         "import platform; platform.system = lambda: 'Darwin'; from grail.cli import main; main()"
     )
-    command = [sys.executable, "-c", program, *words.split()]
+    command = [sys.executable, "-c", program, "devnet", "up"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode != 0
     assert "Docker" in done.stderr
