@@ -8,6 +8,7 @@ import shlex
 import subprocess
 import sys
 import warnings
+from contextvars import Context
 from importlib.metadata import version
 from importlib.util import find_spec
 from pathlib import Path
@@ -101,8 +102,12 @@ app(["broken"])
 
 
 def test_ctrl_c_is_said(capsys) -> None:
-    with pytest.raises(SystemExit) as caught, errors_in_one_line():
-        raise KeyboardInterrupt
+    def interrupted_command():
+        with errors_in_one_line():
+            raise KeyboardInterrupt
+
+    with pytest.raises(SystemExit) as caught:
+        Context().run(interrupted_command)  # as in a new process, without an earlier test's call
     assert caught.value.code == 130
     said, hint = capsys.readouterr().err.splitlines()
     assert said == "grail: stopped"

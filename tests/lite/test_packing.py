@@ -78,7 +78,9 @@ def test_no_lesson_leads_into_what_a_browser_lacks():
     assert [name for name, text in texts.items() if re.search(lacking, text)] == []
 
 
-NOT_IN_A_BROWSER = "backports.zstd cryptography prometheus-client starlette tqdm typer uvicorn"
+NOT_IN_A_BROWSER = (
+    "backports.zstd cryptography filelock prometheus-client psutil starlette tqdm typer uvicorn"
+)
 
 
 def test_each_dependency_is_locked_or_known_to_be_absent():

@@ -57,7 +57,7 @@ def _iter_candidate_calls(venue: Venue) -> Iterator[WithdrawalCall]:
     """Yield calls such as `remove(shares)` and `remove(shares, min0, min1, to, deadline)`."""
     excluded = {DEPLOY, *(sale.method.name for sale in venue.sales)}
     for action, method in venue.state.app.outline.methods.items():
-        numbers = [name for name, type_ in method.types.items() if type_ in (U64, U128)]
+        numbers = [name for name, type_ in method.types.items() if type_ in [U64, U128]]
         if not method.is_action or action in excluded or not numbers:
             continue
         choices = list[Sequence[int | None]]()
