@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from decimal import Decimal
 from functools import cache
 from typing import NamedTuple
 
@@ -19,9 +20,10 @@ from grail.client.leaf_values import collect_numbers, iter_row_leaves
 from grail.client.lists.entries import ParsedEntries
 from grail.contract.abi.composites import ListOf
 from grail.contract.abi.defined import OptionalType, RecordType
-from grail.contract.abi.scalars import TOKEN, Integer
+from grail.contract.abi.scalars import TOKEN, U64, Integer
 from grail.contract.abi.types import AbiType, prefix_errors
 from grail.display.amounts import SATS_DENOMINATION, AmountText, Denomination, amount
+from grail.display.user_input import whole
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import explain_bare_number, parse_amount
@@ -36,11 +38,15 @@ _MAYBE_THOUSANDS = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")
 
 
 class WrittenAmount(NamedTuple):
-    """An amount whose text has named its token. `label` says where the user wrote it."""
+    """An amount whose text has named its token. `label` says where the user wrote it.
+
+    In a list, `column_total` is the sum of its column, whatever tokens the other rows name.
+    """
 
     label: str
     units: int
     token: App
+    column_total: int = 0
 
 
 def iter_amount_texts(value: object) -> Iterator[AmountText]:
@@ -62,6 +68,8 @@ def iter_number_cells(type_: AbiType, value: object) -> Iterator[int | AmountTex
                 yield from iter_number_cells(type_, type_.from_text(value))
             case Integer(), int() | AmountText():
                 yield value
+            case Integer(), Decimal():
+                yield whole(value, "units")
             case RecordType(), Mapping():
                 for name, part in {**type_.parts, **type_.children}.items():
                     yield from iter_number_cells(part, value.get(name))
@@ -78,6 +86,26 @@ def _iter_row_numbers(
 ) -> Iterator[int | AmountText]:
     for type_, cell in zip(types, cells, strict=False):
         yield from iter_number_cells(type_, cell)
+
+
+def _iter_raw_cells(value: object) -> Iterator[object]:
+    """Yield the leaves of a row or a record as the user gave it."""
+    if isinstance(value, dict | list | tuple):
+        for part in value.values() if isinstance(value, dict) else value:
+            yield from _iter_raw_cells(part)
+    else:
+        yield value
+
+
+def warn_of_decimal_arguments(
+    labels: Labels, values: Mapping[str, object], list_tokens: TokenLister
+) -> None:
+    """Warn of the first `Decimal` among a call's arguments, if one of its tokens has decimals."""
+    numbers = (cell for cell in _iter_raw_cells(values) if isinstance(cell, Decimal))
+    number = next(filter(None, numbers), None)
+    if number is not None and any(token in labels.decimals for token in list_tokens(())):
+        hint = 'give an int; for whole tokens, use net.parse_units("1.5 TOKEN")'
+        warn(UserWarning(f"as an amount, a Decimal counts the smallest units: {hint}"))
 
 
 def collect_amounts(
@@ -107,16 +135,18 @@ def check_entries(
     list_row_tokens = cache(list_tokens)
     amounts = []
     all_tokens = dict[App, None]()
+    totals = _sum_columns(parsed) if texts else {}
     for entry in parsed.entries:
         leaves = iter_row_leaves(shape.columns, (*entry.key, *entry.values))
         tokens = list_row_tokens(tuple(collect_numbers(leaves, TOKEN)))
         all_tokens.update(dict.fromkeys(tokens))
         label = f"{shape.name}: {entry.location}"
-        for text in iter_amount_texts(entry.cells):
-            with prefix_errors(label):
-                units, token = parse_amount(labels, text, tokens)
-            if token is not None:
-                amounts.append(WrittenAmount(label, units, token))
+        for index, cell in enumerate(entry.cells):
+            for text in iter_amount_texts(cell):
+                with prefix_errors(label):
+                    units, token = parse_amount(labels, text, tokens)
+                if token is not None:
+                    amounts.append(WrittenAmount(label, units, token, totals.get(index, 0)))
     denominations = [labels.denomination(token) for token in all_tokens]
     warnings = [
         *parsed.warnings,
@@ -131,6 +161,16 @@ def check_entries(
     return replace(parsed, warnings=warnings, total_units=total_units), amounts
 
 
+def _sum_columns(parsed: ParsedEntries) -> dict[int, int]:
+    """Return the sum of each column of numbers, by its index."""
+    rows = [(*entry.key, *entry.values) for entry in parsed.entries]
+    return {
+        index: sum(column.abi.to_python(row[index]) for row in rows)
+        for index, column in enumerate(parsed.shape.columns)
+        if isinstance(column.abi, Integer)
+    }
+
+
 def _find_column_unit(labels: Labels, cells: list[object]) -> Denomination:
     tokens = {parse_amount(labels, text).token for text in iter_amount_texts(cells)}
     token = tokens.pop() if len(tokens) == 1 else None
@@ -142,16 +182,29 @@ def _find_column_unit(labels: Labels, cells: list[object]) -> Denomination:
 def _iter_bare_number_warnings(
     parsed: ParsedEntries, tokens: Sequence[Denomination]
 ) -> Iterator[str]:
-    """Warn of the first row of a file or a frame in which no number has a unit."""
-    for entry in parsed.entries if parsed.is_imported else ():
+    """Warn of the first row in which no number has a unit, unless a program gave it as ints."""
+    if not any(token.decimals for token in tokens):
+        return
+    for entry in parsed.entries:
         types = (column.abi for column in parsed.shape.columns)
         cells = list(_iter_row_numbers(types, entry.cells))
         if any(isinstance(cell, AmountText) for cell in cells):
             continue
+        if not parsed.is_imported:
+            written_numbers = set(_iter_written_numbers(entry.raw))
+            cells = [cell for cell in cells if cell in written_numbers]
         number = max((cell for cell in cells if isinstance(cell, int)), key=abs, default=0)
         if message := explain_bare_number(entry.location, number, tokens):
             yield f"{message}. {FILE_UNIT_HINT}"
             return
+
+
+def _iter_written_numbers(row: object) -> Iterator[int | AmountText]:
+    """Yield the numbers that a row has as strings or as `Decimal`s."""
+    for cell in _iter_raw_cells(row):
+        if isinstance(cell, str | Decimal):
+            for word in str(cell).split(":"):  # a record may be one string
+                yield from iter_number_cells(U64, word)
 
 
 def _iter_thousands_warnings(texts: Sequence[AmountText]) -> Iterator[str]:
@@ -173,18 +226,19 @@ def check_moved_tokens(
 ) -> None:
     """Raise `InvalidInput` if a call moves an amount's number of another token, and not its token.
 
-    If it moves the amount's token too, as a swap does, and both have the same decimals, the numbers
-    may be equal by chance, and this only warns.
+    If it moves the amount's token too, as a swap does, the numbers may be equal by chance. This
+    then only warns, unless the decimals differ and no move of that token is near the amount.
     `inputs` has all numbers of the call. In `moves`, zkBTC also stands for sats.
     """
     moved = {(token, abs(units)) for token, units in moves if units}
+    _check_column_totals(labels, amounts, inputs, moved)
     totals = Counter[App]()
     for written in amounts:
         totals[written.token] += written.units
     sums = [WrittenAmount("the sum of the amounts", n, token) for token, n in totals.items()]
-    for label, units, token in [*amounts, *sums] if len(sums) < len(amounts) else amounts:
+    for label, units, token, _ in [*amounts, *sums] if len(sums) < len(amounts) else amounts:
         others = [other for other, number in moved if number == abs(units)]
-        if not others or token in others:
+        if not others or token in others or (token, abs(totals[token])) in moved:
             continue
         # An order of "100 USD" for "100 EUR" moves no EUR, and another argument explains the USD.
         equal_amounts = sum((each.units, each.token) == (units, token) for each in amounts)
@@ -194,12 +248,39 @@ def check_moved_tokens(
             f"{label}: got {_format_moved(labels, units, token)}, "
             f"but the call moves {_format_moved(labels, abs(units), min(others))}"
         )
-        hint = f'name the token that this number counts; if it is right, write "{units} units"'
+        hint = _format_token_hint(units)
         decimals = labels.decimals
         is_rescaled = all(decimals.get(other) != decimals.get(token) for other in others)
-        if is_rescaled or all(other != token for other, _ in moved):
+        own_moves = [number for other, number in moved if other == token]
+        # A withdrawal of "100 USD" may burn as many shares, and pay 99 USD after a fee.
+        is_near = any(abs(units) <= 2 * number <= 4 * abs(units) for number in own_moves)
+        if not own_moves or (is_rescaled and not is_near):
             raise InvalidInput(message, hint=hint)
         warn(UserWarning(f"{message}: {hint}"))
+
+
+def _check_column_totals(
+    labels: Labels,
+    amounts: Sequence[WrittenAmount],
+    inputs: Collection[int],
+    moved: Collection[tuple[App, int]],
+) -> None:
+    """Raise `InvalidInput` if an amount's token does not move, but its list's sum of another."""
+    moved_tokens = {token for token, _ in moved}
+    for label, units, token, total in amounts:
+        if not units or token in moved_tokens or total in inputs:
+            continue
+        others = [other for other, number in moved if number == abs(total)]
+        if others and any(candidate in labels.decimals for candidate in (token, *others)):
+            raise InvalidInput(
+                f"{label}: got {_format_moved(labels, units, token)}, but the call moves the "
+                f"list's sum as {_format_moved(labels, abs(total), min(others))}",
+                hint=_format_token_hint(units),
+            )
+
+
+def _format_token_hint(units: int) -> str:
+    return f'name the token that this number counts; if it is right, write "{units} units"'
 
 
 def _format_moved(labels: Labels, units: int, token: App) -> str:

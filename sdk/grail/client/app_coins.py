@@ -166,7 +166,7 @@ class Positions(Table, list[CoinView]):
         return frame(self._head(), self._rows(), build_record_columns(self))
 
     def _title(self) -> str:
-        return "positions"
+        return f"positions\n{format_units_note(*self)}".rstrip()
 
     def _head(self) -> Sequence[str]:
         return ("what", *dict.fromkeys(name for coin in self for name in coin.fields), "holds")
@@ -237,7 +237,12 @@ class CoinViews:
         app = self._app if outcome is None else self._app.after(outcome, self._app.pool)
         maps = {
             tree.shape.name: (SetView if tree.shape.is_set else MapView)(
-                tree.shape, tree.entries, self.part, read, self.classes
+                tree.shape,
+                tree.entries,
+                self.part,
+                read,
+                self.classes,
+                has_decimals=self._app.has_decimals,
             )
             for tree in app.trees_at(app.pool)
         }
@@ -250,7 +255,13 @@ class CoinViews:
             if isinstance(of, Outcome)
             else of.charms[self._app.contract.nft]
         )
-        return published(self._app.description.journal, state, self.part, self.classes)
+        return published(
+            self._app.description.journal,
+            state,
+            self.part,
+            self.classes,
+            has_decimals=self._app.has_decimals,
+        )
 
     def part(self, column: Column, number: int) -> Any:
         """Decode one column of a key, a value or an event, like a field of the same type."""

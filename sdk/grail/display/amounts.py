@@ -15,10 +15,12 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Literal, Protocol, TypeVar
 
-from grail.errors import InvalidInput
+from grail.errors import GrailError, InvalidInput
 from grail.markup import Cell, NumberText
 
 V = TypeVar("V")
+
+UNITS_NOTE = "amounts without a token's name are in the smallest units"
 
 _AMOUNT = re.compile(
     r"(?P<number>-?\.?[0-9][0-9,.]{0,79})\s+(?:(?P<raw>units?|sats?)\s+of\s+)?"
@@ -112,6 +114,18 @@ def unit(what: AnyDenomination) -> str:
     """The label for a number of smallest units, such as "TOK" or "units of USD"."""
     token = to_denomination(what)
     return f"units of {token.name}" if token.decimals else token.symbol
+
+
+def short_unit(token: Denomination) -> str:
+    """As `unit`, but only a token with decimals is named."""
+    return unit(token) if token.decimals else "units"
+
+
+def add_units_hint(error: GrailError) -> None:
+    """Say what the numbers of an app's rejection count. Programs may match its message."""
+    if UNITS_NOTE not in error.hint:
+        advice = error.hint or "check the call's arguments and the app's state"
+        error.hint = f"{advice} ({UNITS_NOTE})"
 
 
 def amount_cell(units: int, token: Denomination) -> Cell:

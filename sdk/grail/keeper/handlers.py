@@ -294,7 +294,12 @@ class Subscription:
                 emitted = action.events[event_index]
                 yield Delivery(
                     event_id,
-                    KeeperEvent(emitted.name, emitted.values, action),
+                    KeeperEvent(  # type: ignore[call-arg]  # mypy misses the InitVar
+                        emitted.name,
+                        emitted.values,
+                        action,
+                        _has_decimals="_has_decimals" in vars(emitted),
+                    ),
                     position=(call_index, event_index),
                     is_retry=call != self.cursor.call,
                 )

@@ -26,6 +26,7 @@ from grail.contract.plain.call import PlainCall
 from grail.contract.plain.maps import get_map_reads, get_map_writes
 from grail.contract.plain.messages import PlainSigned
 from grail.contract.plain.refusal import Refusal
+from grail.display.amounts import add_units_hint
 from grail.draft.app_call import compute_carrier_sats
 from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput, Unsatisfied
@@ -115,6 +116,8 @@ class Plan:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
             error = rejection.error()
             error.call.app = world, state
+            if world.has_decimals(state):
+                add_units_hint(error)
             if not show_prints and name != STATE:
                 with suppress(Unsatisfied):
                     self.show()

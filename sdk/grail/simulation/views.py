@@ -170,7 +170,12 @@ class Views:
         read_key_part = SimulatedReader(self._world, self._state.app).part
         return {
             declared_map.name: (SetView if declared_map.shape.is_set else MapView)(
-                declared_map.shape, entries, self.part, read_key_part, self.classes
+                declared_map.shape,
+                entries,
+                self.part,
+                read_key_part,
+                self.classes,
+                has_decimals=self._world.has_decimals(self._state),
             )
             for declared_map, entries in zip(self._plain.maps, maps, strict=True)
         }
@@ -239,9 +244,10 @@ class Views:
     def events(self, events: Iterable[tuple[EventShape, Numbers]]) -> tuple[Event, ...]:
         """Return the events of a call."""
         return tuple(
-            Event(
+            Event(  # type: ignore[call-arg]  # mypy misses the InitVar
                 shape.name,
                 {c.name: self.part(c, n) for c, n in zip(shape.columns, row, strict=True)},
+                _has_decimals=self._world.has_decimals(self._state),
             )
             for shape, row in events
         )

@@ -406,6 +406,14 @@ class World:
         """Return a token's name as `shown` gives it, with its decimals."""
         return self.labels.denominations.of(self.shown(token))
 
+    def has_decimals(self, state: AppState) -> bool:
+        """Whether an app's main UTXO names a token with decimals."""
+        decimals = self.labels.decimals
+        if not decimals:
+            return False
+        tokens = map(self.directory.tokens.get, (*state.tokens, *state.pool.fields))
+        return any(token in decimals for token in tokens)
+
     def app_name(self, app: Deployed) -> str:
         """Return the name of an app, or else that of its class, as `AppReader.name` does."""
         label = self.labels.show(app.contract.token)

@@ -3,6 +3,8 @@
 import pickle
 import re
 from contextlib import nullcontext
+from dataclasses import asdict
+from decimal import Decimal
 from typing import Annotated, NamedTuple
 
 import pytest
@@ -71,6 +73,34 @@ class Shop(grail.PooledApp):
     @action
     def tip(self, tx, amount: U64 = 500):
         tx.pay_in(self.usd, amount)
+
+
+class Desk(grail.PooledApp):
+    usd: Token
+    gold: Token
+    paid: Map[Owner, U64] = Map()
+
+    @action
+    def deposit(self, tx, amount: U64):
+        tx.require(amount >= 100, "too little")
+        tx.pay_in(self.usd, amount)
+        self.paid[tx.sender] += amount
+        tx.emit("Paid", amount=amount)
+
+    @action
+    def buy(self, tx, grants: Annotated[list[Grant], grail.Length(1, 1)]):
+        total = sum(grant.amount for grant in grants)
+        tx.pay_in(self.usd, total + 300)
+        tx.mint(total)
+
+    @action
+    def merged(self, tx, side: U64, amount: U64):
+        tx.require(amount >= 100, "too little")
+        for limit in range(4):  # 16 paths, so the branches merge
+            if side > limit:
+                tx.pay_in(self.usd, amount)
+            else:
+                tx.pay_in(self.gold, amount)
 
 
 def furnish(net):
@@ -200,7 +230,12 @@ def test_an_amount_is_rejected_if_the_call_moves_its_number_of_another_token(kin
     net = request.getfixturevalue(kind)
     alice = net.wallet("alice")
     shop = net.app("SHOP")
-    for amounts in (["1.5 USD"], ["1 USD", "0.5 USD"]):
+    for amounts in (
+        ["1.5 USD"],
+        ["1 USD", "0.5 USD"],
+        ["1 USD", "500000 GOLD"],
+        [500_000, "1 USD"],
+    ):
         with pytest.raises(InvalidInput, match="1,500,000 GOLD"):
             alice.use(shop.put_gold(amounts))
     with pytest.raises(InvalidInput, match="1,500,000 sats"):
@@ -348,6 +383,123 @@ def test_amounts_of_the_web_ui_and_the_commands_round_trip(net, served):
         return [*pages, *(shell("app", verb, "POOL").stdout for verb in ("show", "history"))]
 
     assert check_round_trip(net, net.labels, show) > 20
+
+
+@pytest.mark.parametrize("kind", ["sim", "net"])
+def test_an_apps_bare_numbers_are_labelled_only_beside_decimals(kind, request):
+    alice = request.getfixturevalue(kind).wallet("alice")
+    alice.issue(1_000, "TIN")
+    for token in ("USD", "TIN"):
+        desk = alice.deploy(Desk, usd=token, gold="GOLD")
+        with pytest.raises(grail.Unsatisfied) as rejected:
+            alice.use(desk.deposit(50))
+        preview = desk.preview(alice, desk.deposit(500))
+        receipt = alice.use(desk.deposit(500))
+        [event] = receipt.events
+        texts = render(desk.state.paid, preview, receipt, desk.history(), desk.history()[-1])
+        texts += [rejected.value.hint, repr(event), repr(pickle.loads(pickle.dumps(event)))]
+        assert {"units" in text for text in texts} == {token == "USD"}
+        assert "units" not in str(rejected.value)
+        assert asdict(event) == {"name": "Paid", "values": {"amount": 500}}
+
+
+def test_forms_and_errors_name_a_token_with_decimals_only_if_it_is_certain(net, served):
+    alice = net.wallet("alice")
+    unnamed = alice.issue(1_000, decimals=2).token
+    desk = alice.deploy(Desk, usd=unnamed, gold="USD", name="DESK")
+    page = served.http.get("../apps/DESK").text
+    assert page.count("such as 100 units") == 1  # `deposit`
+    assert "such as 1.5" not in page
+    form = {"wallet": "alice", "require_units": True, "arguments": {"amount": "100 units"}}
+    assert [*served.post("apps/DESK/preview/deposit", **form)["gets"].values()] == ["-100"]
+    with pytest.raises(grail.Unsatisfied, match="is 50, "):
+        alice.use(desk.merged(9, 50))
+
+
+def test_a_rejection_keeps_its_released_token_without_decimals(net):
+    alice = net.wallet("alice")
+    shop = alice.deploy(Shop, usd="zkBTC", gold="GOLD")
+    with pytest.raises(grail.Unsatisfied, match="10,000,000 GOLD"):
+        alice.use(shop.put_either(False, 10**7))
+
+
+def test_a_fee_beside_as_many_shares_does_not_reject_an_amount(sim):
+    alice = sim.wallet("alice")
+    desk = alice.deploy(Desk, usd="USD", gold="GOLD")
+    with pytest.warns(UserWarning, match="1,000,000"):
+        assert alice.use(desk.buy([("1 USD", 0)])).gets["USD"] == -1_000_300
+
+
+def test_a_minimum_in_whole_tokens_is_rejected_but_a_part_of_the_quote_is_not(sim):
+    alice = sim.wallet("alice")
+    for minimum in (700.5, 700.0, Decimal(700)):
+        with pytest.raises(InvalidInput, match=r"0\.0007"):
+            alice.swap("POOL", "WBTC", 10**6, min_out=minimum)
+        with pytest.raises(InvalidInput, match=r"0\.0007"):
+            alice.remove_liquidity("POOL", 10**7, min_out=(0, minimum))
+    quoted = sim.route("WBTC", "USD", 10**6).taken
+    assert alice.swap("POOL", "WBTC", 10**6, min_out=0.99 * quoted).got == quoted
+    pool = alice.create_pool("USD", 10**8, "GOLD", 10**8)
+    with pytest.warns(UserWarning, match="701"):
+        alice.swap(pool, "USD", 10**6, min_out=700.5)
+
+
+def test_a_decimal_warns_only_for_a_token_with_decimals(sim):
+    alice = sim.wallet("alice")
+    number = Decimal(10**7)
+    for call in (
+        lambda: alice.transfer("USD", number, "bob"),
+        lambda: alice.swap("POOL", "USD", number),
+        lambda: alice.swap("POOL", "WBTC", buy=number),
+        lambda: alice.add_liquidity("POOL", 15_385, number),
+        lambda: alice.use(sim.app("SHOP").tip(number)),
+        lambda: alice.issue(number, decimals=2),
+        lambda: sim.mint("USD", number, alice),
+    ):
+        with pytest.warns(UserWarning, match="Decimal") as caught:
+            call()
+        assert len(caught) == 1
+    alice.transfer("GOLD", number, "bob")
+    assert sim.wallet("bob").balance()["USD"] == sim.wallet("bob").balance()["GOLD"] == 10**7
+
+
+def test_strings_in_a_python_list_warn_as_a_file_does(sim):
+    alice = sim.wallet("alice")
+    for winners in ({"bob": "100"}, [["bob", "100"]], {"bob": Decimal(100)}):
+        with pytest.warns(UserWarning, match=r"0\.0001 USD"):
+            alice.deploy(Drop, usd="USD", winners=winners)
+        alice.deploy(Drop, usd="GOLD", winners=winners)
+        alice.deploy(Drop, usd="USD", winners=grail.Amounts(winners, "units"))
+    desk = alice.deploy(Desk, usd="USD", gold="GOLD")
+    with pytest.warns(UserWarning, match=r"0\.0001 USD"):
+        alice.use(desk.buy([{"amount": "100", "cliff": 0}]))
+
+
+@pytest.mark.usefixtures("net")
+def test_a_list_of_a_command_or_a_program_gets_no_second_note(served):
+    done = shell("app", "use", "SHOP", "put_gold", "5", "-w", "alice")
+    assert (done.returncode, done.stderr.count("has no unit")) == (0, 1)
+    form = {"wallet": "alice", "arguments": {"amounts": ["5"]}}
+    assert "has no unit" not in str(served.post("apps/SHOP/preview/put_gold", **form))
+
+
+def test_float32_amounts_are_rejected(sim):
+    import pandas as pd
+
+    alice = sim.wallet("alice")
+    exact = pd.Series({"bob": 1_234_567.89}, name="amount")
+    rounded = exact.astype("float32")
+    for source in (rounded, rounded.to_frame(), [("bob", rounded["bob"])]):
+        with pytest.raises(InvalidInput, match="float32"):
+            alice.deploy(Drop, usd="USD", winners=grail.Amounts(source, "USD"))
+    drop = alice.deploy(Drop, usd="USD", winners=grail.Amounts(exact.to_frame(), "USD"))
+    assert drop.state.winners["bob"] == 1_234_567_890_000
+
+
+def test_a_name_needs_a_letter_only_with_decimals(sim):
+    with pytest.raises(InvalidInput, match="500"):
+        sim.wallet("alice").issue(100, "500", decimals=2)
+    assert sim.wallet("alice").issue(100, "500").token == sim.token("500")
 
 
 def test_plots_count_whole_tokens(sim):

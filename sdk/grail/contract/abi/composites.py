@@ -51,6 +51,10 @@ class Items:
     rows: tuple[tuple[int, ...], ...]
 
 
+class TextItems(list[Any]):
+    """A list from a command or the JSON API, which check its bare numbers themselves."""
+
+
 @dataclass(frozen=True)
 class ListOf(AbiType):
     """A list of values. With several `types`, each item is a tuple."""
@@ -139,14 +143,14 @@ class ListOf(AbiType):
             )
         items = split_on_commas(text)
         if len(self.types) == 1:
-            return [self._parse_none_cells(item) for item in items]
+            return TextItems(map(self._parse_none_cells, items))
         rows = [tuple(map(str.strip, item.split(":"))) for item in items]
-        return [self._parse_none_cells(row) for row in rows]
+        return TextItems(map(self._parse_none_cells, rows))
 
     def from_json(self, value: object) -> object:
         """Accept a JSON array or a string."""
         if isinstance(value, list):
-            value = [self._parse_none_cells(item) for item in value]
+            value = TextItems(map(self._parse_none_cells, value))
         return super().from_json(value)
 
     def _parse_none_cells(self, item: Any) -> Any:
