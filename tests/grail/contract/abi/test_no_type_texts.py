@@ -15,8 +15,8 @@ PIECES = re.compile(r"(list|Signed)\[")
 NO_TYPES = re.compile(
     r'__(qual)?name__ = |render_select\("token"'
 )  # a class gets its name; a form's label
-# These name Python's classes, not a description's types: in Python's errors, and in annotations.
-OF_PYTHON = {"mistakes.py", "public_names.py", "fees.py"}
+# These name Python's classes, not a description's types: in errors, annotations and app source.
+OF_PYTHON = {"mistakes.py", "public_names.py", "declarations.py", "inequalities.py"}
 SPLITS = {"partition", "rpartition", "split", "startswith", "endswith", "removesuffix"}
 
 

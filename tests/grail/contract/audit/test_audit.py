@@ -518,7 +518,7 @@ def test_the_report_says_how_often_each_action_succeeded() -> None:
     [(put, done, _), (take, taken, refused)] = audit.actions
     assert (put, take) == ("put", "take")
     assert min(done, taken, refused) > 50
-    assert re.search(rf"action +done +refused\n.*\nput +{done:,} ", str(audit))
+    assert re.search(rf"action +accepted +rejected\n.*\nput +{done:,} ", str(audit))
     assert audit.as_dict()["actions"]["take"] == {"done": taken, "refused": refused}
 
 
