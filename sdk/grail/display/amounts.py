@@ -13,7 +13,7 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from fractions import Fraction
-from typing import Literal, Protocol, TypeVar
+from typing import Literal, Protocol, TypeVar, cast
 
 from grail.errors import GrailError, InvalidInput
 from grail.markup import Cell, NumberText
@@ -181,8 +181,19 @@ class DenominatedDict(dict[str, V]):
     denominations = NO_DECIMALS
 
 
+def attach_denominations(
+    amounts: dict[str, V], denominations: Denominations = NO_DECIMALS
+) -> DenominatedDict[V]:
+    """Return amounts for `get_denominations`. Without decimals, they stay a plain dict."""
+    if not denominations.decimals:
+        return cast("DenominatedDict[V]", amounts)
+    denominated = DenominatedDict(amounts)
+    denominated.denominations = denominations
+    return denominated
+
+
 def get_denominations(amounts: HasDenominations) -> Denominations:
-    """Return `amounts.denominations`. Programs and pickles of earlier releases have plain dicts."""
+    """Return `amounts.denominations`. A plain dict has no decimals."""
     return getattr(amounts, "denominations", NO_DECIMALS)
 
 

@@ -13,7 +13,12 @@ from grail.bitcoin import addresses
 from grail.bitcoin.script import Op
 from grail.bitcoin.tx import Tx
 from grail.display import Cell, Html, amount, tag, transfers
-from grail.display.amounts import DenominatedDict, Denominations, get_denominations
+from grail.display.amounts import (
+    DenominatedDict,
+    Denominations,
+    attach_denominations,
+    get_denominations,
+)
 from grail.display.coin_bands import CoinBand, draw_coin_bands
 from grail.display.transfers import CREATED, DESTROYED, MINER, SATS, Transfer
 from grail.draft.draft import CARRIER
@@ -475,7 +480,9 @@ def flow_of(
     signer_names = set[str]()
     if tx.inputs[0].outpoint == COINBASE:
         input_parts = [
-            Part(COINBASE, MINED, sum(output.sats for output in tx.outputs), DenominatedDict())
+            Part(
+                COINBASE, MINED, sum(output.sats for output in tx.outputs), attach_denominations({})
+            )
         ]
     else:
         parents = [ledger.ever_seen(txin.outpoint.txid) for txin in tx.inputs]
@@ -504,7 +511,7 @@ def flow_of(
         _read_unchecked_charms(tx) if verdict is None else dict(enumerate(verdict.charms))
     )
     output_parts = [
-        Part(outpoint, NOBODY, output.sats, DenominatedDict())
+        Part(outpoint, NOBODY, output.sats, attach_denominations({}))
         if output.script[:1] == bytes([Op.RETURN])
         else outputs.part(outpoint, output, output_charms.get(outpoint.vout) or {})
         for outpoint, output in (
@@ -581,9 +588,8 @@ def named(charms: Mapping[App, Data], labels: Labels) -> DenominatedDict[int | N
             holdings[labels.show(app)] = data
         else:
             holdings[f"state of {labels.show(app.contract.token)}"] = None
-    ordered = DenominatedDict(sorted(holdings.items(), key=lambda item: (item[1] is None, item[0])))
-    ordered.denominations = labels.denominations.select(holdings)
-    return ordered
+    ordered = dict(sorted(holdings.items(), key=lambda item: (item[1] is None, item[0])))
+    return attach_denominations(ordered, labels.denominations.select(holdings))
 
 
 def format_charms(charms: DenominatedDict[int | None]) -> list[str]:

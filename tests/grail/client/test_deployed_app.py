@@ -377,7 +377,7 @@ def test_a_preview_shows_a_coin_that_ends(w: SimpleNamespace, jars: Any) -> None
     seen = jars.preview(w.bob, jars.tidy, 1)
     assert (seen.gets, seen.coins) == ({}, [])
     assert [coin.holds for coin in seen.ended] == [{"USD": 1_000}]
-    assert "closed: owner bob, until" in str(seen)
+    assert "ends: owner bob, until" in str(seen)
 
 
 def test_a_preview_holds_when_only_time_and_others_went_on(w: SimpleNamespace, jars: Any) -> None:
