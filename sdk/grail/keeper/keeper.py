@@ -275,7 +275,7 @@ class Keeper(StaysHere, Renderable):
             if self._outage and (self._log or not previous_outage):
                 self._log_line(f"waiting: {self._outage}", urgent=True)
             elif previous_outage and not self._outage:
-                self._log_line("the network is reachable again")
+                self._log_line("the network answers again")
             return outcome == "done" and not self._outage
         finally:
             self._in_round.release()
