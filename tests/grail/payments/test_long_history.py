@@ -43,10 +43,10 @@ class Till(PooledApp):
 @pytest.fixture(scope="module")
 def made() -> Iterator[SimpleNamespace]:
     """A till whose coins went through many hands before they came into it."""
-    few = partial(Configuration, max_ancestors=MOST, max_unconfirmed=MOST)
+    few = partial(Configuration, max_ancestors=MOST)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(founding, "Configuration", few)
-        with grail.local(proofs=False) as net:
+        with grail.local(proofs=False, max_unconfirmed=MOST) as net:
             alice, bob = net.wallet("alice"), net.wallet("bob")
             coin, _ = alice.issue(1_000, "COIN").token, bob.issue(1_000, "NOTE")
             for _ in range(HANDS):
