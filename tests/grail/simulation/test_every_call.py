@@ -45,6 +45,7 @@ CALLS = [
     "wallet.transfer('GOLD', 5, bob); wallet.transfer('GOLD', 10**9, bob); wallet.transfer('GOLD', 5)",
     "wallet.transfer('GOLD', 0, bob); wallet.transfer('GOLD', 5, bob, fast=True)",
     "wallet.issue(500, 'TIN'); wallet.issue(7); wallet.issue(0); wallet.issue(5, 'M')",
+    "wallet.issue(500, 'TIN', decimals=2); net.decimals('TIN'); net.parse_units('1.5 TIN'); net.parse_units('1.5'); net.format_units(150, 'TIN')",
     "wallet.keep().stop(); len(app.history(1)); len(app.history(since=app.history()))",
     "wallet.retry(); wallet.give_up(); wallet.move(); wallet.earlier('payment'); wallet.merge('USD')",
     "wallet.pay(900, bob, once='k'); wallet.earlier('payment', once='k'); wallet.earlier('payment', once='j')",
@@ -103,6 +104,12 @@ ARGUMENTS = {
     "deposit.check_network": None,
     "history.plot": None,
     "Prices.plot": None,
+    "Denominations.of": ("USD",),
+    "Denominations.of_pair": ("USD", "EUR"),
+    "Denominations.select": None,  # its result has this method again
+    "Denomination.format_number": (1_500,),
+    "Denomination.parse_number": ("15",),
+    "PriceScale.convert": (1.5,),
 }
 """The arguments of the results' methods. None leaves out a picture or a table of compared values."""
 
