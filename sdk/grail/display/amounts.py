@@ -22,6 +22,8 @@ V = TypeVar("V")
 
 UNITS_NOTE = "amounts without a token's name are in the smallest units"
 
+_HAS_UNITS_HINT = "_has_units_hint"
+
 _AMOUNT = re.compile(
     r"(?P<number>-?\.?[0-9][0-9,.]{0,79})\s+(?:(?P<raw>units?|sats?)\s+of\s+)?"
     r"(?P<unit>(?=\S*[A-Za-z])[A-Za-z0-9._@/-]{1,131})"
@@ -123,9 +125,21 @@ def short_unit(token: Denomination) -> str:
 
 def add_units_hint(error: GrailError) -> None:
     """Say what the numbers of an app's rejection count. Programs may match its message."""
-    if UNITS_NOTE not in error.hint:
-        advice = error.hint or "check the call's arguments and the app's state"
-        error.hint = f"{advice} ({UNITS_NOTE})"
+    if not has_units_hint(error):  # a rejection passes through each app that led to the call
+        vars(error)[_HAS_UNITS_HINT] = True
+        error.hint = append_units_note(
+            error.hint or "check the call's arguments and the app's state"
+        )
+
+
+def has_units_hint(error: GrailError) -> bool:
+    """Whether `add_units_hint` has seen this error."""
+    return _HAS_UNITS_HINT in vars(error)
+
+
+def append_units_note(advice: str) -> str:
+    """Return a hint that also says what plain numbers count."""
+    return f"{advice} ({UNITS_NOTE})"
 
 
 def amount_cell(units: int, token: Denomination) -> Cell:

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.tracing.rule_lines import find_failed_line
 from grail.display import amount
-from grail.display.amounts import UNITS_NOTE, add_units_hint
+from grail.display.amounts import append_units_note, has_units_hint
 from grail.errors import GrailError, RefusalKind, Unsatisfied
 from grail.page.names import abbreviate_token
 from grail.web.api import SOURCE_ATTRIBUTE
@@ -27,10 +27,9 @@ def explain_rejections(app: AsyncDeployedApp) -> Iterator[None]:
                 app.session.store, app.description, rejection
             )
             if rejection.kind is RefusalKind.UNDERFLOW:
-                has_units_hint = UNITS_NOTE in rejection.hint
                 _reword_underflow(app, exc, rejection)
-                if has_units_hint:
-                    add_units_hint(exc)
+                if has_units_hint(rejection):
+                    exc.hint = append_units_note(exc.hint)
         raise
 
 
