@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 import signal
+from dataclasses import replace
 
 import pytest
-from money_campaign import Patience, campaign, play
+from money_campaign import RIVAL, Patience, blocks_ask, campaign, gate, play
 
 from grail.payments import coin_selection
 
@@ -37,3 +38,24 @@ def test_S18_a_key_pays_twice_only_if_the_wallet_ignores_earlier_attempts(
     assert played.found.stats["brought back"] == 2
     twice = [text for text in played.found.wrong if text.startswith("the key")]
     assert twice == [f"the key {careless.key!r} paid 2 times"]
+
+
+def test_a_displaced_swap_is_repeated_although_its_user_has_spent_its_coin_since() -> None:
+    with campaign(seed=1) as played:
+        net = played.net
+        parent = net.existing("ann").swap(played.pool, net.zkbtc, 5_000)
+        wish = replace(played.wish("swap", keyed=True), user="ben")
+        assert played.ask(wish, well=True)
+        [(_, receipt)] = played.told
+        with gate() as node:
+            node.refused |= {parent.txid, receipt.txid}
+            blocks_ask(net, 0.0)
+            net.mine()
+            net.existing(RIVAL).swap(played.pool, net.zkbtc, 7_000)
+            played.note(None, net.existing("ben").transfer(net.zkbtc, 900_000, "cat"))
+            net.mine()
+        # Both conflicts are in one block, and the status names only the one at ben's coin.
+        assert net.fate(receipt).by == played.told[-1][1].txid
+        played.settle([])
+    assert not played.found.wrong
+    assert played.found.stats["displaced while dropped"] == 1
