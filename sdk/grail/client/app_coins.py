@@ -10,13 +10,23 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import chain
 from typing import Any, Literal, Protocol, cast
 
 from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
 from grail.client.apps import owners
 from grail.client.apps.result_types import find_result_type
-from grail.client.maps.views import MapView, Read, Record, SetView, plain, published, told
+from grail.client.maps.views import (
+    MapView,
+    Read,
+    Record,
+    SetView,
+    has_map_decimals,
+    plain,
+    published,
+    told,
+)
 from grail.client.record_frames import build_field_columns
 from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import OWNER, U64
@@ -36,6 +46,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, script_fe
 from grail.types import OutPoint, TxOut
 from grail.wallet.coins import Coin
+from grail.wallet.named_tokens import has_token_with_decimals
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 from grail.wallet.payee import scripts
 
@@ -145,8 +156,15 @@ class CoinView(Renderable):
 def format_units_note(*coins: CoinView) -> str:
     """Say what bare numbers count, if these coins hold or name a token with decimals."""
     for coin in coins:
-        names = [*coin.holds, *(str(v) for v in coin.fields.values() if isinstance(v, str))]
-        if get_denominations(coin.holds).select(names).decimals:
+        tokens = get_denominations(coin.holds)
+        if not tokens.decimals:
+            continue
+        values = list(coin.fields.values())
+        if (
+            tokens.select(coin.holds).decimals
+            or has_token_with_decimals(values, tokens)
+            or any(map(has_map_decimals, values))
+        ):
             return "amounts in fields, maps and events are in the smallest units"
     return ""
 
@@ -242,7 +260,7 @@ class CoinViews:
                 self.part,
                 read,
                 self.classes,
-                has_decimals=self._app.has_decimals,
+                has_decimals=self.has_decimals,
             )
             for tree in app.trees_at(app.pool)
         }
@@ -255,13 +273,20 @@ class CoinViews:
             if isinstance(of, Outcome)
             else of.charms[self._app.contract.nft]
         )
+        coin_fields: Iterable[int] = ()
+        if isinstance(of, Outcome):
+            coin_fields = (of.value(terms) for coin in of.way.coins for terms in coin.fields)
         return published(
             self._app.description.journal,
             state,
             self.part,
             self.classes,
-            has_decimals=self._app.has_decimals,
+            has_decimals=lambda tokens: self.has_decimals(chain(tokens, coin_fields)),
         )
+
+    def has_decimals(self, numbers: Iterable[int]) -> bool:
+        """See `DecimalsTest`."""
+        return self._app.has_decimals or self._app.has_decimals_among(numbers)
 
     def part(self, column: Column, number: int) -> Any:
         """Decode one column of a key, a value or an event, like a field of the same type."""

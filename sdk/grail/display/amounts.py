@@ -124,7 +124,7 @@ def short_unit(token: Denomination) -> str:
 
 
 def add_units_hint(error: GrailError) -> None:
-    """Say what the numbers of an app's rejection count. Programs may match its message."""
+    """Say what the bare numbers of an error count. Programs may match its message."""
     if not has_units_hint(error):  # a rejection passes through each app that led to the call
         vars(error)[_HAS_UNITS_HINT] = True
         error.hint = append_units_note(
@@ -139,7 +139,13 @@ def has_units_hint(error: GrailError) -> bool:
 
 def append_units_note(advice: str) -> str:
     """Return a hint that also says what plain numbers count."""
-    return f"{advice} ({UNITS_NOTE})"
+    # A clause of its own, because the JSON API drops each clause that has Python in it.
+    return f"{advice}; {UNITS_NOTE}"
+
+
+def replace_hint(error: GrailError, advice: str) -> None:
+    """Give an error other advice, and keep its note on units."""
+    error.hint = append_units_note(advice) if has_units_hint(error) else advice
 
 
 def amount_cell(units: int, token: Denomination) -> Cell:

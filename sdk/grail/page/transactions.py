@@ -6,9 +6,11 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequenc
 
 from grail.bitcoin.tx import Tx
 from grail.client.apps.past_calls import find_callers
+from grail.client.maps.views import has_result_decimals
 from grail.client.tracing.from_chain import list_actions_in_tx
 from grail.contract.call import DEPLOY
 from grail.display import Html, amount, html_table, tag
+from grail.display.amounts import UNITS_NOTE
 from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
@@ -176,6 +178,8 @@ async def _render_effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
         if effects := await read_action_effects(session, contract, tx):
             rows = formatting.format_change_rows(effects.before, effects.after, effects.published)
             if rows := rows + formatting.format_event_rows(effects.published):
+                if has_result_decimals(effects.published):
+                    rows.append(("units", UNITS_NOTE))
                 title = f"What {action} did in {abbreviate_id(format_app_name(session, contract))}"
                 yield section(f"effects-{index}", facts(*rows), title=title)
 

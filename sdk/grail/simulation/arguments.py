@@ -66,7 +66,7 @@ def _list_amount_tokens(world: World, app: Deployed, numbers: Iterable[int]) -> 
     for state in states:
         for number in world.tokens.intersection((*state.tokens, *state.pool.fields)) - candidates:
             candidates.add(number)
-            if peer := world.apps.get(tokens[number].identity):
+            if peer := world.apps.get(get_key(tokens[number])):
                 states.append(peer)
     return sorted(tokens[number] for number in candidates & world.tokens)
 

@@ -169,6 +169,7 @@ class LoggedRows:
     def __getitem__(self, index: int, /) -> AppEvent:
         row = read_logged_call(self._state, index)
         views = self._views
+        has_decimals = views.has_call_decimals(row.writes, row.events)
         return SimulatedEvent(
             height=row.height + 1,
             action=row.action,
@@ -177,7 +178,8 @@ class LoggedRows:
             gets=views.units(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
             _entry_labels=views.label_writes(row.writes),
-            events=views.events(row.events),
+            events=views.events(row.events, has_decimals=has_decimals),
+            _has_decimals=has_decimals,
         )
 
     def columns(self) -> Columns:

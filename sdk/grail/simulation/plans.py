@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from grail.contract.abi.composites import Items
 from grail.contract.abi.types import Leaf
 from grail.contract.any_token.amounts import insert_before_sats
 from grail.contract.call import DEPLOY, STATE
@@ -42,6 +43,7 @@ from grail.simulation.other_apps import (
 )
 from grail.simulation.world import SATS_NUMBER, AppState, Order, Position, World
 from grail.types import OutPoint
+from grail.wallet.named_tokens import iter_entry_tokens
 
 Payment = tuple[int, Sequence[int]]
 """An owner, and what he gets in the order of `Plan.tokens`, without the sats that carry it."""
@@ -116,7 +118,7 @@ class Plan:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
             error = rejection.error()
             error.call.app = world, state
-            if world.has_decimals(state):
+            if world.has_decimals_among(self._iter_rejected_inputs(rejection)):
                 add_units_hint(error)
             if not show_prints and name != STATE:
                 with suppress(Unsatisfied):
@@ -139,6 +141,24 @@ class Plan:
             for plan in (self, *self.called):
                 moves += [(token, units) for _, token, units in plan.payments()]
             arguments.check_moves(world, moves)
+
+    def _iter_rejected_inputs(self, rejection: Refusal) -> Iterator[int]:
+        """Yield the stored numbers that may name the tokens of a rejected call."""
+        yield from self.state.pool.fields
+        for argument in self.arguments:
+            if isinstance(argument, int):
+                yield argument
+            elif isinstance(argument, Items):
+                yield from (number for row in argument.rows for number in row)
+        if (tx := rejection.call) is None:
+            return
+        for declared_map, entries in zip(self.state.app.plain.maps, tx.maps, strict=False):
+            yield from iter_entry_tokens(declared_map.shape, get_map_reads(entries).items())
+        runs = [tx]
+        for run in runs:  # the rule may be a callee's
+            runs.extend(inner for _, inner in run.inner if inner and inner not in runs)
+            for coin in run.before:
+                yield from coin.fields
 
     def show(self) -> None:
         """Run the call again with its prints and breakpoints, if it has any."""

@@ -228,9 +228,15 @@ class _Result(Simulated, ActionResult):
         return _build_coin_changes(self.plan).format_fields()
 
     @cached_property
+    def _has_decimals(self) -> bool:
+        if "plan" not in vars(self):  # the pickle of an earlier release
+            return False
+        return _has_plan_decimals(self.plan)
+
+    @cached_property
     def events(self) -> Sequence[Event]:
         """The events, in order."""
-        return self._views.events(self.plan.tx.events)
+        return self._views.events(self.plan.tx.events, has_decimals=self._has_decimals)
 
     @cached_property
     def returned(self) -> Any:
@@ -379,12 +385,20 @@ def _build_coin_changes(plan: Plan) -> CoinChanges:
     return CoinChanges([*map(view, before)], [*map(view, plan.tx.after)])
 
 
+def _has_plan_decimals(plan: Plan) -> bool:
+    tx = plan.tx
+    writes = list(map(get_map_writes, tx.maps))
+    return Views(plan.world, plan.state).has_call_decimals(writes, tx.events, tx.after)
+
+
 def _describe_callee(plan: Plan) -> CalledApp:
     views = Views(plan.world, plan.state)
     tx = plan.tx
+    has_decimals = _has_plan_decimals(plan)
     published = {
         "wrote": views.wrote([*map(get_map_writes, tx.maps)]),
-        "events": views.events(tx.events),
+        "events": views.events(tx.events, has_decimals=has_decimals),
+        "_has_decimals": has_decimals,
         "_entry_labels": views.label_writes(list(map(get_map_writes, tx.maps))),
     }
     return CalledApp.of(plan.state.app.contract, plan.name, _build_coin_changes(plan), published)

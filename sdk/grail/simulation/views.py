@@ -27,6 +27,7 @@ from grail.simulation.arguments import SimulatedReader
 from grail.simulation.other_apps import build_call_context
 from grail.simulation.world import AppState, Order, Position, World
 from grail.types import OutPoint
+from grail.wallet.named_tokens import iter_entry_tokens, iter_row_tokens
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 
 Writes = Sequence[Content]
@@ -175,7 +176,7 @@ class Views:
                 self.part,
                 read_key_part,
                 self.classes,
-                has_decimals=self._world.has_decimals(self._state),
+                has_decimals=self.has_decimals,
             )
             for declared_map, entries in zip(self._plain.maps, maps, strict=True)
         }
@@ -241,13 +242,35 @@ class Views:
             for key, numbers in map_writes.items()
         ]
 
-    def events(self, events: Iterable[tuple[EventShape, Numbers]]) -> tuple[Event, ...]:
+    def has_decimals(self, numbers: Iterable[int]) -> bool:
+        """See `DecimalsTest`."""
+        return self._world.has_decimals(self._state) or self._world.has_decimals_among(numbers)
+
+    def has_call_decimals(
+        self,
+        writes: Writes,
+        events: Iterable[tuple[EventShape, Numbers]],
+        coins: Iterable[Coin] = (),
+    ) -> bool:
+        """Whether the app, or a call's writes, events or coins, name a token with decimals."""
+        if not self._world.labels.decimals:
+            return False
+        numbers = [number for coin in coins for number in coin.fields]
+        for declared_map, entries in zip(self._plain.maps, writes, strict=True):
+            numbers += iter_entry_tokens(declared_map.shape, entries.items())
+        for shape, row in events:
+            numbers += iter_row_tokens(shape.columns, [row])
+        return self.has_decimals(numbers)
+
+    def events(
+        self, events: Iterable[tuple[EventShape, Numbers]], *, has_decimals: bool = False
+    ) -> tuple[Event, ...]:
         """Return the events of a call."""
         return tuple(
             Event(  # type: ignore[call-arg]  # mypy misses the InitVar
                 shape.name,
                 {c.name: self.part(c, n) for c, n in zip(shape.columns, row, strict=True)},
-                _has_decimals=self._world.has_decimals(self._state),
+                _has_decimals=has_decimals,
             )
             for shape, row in events
         )

@@ -6,7 +6,7 @@ An owner or a token is its number in a circuit. Sats have the number `SATS_NUMBE
 from __future__ import annotations
 
 import secrets
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
 from typing import Any, NamedTuple, Protocol, Self
@@ -408,10 +408,14 @@ class World:
 
     def has_decimals(self, state: AppState) -> bool:
         """Whether an app's main UTXO names a token with decimals."""
+        return self.has_decimals_among((*state.tokens, *state.pool.fields))
+
+    def has_decimals_among(self, numbers: Iterable[int]) -> bool:
+        """Whether one of these stored numbers is a token with decimals."""
         decimals = self.labels.decimals
         if not decimals:
             return False
-        tokens = map(self.directory.tokens.get, (*state.tokens, *state.pool.fields))
+        tokens = map(self.directory.tokens.get, numbers)
         return any(token in decimals for token in tokens)
 
     def app_name(self, app: Deployed) -> str:

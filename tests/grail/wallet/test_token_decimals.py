@@ -496,6 +496,15 @@ def test_float32_amounts_are_rejected(sim):
     assert drop.state.winners["bob"] == 1_234_567_890_000
 
 
+def test_an_apps_map_is_not_scaled_a_second_time(sim):
+    alice = sim.wallet("alice")
+    winners = alice.deploy(Drop, usd="USD", winners={"bob": 5}).state.winners
+    with pytest.raises(InvalidInput):
+        alice.deploy(Drop, usd="USD", winners=grail.Amounts(winners, "USD"))
+    for source, units in (winners, 5), (grail.Amounts(dict(winners), "USD"), 5 * 10**6):
+        assert alice.deploy(Drop, usd="USD", winners=source).state.winners["bob"] == units
+
+
 def test_a_name_needs_a_letter_only_with_decimals(sim):
     with pytest.raises(InvalidInput, match="500"):
         sim.wallet("alice").issue(100, "500", decimals=2)

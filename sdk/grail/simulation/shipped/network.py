@@ -9,11 +9,10 @@ from typing import Any
 from grail.client.exchanges.prices import Prices, read_last_count
 from grail.client.rosters import Reserves
 from grail.client.together.routes import (
-    ROUTE_EXAMPLE,
     Route,
     find_best_route,
     read_pools,
-    read_size,
+    read_route_size,
 )
 from grail.display.user_input import whole
 from grail.draft.app_call import NO_COIN
@@ -81,7 +80,7 @@ class MarketViews:
         world = self.world
         labels = self.world.labels
         ends = (labels.token(give), labels.token(take))
-        size = read_size(amount, buy, ROUTE_EXAMPLE)
+        size = read_route_size(labels, ends, amount, buy)
         if among is None:
             return find_best_route([*exchanges.iter_markets(world)], labels, ends, size)
         states = [
