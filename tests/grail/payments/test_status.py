@@ -7,8 +7,11 @@ from random import Random
 from types import SimpleNamespace
 
 from grail.bitcoin.tx import Tx, TxIn
+from grail.payments.outbox import Outbox
 from grail.payments.records import Outgoing, Sent, request_of
-from grail.payments.status import conflict_set, status
+from grail.payments.sent_records import SentRecords
+from grail.payments.status import conflict_set, same_payment, status
+from grail.storage.store import MemoryStore
 from grail.types import OutPoint, Txid, TxOut
 
 FUNDING = Tx(2, (TxIn(OutPoint(Txid(bytes(32)), 0)),), (TxOut(1_000, b"\x51"),) * 5)
@@ -85,3 +88,40 @@ def test_S18_a_coin_of_the_conflict_set_excludes_the_earlier_transaction() -> No
                     indirect += coin not in inputs(earlier)
             assert conflicts.outpoints >= inputs(earlier)
     assert indirect > 100
+
+
+def test_the_versions_of_a_payment_follow_saved_and_deleted_records() -> None:
+    txs = [spending(outputs(FUNDING)[:1], number) for number in range(10)]
+    for seed in range(30):
+        chance, sent = Random(seed), SentRecords({})
+        for _ in range(20):
+            tx, deleted, *earlier = chance.sample(txs, chance.randint(2, 5))
+            replaces = {each.txid: chance.random() < 0.6 for each in earlier}
+            sent[tx.txid] = Sent("payment", tx, 1, 100, replaces=replaces)
+            sent.pop(deleted.txid, None)
+            links = [{new, old} for new in sent for old, same in sent[new].replaces.items() if same]
+            expected = {txs[0].txid}
+            for _ in txs:
+                expected.update(*[link for link in links if link & expected])
+            assert same_payment([txs[0].txid], sent) == expected, seed
+
+
+def test_the_status_of_a_lost_attempt_reads_no_record_of_another_payment() -> None:
+    reads = []
+
+    class WatchedSent(Sent):
+        def __getattribute__(self, name):
+            reads.append(name)
+            return super().__getattribute__(name)
+
+    outbox = Outbox(MemoryStore())
+    lost, rival = (spending(outputs(FUNDING)[:1], number) for number in range(2))
+    old, new = (spending(outputs(FUNDING)[1:2], number) for number in range(2))
+    outbox.save(WatchedSent("payment", new, 1, 100, replaces={old.txid: True}))
+    outbox.read()
+    mempool = Mempool({tx.txid: tx for tx in (FUNDING, rival, new)})
+    reads.clear()
+    assert outbox.status(Outgoing("payment", request_of(lost), 1), mempool).by == rival.txid
+    assert reads == []
+    assert outbox.status(old.txid, mempool).by == new.txid
+    assert reads
