@@ -76,7 +76,9 @@ def _iter_members(holder: Any, names: set[str]) -> Iterator[Any]:
     for base in filter(_is_user_class, getmro(holder)):
         is_replaced = get_original_class(holder) is not holder and base is not holder
         for name, member in vars(base).items():
-            is_operator = name.startswith("__") and source.unwrap_function(member)
+            # Python 3.14 keeps a class's annotations in a function, which no operator calls.
+            is_special = name.startswith("__") and name not in ("__annotate__", "__annotate_func__")
+            is_operator = is_special and source.unwrap_function(member)
             is_used = name in names or (is_operator and is_user_function(is_operator))
             if is_used and not (is_replaced and name in vars(holder)):
                 yield member
