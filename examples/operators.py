@@ -98,9 +98,8 @@ def story(devnet: Devnet, net: Connection) -> bool:
 
     with step(f"a new operator takes the place of {LIAR}, and gets its share of the key"):
         changed = devnet.change_roster(remove=[LIAR], add=1, progress=lambda _: None)
-    rows = changed.lines
-    console.print(f"\n{text_table(['', 'before', 'after'], rows)}\n", markup=False)
-    console.print(f"{changed.title}; difference {changed.difference} sat")
+    console.print(f"\n{changed}\n", markup=False)
+    console.print(f"difference {changed.difference} sat")
     return (
         signers >= devnet.configuration.quorum
         and turned.rule == "PcrUnaccepted"

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
+from typing import Any
 
 import anyio
 
-from grail.display import Cell, Table
+from grail.display import Cell, Table, frame
 from grail.errors import GrailError, Unavailable
 from grail.node.node import Node
 from grail.node.own_node import is_on_own_node
@@ -170,7 +171,15 @@ class Status(Table):
     def _head(self) -> Sequence[str]:
         return ("name", "rank", "height", "epoch", "zone", "enclave", "host", "address")
 
+    def to_frame(self) -> Any:
+        """A pandas DataFrame with a row for the node, and for each replica of an operator."""
+        # Programs may select rows by this value, so it cannot follow the display's wording.
+        return frame(self._head(), self._list_rows("stands by"))
+
     def _rows(self) -> Sequence[Sequence[Cell]]:
+        return self._list_rows("standby")
+
+    def _list_rows(self, standby_label: str) -> Sequence[Sequence[Cell]]:
         node = self.node
         return [
             (
@@ -183,11 +192,15 @@ class Status(Table):
                 "",
                 _strip_url_scheme(node.url),
             ),
-            *(row for operator in self.operators for row in _build_operator_rows(operator)),
+            *(
+                row
+                for operator in self.operators
+                for row in _build_operator_rows(operator, standby_label)
+            ),
         ]
 
 
-def _build_operator_rows(operator: OperatorStatus) -> list[Sequence[Cell]]:
+def _build_operator_rows(operator: OperatorStatus, standby_label: str) -> list[Sequence[Cell]]:
     active_row = (
         operator.name,
         operator.rank,
@@ -207,7 +220,7 @@ def _build_operator_rows(operator: OperatorStatus) -> list[Sequence[Cell]]:
             standby.zone,
             str(standby.enclave),
             str(standby.host),
-            "standby" if standby.state is ReplicaState.STANDBY else str(standby.state),
+            standby_label if standby.state is ReplicaState.STANDBY else str(standby.state),
         )
         for standby in operator.standbys
     )

@@ -445,7 +445,8 @@ class Keeper(StaysHere, Renderable):
     @property
     def handlers(self) -> Listed[Handler]:
         """The handlers in their order, each with its `name`, `calls`, `sent` and `errors`."""
-        return Listed("handlers", self._head(), _format_handler_row, self._handlers)
+        head = "handler", "runs on", "calls", "transactions", "errors"  # also a frame's columns
+        return Listed("handlers", head, _format_handler_row, self._handlers)
 
     @property
     def errors(self) -> Listed[Failure]:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from itertools import combinations
 
 from grail.display import Html, page, picture, tag
-from grail.views.roster_view import Member, RosterView, Standing, said_of, standing
+from grail.views.roster_view import Member, RosterView, Standing, format_standing, said_of, standing
 
 WIDTH = 640
 HEIGHT = 440
@@ -107,7 +107,9 @@ def _draw_member(member: Member, x: float, y: float) -> list[Html]:
     text_x = WIDTH / 2 + (x - WIDTH / 2) * label_scale
     text_y = HEIGHT / 2 + (y - HEIGHT / 2) * label_scale
     anchor = "middle" if abs(x - WIDTH / 2) < 20 else "start" if x > WIDTH / 2 else "end"
-    status_lines = [] if standing(member) is Standing.IN_STEP else [str(standing(member))]
+    status_lines = (
+        [] if standing(member) is Standing.IN_STEP else [format_standing(standing(member))]
+    )
     lines = [member.name, member.seat.zone, *status_lines]
     # Labels of upper members stand above their discs, labels of lower members below them.
     elevation = (HEIGHT / 2 - y) / RADIUS

@@ -30,6 +30,11 @@ class Till(grail.PooledApp):
         self.limit -= amount
         self.tabs[tx.sender] = self.limit
 
+    @action
+    def raise_limit(self, tx, amount: U64):
+        tx.require(amount > 0, "no change")
+        self.limit += amount
+
 
 class Front(grail.PooledApp):
     till: Till
@@ -161,6 +166,13 @@ def test_a_rejected_deploy_has_the_note(net, token, notes):
 def test_a_rejected_quote_has_one_note(net, token, notes):
     error = catch(InvalidInput, net.pool(f"{token}PEG").quote, token, 10**7)
     assert count_notes(error.hint) == {notes}
+
+
+@each_token
+def test_changed_fields_have_one_note(net, token, notes):
+    alice, till = net.wallet("alice"), net.app(f"{token}TILL")
+    previews = [till.preview(alice, call) for call in (till.raise_limit(5), till.charge(5))]
+    assert count_notes(*render(*previews)) == {notes}
 
 
 @each_token

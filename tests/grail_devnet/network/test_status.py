@@ -78,6 +78,7 @@ def test_only_a_running_machine_stands_by(tmp_path, spare, expected):
         operator = create_cluster(tmp_path, f"http://127.0.0.1:{port}")
         status = anyio.run(fetch_status, operator)
     assert ("standby" in str(status)) == (expected == "standby")
+    assert ("stands by" in list(status.to_frame()["address"])) == (expected == "standby")
     assert status.to_json()["operators"][0]["standbys"][0]["state"] == expected
     replicas = read_replicas([operator], processes)["operator-01"]
     assert [replica.state for replica in replicas] == ["active", expected]
