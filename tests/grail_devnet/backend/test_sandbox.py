@@ -227,14 +227,13 @@ def test_D18_kill_9_of_bubblewrap_ends_its_child(image: Image, run_folder: Path)
 def test_a_confined_command_that_fails_is_known_by_its_monitor(run_folder: Path) -> None:
     backend = ProcessBackend(run_folder.parent)
     try:
-        command = FOUND.confined(
-            ["/image/nothing"], {}, readable={Path("/nonexistent"): "/x"}, writable={}
-        )
+        missing = run_folder / "missing"
+        command = FOUND.confined(["/image/nothing"], {}, readable={missing: "/x"}, writable={})
         backend.start("a", {"a": command})
         (process,) = backend.processes()
         assert backend._children["a/a"].wait(5) != 0
         assert not process.alive
-        assert "/nonexistent" in backend.logs("a")
+        assert str(missing) in backend.logs("a")
     finally:
         backend.stop()
         backend.close()
