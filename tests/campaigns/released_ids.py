@@ -207,7 +207,7 @@ def run_short_audit(app: type) -> None:
         patch.multiple(mutants, REPLAYED=2, FOLLOW_UP_GAMES=2, VARIATIONS=2),
         patch.multiple(report, SEEDS=1),
     ):
-        app.audit(progress=False)
+        report.audit(app, progress=False)  # a field may be named `audit`
 
 
 @dataclass

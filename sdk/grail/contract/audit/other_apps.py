@@ -100,7 +100,9 @@ class ChainOfApps(AuditChain):
     def _create_field_chains(self, field: str, numbers: Iterator[int]) -> list[AuditChain]:
         """Return the chains of a field's app: one for each order of its tokens."""
         app = get_app_fields(self.app)[field]
-        own_tokens = {token.name: token for token in self.tokens}
+        # If this app is itself in a field, its tokens have the names that the outer app gave them.
+        own_names = [name for name, type_ in fields_of(self.app).items() if type_ is Token]
+        own_tokens = dict(zip([*own_names, *OTHER_TOKENS], self.tokens, strict=False))
         names = [name for name, type_ in fields_of(app).items() if type_ is Token]
         shared_tokens = {
             name: token

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
 from grail.contract.audit import collecting, losses, thief
@@ -38,10 +39,24 @@ def describe_gaps(search: Search, *, has_tested_rules: bool) -> Iterator[str]:
     if overridden := [name for name in _list_applicable_checks(search.chain) if name in own]:
         yield f"built-in invariants that the class overrides: {', '.join(overridden)}"
     yield from (each.description for each in EXEMPTIONS if each in search.checker.used_exemptions)
+    if repeated := _list_repeated_classes(search.chain):
+        yield f"deployments in which several fields name the same app: {', '.join(repeated)}"
     if search.deploy.values:
         yield f"calls after a deployment with other values for {', '.join(search.deploy.values)}"
     if not has_tested_rules:
         yield "whether an invariant covers each rule"
+
+
+def _list_repeated_classes(chain: AuditChain) -> list[str]:
+    """Name the classes that the audit deploys once for each of several fields."""
+    counts = Counter(other.app for other in _iter_other_chains(chain))
+    return [app.__name__ for app, count in counts.items() if count > 1]
+
+
+def _iter_other_chains(chain: AuditChain) -> Iterator[AuditChain]:
+    for other, *_ in chain.others.values():
+        yield other
+        yield from _iter_other_chains(other)
 
 
 def _list_own_invariants(chain: AuditChain) -> list[str]:

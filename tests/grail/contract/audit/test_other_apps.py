@@ -203,3 +203,44 @@ class Till(PooledApp):
 
 def test_payments_wait_for_an_app_that_collects():
     assert Till.audit(progress=False).promise == "owners_keep_the_pool"
+
+
+class Meter(PooledApp):
+    gold: Token
+    is_on: bool = False
+
+    @action
+    def switch_on(self, tx: Call):
+        self.is_on = True
+
+
+class Relay(PooledApp):
+    gold: Token
+    meter: Meter
+
+    @action
+    def forward(self, tx: Call) -> bool:
+        return self.meter.is_on
+
+
+class Panel(PooledApp):
+    usd: Token
+    relay: Relay
+    meter: Meter
+    has_seen: bool = False
+
+    @action
+    def look(self, tx: Call):
+        self.has_seen = tx.call(self.relay.forward())
+
+    @invariant
+    def meter_stays_off(self, step):
+        """The meter stays off."""
+        return not self.has_seen
+
+
+def test_the_audit_reaches_the_app_of_a_callees_field():
+    audit = Panel.audit(quick=True, progress=False)
+    assert audit.broken == "The meter stays off"
+    assert "relay.meter.switch_on(" in audit.story[1]
+    assert any(gap.endswith(": Meter") for gap in audit.not_checked)
