@@ -52,7 +52,11 @@ def limit_work(app: type[Pooled], budget: int, *, counts_steps: bool = True) -> 
         charge_work(_measure_work(circuit) - work_by_circuit.get(circuit, 0))
         work_by_circuit[circuit] = _measure_work(circuit)
 
-    def count_step(*_: object) -> Any:
+    def count_step(frame: FrameType, event: str, argument: Any) -> Any:
+        if event == "exception" and argument[0] is GeneratorExit:
+            # Python would print an error of a generator that it discards, and then ignore it.
+            frame.f_trace = None
+            return None
         charge_work(1)
         return count_step
 
