@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import inspect
+from functools import partial
 from typing import Annotated
 
 import typer
@@ -52,10 +54,16 @@ def audit(
     rules, then with one rule removed at a time. No network is needed. Exit code 1: an invariant is
     broken, an action never works, no invariant covers a rule, or --strict found a possible loss.
     """
+    from grail.contract.audit.report import audit as audit_class  # slow to import
+
     arguments = dict(map(_split_assignment, deploy or ()))
     progress = is_interactive() or not as_json  # a program that reads JSON gets nothing beside it
     with redirect_prints_to_stderr():
-        report = load_app_class(source).audit(
+        app_class = load_app_class(source)
+        # The app may have an action or a field named `audit`, which hides the class method.
+        is_hidden = not inspect.ismethod(app_class.audit)
+        run_audit = partial(audit_class, app_class) if is_hidden else app_class.audit
+        report = run_audit(
             seed=seed,
             effort=effort,
             progress=progress,

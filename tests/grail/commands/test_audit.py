@@ -63,6 +63,17 @@ def test_a_possible_loss_fails_only_with_strict(here, monkeypatch, options, exit
     assert "limit=123" in done.stdout
 
 
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [("def put(", "def audit("), ("owner: grail.Owner", "owner: grail.Owner\n    audit: U64 = 0")],
+    ids=["action", "field"],
+)
+def test_an_app_with_a_member_named_audit_is_audited(here, monkeypatch, old, new) -> None:
+    monkeypatch.setattr(report, "SEEDS", 1)
+    (here / "audited.py").write_text(HEAD + SAFE.replace(old, new))
+    assert shell.told("app", "audit", "audited.py", "--quick")["passed"]
+
+
 def test_a_file_with_two_apps_needs_a_class(here) -> None:
     (here / "two_apps.py").write_text(HEAD + SAFE + "class Other(Safe): pass\n")
     done = shell.grail("app", "audit", "two_apps.py")
