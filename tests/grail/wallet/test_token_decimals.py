@@ -103,6 +103,20 @@ class Desk(grail.PooledApp):
                 tx.pay_in(self.gold, amount)
 
 
+class Market(grail.PooledApp):
+    base: Token
+    quote: Token
+    cap: U64 = 0
+
+    class Order(grail.Escrow):
+        least: U64
+
+    @action
+    def fill(self, tx, orders: list[Order]):
+        for order in orders:
+            tx.require(order.least <= self.cap)
+
+
 def furnish(net):
     alice = net.wallet("alice")
     net.wallet("bob")
@@ -442,6 +456,26 @@ def test_a_minimum_in_whole_tokens_is_rejected_but_a_part_of_the_quote_is_not(si
     pool = alice.create_pool("USD", 10**8, "GOLD", 10**8)
     with pytest.warns(UserWarning, match="701"):
         alice.swap(pool, "USD", 10**6, min_out=700.5)
+
+
+@pytest.mark.parametrize("kind", ["sim", "net"])
+def test_a_decimal_in_the_terms_of_an_escrow_warns(request, kind):
+    alice = request.getfixturevalue(kind).wallet("alice")
+    market = alice.deploy(Market, base="GOLD", quote="USD")
+    with pytest.warns(UserWarning, match="Decimal"):
+        alice.place(market, {"GOLD": 10}, least=Decimal(90))
+    alice.place(market, {"GOLD": 11}, least=90)
+
+
+def test_a_decimal_that_a_simulation_sets_warns_only_beside_a_token_with_decimals(sim):
+    alice = sim.wallet("alice")
+    alice.issue(1_000, "TIN")
+    with_decimals = alice.deploy(Market, base="GOLD", quote="USD")
+    plain = alice.deploy(Market, base="GOLD", quote="TIN")
+    with pytest.warns(UserWarning, match="Decimal"):
+        sim.set(with_decimals, cap=Decimal(90))
+    sim.set(plain, cap=Decimal(90))
+    assert with_decimals.state.cap == plain.state.cap == 90
 
 
 def test_a_decimal_warns_only_for_a_token_with_decimals(sim):

@@ -106,6 +106,7 @@ class _FieldEncoder:
         with prefix_errors(name):
             items = _read_items(value, len(indexes)) if name in self._class.lists else [value]
             numbers = [type_.from_python(item, self._reader) for item in items]
+        self._reader.warn_of_decimal_fields({name: items})
         return dict(zip(indexes, numbers, strict=True))
 
     def encode_entries(self, name: str, value: object) -> Content:
