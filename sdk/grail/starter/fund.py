@@ -5,6 +5,9 @@ many people contributed.
 
 Change this file, then run `pytest`: the tests use the app on a network in their own process.
 `grail app audit fund.py:Fund --strict` finds losses, and rules that no invariant covers.
+
+If you add a fee, round it explicitly: `tx.pay_in(SATS, grail.ceil_div(sats, 100))`. If you add
+interest, read `tx.blocks_since_last` once, in `before` and outside any `if`: each read resets it.
 """
 
 from __future__ import annotations
