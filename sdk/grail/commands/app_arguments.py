@@ -42,6 +42,9 @@ class WithNegatives(TyperCommand):
         return rest
 
 
+_LIST_OPTIONS = ("columns", "rounding", "decimal_mark")
+
+
 def parse_method_arguments(
     method: Method, words: Sequence[str], passthrough: re.Pattern[str] | None = None
 ) -> tuple[list[object], dict[str, object]]:
@@ -93,21 +96,40 @@ def parse_file_reference(text: str) -> Path:
 
 
 def parse_list_reference(text: str) -> object:
-    """Return the list that `@FILE`, `@FILE:TOKEN` or `@FILE:TOKEN:FIELD` names."""
+    """Return the list that `@FILE` or `@FILE:TOKEN[:FIELD][:OPTION=VALUE]..` names."""
     from grail.client.lists.amounts import Amounts
 
+    path, words = _split_list_reference(text) or (parse_file_reference(text), [])
+    if not words:
+        return path
+    names = [word for word in words if "=" not in word]
+    options: dict[str, Any] = dict(word.split("=", 1) for word in words if "=" in word)
+    if len(names) not in (1, 2) or not options.keys() <= set(_LIST_OPTIONS):
+        raise InvalidInput(
+            f"got {':'.join(words)!r:.80} after the file, expected a token and options",
+            hint=f"write @FILE:TOKEN:OPTION=VALUE, with any of {', '.join(_LIST_OPTIONS)}",
+        )
+    if "columns" in options:
+        options["columns"] = options["columns"].split(",")
+    return Amounts(path, *names, **options)
+
+
+def _split_list_reference(text: str) -> tuple[Path, list[str]] | None:
     # A path may have colons of its own, as on Windows, so the longest one that exists wins.
-    for count in range(3):
-        reference, *options = text.rsplit(":", count)
+    for count in range(3 + len(_LIST_OPTIONS)):
+        reference, *words = text.rsplit(":", count)
         path = parse_file_reference(reference)
         if os.path.exists(path):  # noqa: PTH110 -- `Path.exists` raises for an invalid name
-            return Amounts(path, *options) if options else path
-    return parse_file_reference(text)
+            return path, words
+    return None
 
 
 def is_file_reference(text: str) -> bool:
     """Return whether a list is given as `@FILE`. Strings such as `@ann,@ben` are its items."""
-    return text.startswith("@") and ("," not in text or parse_file_reference(text).exists())
+    has_option = any(f":{name}=" in text for name in _LIST_OPTIONS)
+    return text.startswith("@") and (
+        has_option or "," not in text or parse_file_reference(text).exists()
+    )
 
 
 def _read_text_file(path: Path) -> str:

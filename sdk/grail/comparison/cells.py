@@ -15,7 +15,8 @@ from typing import Any
 from unicodedata import normalize
 
 from grail import browser
-from grail.client.lists.sources import UNREADABLE, is_missing_cell
+from grail.client.lists.number_formats import DECIMAL_MARKS, split_number
+from grail.client.lists.sources import is_missing_cell
 
 _MISSING_MARKERS = {
     "",
@@ -34,18 +35,6 @@ _MISSING_MARKERS = {
 }
 
 _PLAIN = re.compile(r"[0-9]{1,40}(\.[0-9]{0,40})?")
-
-_CURRENCY = rf"(?:[A-Z]{{0,2}}[$€£¥₿{UNREADABLE}]|[A-Z]{{3,4}})?"
-_AMOUNT = re.compile(rf"{_CURRENCY}\s*([-+]?[\d.,][\d.,'’\s{UNREADABLE}eE+-]*?)\s*{_CURRENCY}")
-
-_NUMBER = {
-    mark: re.compile(
-        rf"[-+]?(\d*|[1-9]\d{{0,2}}([{group}'’\s{UNREADABLE}]\d{{2,3}})*(?<=\d{{3}}))"
-        rf"([{mark}]\d*)?([eE][-+]?\d+)?"
-    )
-    for mark, group in (".,", ",.")
-}
-"""The form of a number, for each decimal mark."""
 
 _TIME_OF_DAY = re.compile(r"(?i)(?:^|[\s,T/.-]+)(\d\d?(?::\d\d|[- ]?[AP]M\b).*)")
 """The time of day at the end of a date, with its zone."""
@@ -67,12 +56,9 @@ def is_missing(cell: object) -> bool:
 def parse_number(cell: Any, decimal_mark: str) -> float | None:
     """Parse the number in a cell with this decimal mark. A currency beside it is left out."""
     if isinstance(cell, str) and not (decimal_mark == "." and _PLAIN.fullmatch(cell)):
-        # Data sites write 0.000005 as 0.0₅5.
-        cell = re.sub("0([₀-₉]{1,2})", lambda zeros: "0" * int(normalize("NFKC", zeros[1])), cell)
-        match = len(cell) < 100 and _AMOUNT.fullmatch(normalize("NFKC", cell).strip().lstrip("'"))
-        if not match or not _NUMBER[decimal_mark].fullmatch(match[1]):
+        if (number := split_number(cell, decimal_mark)) is None:
             return None
-        cell = re.sub(rf"[^\d{decimal_mark}eE+-]", "", match[1]).replace(",", ".")
+        cell = number.digits
     try:
         return None if isinstance(cell, bool) or not math.isfinite(n := float(cell)) else n
     except (TypeError, ValueError, OverflowError):
@@ -81,7 +67,7 @@ def parse_number(cell: Any, decimal_mark: str) -> float | None:
 
 def is_number(cell: object) -> bool:
     """Whether a cell is a number with either decimal mark."""
-    return any(parse_number(cell, mark) is not None for mark in _NUMBER)
+    return any(parse_number(cell, mark) is not None for mark in DECIMAL_MARKS)
 
 
 def parse_numbers(cells: Sequence[object]) -> list[float | None]:
@@ -97,7 +83,8 @@ def parse_numbers(cells: Sequence[object]) -> list[float | None]:
     if all(isinstance(cell, float) or _is_decimal(cell) for cell in cells):
         return [parse_number(cell, ".") for cell in cells]
     return min(
-        ([parse_number(cell, mark) for cell in cells] for mark in _NUMBER), key=score_implausibility
+        ([parse_number(cell, mark) for cell in cells] for mark in DECIMAL_MARKS),
+        key=score_implausibility,
     )
 
 

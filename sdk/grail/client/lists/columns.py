@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.client.lists import record_columns
+from grail.client.lists.amounts import COLUMNS_HINT
 from grail.client.lists.cells import CellReader
 from grail.client.lists.column_names import (
     COUNTER_WORDS,
@@ -60,15 +61,7 @@ def extract_rows_below_header(
     """The entries below a header."""
     if not rows:
         return EntryTable([])
-    names = [*head.cells]
-    while names and not names[-1]:
-        names.pop()
-    for location, cells in rows:
-        if any(cells[len(names) :]):
-            raise InvalidInput(
-                f"{location}: got {len(cells)} values, but the header has {len(names)}",
-                hint="name each column in the header; and write 1000, not 1,000",
-            )
+    names = read_header_names(head, rows)
     head = InputRow(head.location, names)
     expanded = record_columns.expand_records(schema, names)
     present = _drop_absent_fields(expanded, names, rows, reader)
@@ -79,6 +72,20 @@ def extract_rows_below_header(
     ]
     conflicts = _iter_conflict_warnings(present, names, rows, reader)
     return EntryTable(entry_rows, table.notes, [*table.warnings, *conflicts])
+
+
+def read_header_names(head: InputRow, rows: Sequence[InputRow]) -> list[str]:
+    """Return the names of the columns. Raises `InvalidInput` for a row with more values."""
+    names = [*head.cells]
+    while names and not names[-1]:
+        names.pop()
+    for location, cells in rows:
+        if any(cells[len(names) :]):
+            raise InvalidInput(
+                f"{location}: got {len(cells)} values, but the header has {len(names)}",
+                hint="name each column in the header; and write 1000, not 1,000",
+            )
+    return names
 
 
 def _drop_absent_fields(
@@ -204,7 +211,7 @@ def _extract_columns(
             "meant, call their column key. Else add a column of keys"
         )
     for index in sorted({*range(len(names))} - {*indices}):
-        _check_ignored_column(schema, names[index], index, indices, rows)
+        check_ignored_column(schema, names[index], index, indices, rows)
     entry_rows = [
         InputRow(location, [get_cell(cells, index) for index in indices])
         for location, cells in rows
@@ -256,7 +263,7 @@ def _review_field_guesses(
     return list(chosen.values()), [f"{head.location}: guessed {mapping}. Check that, and {advice}"]
 
 
-def _check_ignored_column(
+def check_ignored_column(
     schema: RowSchema, name: str, index: int, used_indices: Sequence[int], rows: Sequence[InputRow]
 ) -> None:
     """Raise if an ignored column marks non-members, or holds the last digits of an amount."""
@@ -274,7 +281,8 @@ def _check_ignored_column(
     is_numbers = all(text.isdigit() for text in texts)
     for row, text in zip(rows, texts, strict=True):
         joined = f"{get_cell(row.cells, index - 1)},{text}"
-        if re.fullmatch(r"-?\d{1,3},\d{3}", joined) and (text[0] == "0" or not is_numbers):
+        is_split = re.fullmatch(r"-?\d{1,3},\d{3}", joined) and not is_numbers
+        if is_split or re.fullmatch(r"[-$€£]?\d{1,3},0\d\d(\.\d+)?", joined):
             raise InvalidInput(
                 f"{row.location}: {joined} can be one number, or two values",
                 hint=f"write a number without commas, or delete the column {as_given(name, 40)}",
@@ -323,7 +331,8 @@ def _choose_columns(
         raise InvalidInput(
             f"{head.location} has the columns {as_given(', '.join(names), 200)}, expected "
             f"{len(columns)}: {', '.join(parts)}{cause}",
-            hint=f"give only these columns, or call them {', '.join(parts)}",
+            hint=f"give only these columns, or call them {', '.join(parts)}"
+            + (f"; or {COLUMNS_HINT}" if reader.amounts else ""),
         )
     index_by_part |= zip(unmatched, by_type or free_indices, strict=False)
     warnings = []

@@ -11,6 +11,7 @@ from grail.calls.user_warnings import warn
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView
 from grail.client.leaf_values import iter_row_leaves
+from grail.client.lists.amounts import Amounts
 from grail.client.lists.defaults import find_map_defaults
 from grail.client.lists.entries import ParsedEntry, read_entries
 from grail.client.name_clashes import AppWarning
@@ -20,6 +21,7 @@ from grail.contract.held import KEPT
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.own_tokens.fields import list_own_token_fields, make_supply_field_name
 from grail.contract.plain.stored import Content
+from grail.display.progress import print_status_line
 from grail.display.user_input import as_given, nearest
 from grail.errors import InvalidInput
 from grail.simulation.arguments import SimulatedReader, find_coin_key
@@ -117,6 +119,8 @@ class _FieldEncoder:
         defaults = find_map_defaults(plain.layout.app, name)
         parsed = read_entries(shape, value, self._reader.part, defaults)
         [parsed] = self._reader.check_lists([parsed], {})
+        if isinstance(value, Amounts) and value.rounding:
+            print_status_line(parsed.format_summary())
         for warning in parsed.warnings:
             warn(AppWarning(f"set: {name}: {warning}"))
         stored = self._state.maps[index]
