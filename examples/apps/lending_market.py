@@ -3,20 +3,17 @@
 An account stores scaled amounts. Interest raises two indexes of each reserve, and so changes no
 account. Reserve 0 is the unit of all prices, and an oracle signs the prices of the other two.
 
-As at Aave, nobody writes off a debt that has lost its collateral, and one oracle is trusted.
-`grail.apps.lending.bank` handles both, for one pair of tokens. If the oracle stops signing,
-users can still `repay`, and leave with `withdraw_without_debt`.
+Like Aave, this market trusts its oracle: it accepts any signed price that is fresh, and not older
+than one that it has used. One wrong price can liquidate healthy accounts, or lend out the reserves.
+If the oracle stops signing, users can still `repay`, and leave with `withdraw_without_debt`.
 
-A price that is far from the last one is suspect: it may be a crash, or a wrong unit. It stops new
-loans, but only those withdrawals and liquidations that depend on it. Any successful `withdraw` at
-such a price starts a week, after which it is accepted, unless a price far from it comes between.
-Until then, collateral of that token that an account already has can prevent its liquidation.
+Nobody writes off a debt that has lost its collateral. `grail.apps.lending.bank` does, for one pair
+of tokens, and takes its prices from several oracles.
 """
 
 # ruff: noqa: PLR0917 -- each price is a parameter
 
 import math
-from typing import NamedTuple
 
 import grail
 from grail import U64, U128, Call, OracleKey, Owner, Price, Step, Token, action, mul_div, where
@@ -31,31 +28,7 @@ BORROW, LIQUIDATE = (75, 80, 70), (80, 85, 75)
 """For each reserve, the percent of its worth that can be borrowed, and that allow a liquidation."""
 
 BONUS = 105
-"""A liquidator gets collateral for so many percent of what he repays."""
-
-FAR, HOUR = 4, 6
-"""A price is within a factor `FAR` of the last one. Each `HOUR` of blocks adds 1 to that factor."""
-
-WEEK = 1_008
-"""The blocks for which a token's prices can stay suspect."""
-
-TOO_FAR = "the price is too far from the last one"
-
-
-class Prices(NamedTuple):
-    """Bounds on the price of 10^8 units of each reserve. They differ only for a suspect price."""
-
-    low: list[U64]
-    high: list[U64]
-
-    def are_accepted(self) -> bool:
-        """Whether no price is suspect."""
-        return (self.low[1] == self.high[1]) & (self.low[2] == self.high[2])
-
-
-def is_near(price: U64, other: U64, factor: U64) -> bool:
-    """Whether two prices differ by at most this factor."""
-    return (price <= other * factor) & (other <= price * factor)
+"""A liquidator gets collateral for so many percent of what they repay."""
 
 
 class Market(grail.PooledApp):
@@ -67,11 +40,7 @@ class Market(grail.PooledApp):
     borrowed: list[U64] = [0] * 3
     supply_index: list[U128] = [RAY] * 3
     borrow_index: list[U128] = [RAY] * 3
-    last_price: list[U64] = [0] * 2  # of reserves 1 and 2
-    priced_at: list[U64] = [0] * 2  # the heights of these prices
-    seen_at: list[U64] = [0] * 2  # the heights of the newest prices, suspect or not
-    suspect_price: list[U64] = [0] * 2  # the price that began a week of waiting, or 0
-    suspect_until: list[U64] = [0] * 2  # the end of that week, or 0
+    priced_at: list[U64] = [0] * 2  # the heights of the newest prices of reserves 1 and 2
 
     class Account(grail.Guarded):
         """One user's part of the pool's `supplied` and `borrowed`."""
@@ -109,9 +78,6 @@ class Market(grail.PooledApp):
     def supply(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
         """Lend tokens for any account, even a stranger's. They are its collateral."""
         i = self.reserves.index(token)
-        # Otherwise a borrower could hold off a liquidation with a worthless token.
-        is_trusted = self._select_price([0, *self.suspect_price], token) == 0
-        tx.require(is_trusted | (sum(account.borrowed) == 0), "this collateral's price is suspect")
         scaled = amount * RAY // self.supply_index[i]
         account.supplied[i] += scaled
         self.supplied[i] += scaled
@@ -142,9 +108,7 @@ class Market(grail.PooledApp):
         account.borrowed[i] += scaled
         self.borrowed[i] += scaled
         tx.pay_out(token, amount)
-        prices = self._read_prices(tx, price1, price2)
-        tx.require(prices.are_accepted(), TOO_FAR)
-        self._require_cover(tx, account, prices)
+        self._require_cover(tx, account, self._read_prices(tx, price1, price2))
 
     @action
     def repay(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
@@ -169,12 +133,10 @@ class Market(grail.PooledApp):
     ) -> None:
         """Repay up to half of a debt of an unhealthy account, for collateral and a bonus of 5 %."""
         prices = self._read_prices(tx, price1, price2)
-        paid = self._select_price(prices.low, token)
-        got = self._select_price(prices.low, collateral)
-        tx.require((paid > 0) & (got > 0), TOO_FAR)
-        limit = self._compute_limit(account, prices.high, LIQUIDATE)
-        debt = self._compute_debt(account, prices.low)
-        tx.require((debt > limit) | prices.are_accepted(), TOO_FAR)  # only to name the cause
+        paid = self._select_price(prices, token)
+        got = self._select_price(prices, collateral)
+        limit = self._compute_limit(account, prices, LIQUIDATE)
+        debt = self._compute_debt(account, prices)
         tx.require(debt > limit, "this account is healthy")
         i, cash = self.reserves.index(token), self.holds(token)
         half = account.borrowed[i] * self.borrow_index[i] // (2 * RAY)
@@ -191,39 +153,13 @@ class Market(grail.PooledApp):
         self.supplied[i] -= scaled
         tx.pay_out(token, amount)
 
-    def _read_prices(self, tx: Call, price1: Price, price2: Price) -> Prices:
-        """Refuse an old price. A suspect one may stand for anything from 0 to far above it."""
-        low = [10**8]
-        high = [10**8]
+    def _read_prices(self, tx: Call, price1: Price, price2: Price) -> list[U64]:
+        """Return the price of 10^8 units of each reserve. Reject an old price."""
         for i, price in enumerate((price1, price2)):
             price.require_signed(self.oracle, within=1, of=self.reserves[i + 1])
-            tx.require(price.at >= self.seen_at[i], "a newer price was used")
-            self.seen_at[i] = price.at
-            is_accepted = self._record_price(i, price)
-            ceiling = self._compute_ceiling(price.value, self.last_price[i])
-            low.append(where(is_accepted, price.value, 0))
-            high.append(where(is_accepted, price.value, ceiling))
-        return Prices(low, high)
-
-    @staticmethod
-    def _compute_ceiling(suspect: U64, last: U64) -> U128:
-        """The highest price that a suspect one may stand for."""
-        return where(suspect > last, suspect, last) * FAR
-
-    def _record_price(self, i: int, price: Price) -> bool:
-        """Store a price unless it is suspect, and return whether it was stored."""
-        last = self.last_price[i]
-        factor = (FAR * HOUR + price.at - self.priced_at[i]) // HOUR
-        # The week counts for one suspect price, so that a quiet market keeps its guard.
-        persists = is_near(price.value, self.suspect_price[i], FAR)
-        suspect = where(persists, self.suspect_price[i], price.value)
-        until = where(persists, self.suspect_until[i], price.at + WEEK)
-        is_accepted = is_near(price.value, last, factor) | (last == 0) | (price.at >= until)
-        self.suspect_price[i] = where(is_accepted, 0, suspect)
-        self.last_price[i] = where(is_accepted, price.value, last)
-        self.priced_at[i] = where(is_accepted, price.at, self.priced_at[i])
-        self.suspect_until[i] = where(is_accepted, 0, until)
-        return is_accepted
+            tx.require(price.at >= self.priced_at[i], "a newer price was used")
+            self.priced_at[i] = price.at
+        return [10**8, price1.value, price2.value]
 
     def _select_price(self, prices: list[U64], token: Token) -> U64:
         index = self.reserves.index(token)
@@ -242,12 +178,10 @@ class Market(grail.PooledApp):
             for i, price in enumerate(prices)
         )
 
-    def _require_cover(self, tx: Call, account: Account, prices: Prices) -> None:
+    def _require_cover(self, tx: Call, account: Account, prices: list[U64]) -> None:
         tx.require(tx.sender == account.owner, "this is somebody else's account")
-        limit = self._compute_limit(account, prices.low, BORROW)
-        is_covered = self._compute_debt(account, prices.high) <= limit
-        tx.require(is_covered | prices.are_accepted(), TOO_FAR)  # only to name the cause
-        tx.require(is_covered, "too little collateral")
+        limit = self._compute_limit(account, prices, BORROW)
+        tx.require(self._compute_debt(account, prices) <= limit, "too little collateral")
 
     @grail.invariant
     def reserves_are_solvent(self, step: Step) -> bool:
@@ -335,61 +269,14 @@ class Market(grail.PooledApp):
         return bool(min(flows) < 0 or max(flows) * 100 <= repaid * (BONUS - 100))
 
     @grail.invariant
-    def prices_move_in_steps(self, step: Step) -> bool:
-        """A price is stored if it is near the last one, or near a suspect one of a week ago."""
+    def prices_come_in_order(self, step: Step) -> bool:
+        """No price is older than one that an earlier call has used."""
         if step.action not in {"withdraw", "borrow", "liquidate"}:
             return True
-        was = step.before
-        for i, price in enumerate((step.args.price1, step.args.price2)):
-            signed_at = max(0, self.height - price.age)
-            blocks = signed_at - was.priced_at[i]
-            low, high = sorted((was.last_price[i] or price.value, price.value))
-            suspect = was.suspect_price[i]
-            until = was.suspect_until[i]
-            if max(suspect, price.value) > FAR * min(suspect, price.value):
-                suspect = price.value
-                until = signed_at + WEEK
-            accepted = self.last_price[i], self.priced_at[i]
-            waiting = self.suspect_price[i], self.suspect_until[i]
-            if high <= low * (FAR + blocks // HOUR) or signed_at >= until:
-                expected = (price.value, signed_at), (0, 0)
-            else:
-                expected = (was.last_price[i], was.priced_at[i]), (suspect, until)
-            is_newest = self.seen_at[i] == signed_at >= was.seen_at[i]
-            if not is_newest or (accepted, waiting) != expected:
-                return False
-        return True
-
-    @grail.invariant
-    def suspect_prices_stop_loans(self, step: Step) -> bool:
-        """Nobody borrows while a price is suspect, or adds that token to an account with debts."""
-        if step.action == "supply" and sum(step.args.account.borrowed) > 0:
-            pairs = zip(self.reserves[1:], self.suspect_until, strict=True)
-            return all(until == 0 for token, until in pairs if token == step.args.token)
-        return step.action != "borrow" or sum(self.suspect_until) == 0
-
-    @grail.invariant
-    def suspect_prices_are_not_trusted(self, step: Step) -> bool:
-        """No liquidation trades at a suspect price, and a withdrawal assumes the worst one."""
-        if step.action == "liquidate":
-            traded = step.args.token, step.args.collateral
-            pairs = zip(self.reserves[1:], self.suspect_until, strict=True)
-            return all(until == 0 for token, until in pairs if token in traded)
-        if step.action != "withdraw":
-            return True
-        args = step.args
-        [now] = [each for each in step.coins(self.Account) if each.serial == args.account.serial]
-        trusted_prices = [10**8]
-        suspect_debt = 0
-        for i, price in enumerate((args.price1, args.price2)):
-            trusted_prices.append(0 if self.suspect_until[i] else price.value)
-            if self.suspect_until[i]:
-                worst_price = FAR * max(price.value, self.last_price[i])
-                # Random calls seldom owe a suspect token, so the bound is also checked directly.
-                if self._compute_ceiling(price.value, self.last_price[i]) < worst_price:
-                    return False
-                suspect_debt += worst_price * now.borrowed[i + 1] * self.borrow_index[i + 1] * 100
-        return _room(self, now, trusted_prices, BORROW) >= suspect_debt
+        return all(
+            self.priced_at[i] == max(0, self.height - price.age) >= step.before.priced_at[i]
+            for i, price in enumerate((step.args.price1, step.args.price2))
+        )
 
     @grail.invariant
     def prices_are_fresh(self, step: Step) -> bool:

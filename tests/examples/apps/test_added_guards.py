@@ -132,15 +132,15 @@ def test_the_lender_refuses_a_tiny_debt(sim, alice):
     alice.use(lender.borrow(500, pledge=1_000))
 
 
-def test_the_market_refuses_an_older_price_and_one_in_another_unit():
+def test_the_market_refuses_an_older_or_expired_price():
     sim = grail.simulate(automine=False)
     alice = sim.wallet("alice")
     oracle = grail.Oracle()
     usd, eth, btc = (alice.issue(10**9, name).token for name in ("USD", "ETH", "BTC"))
     market = alice.deploy(app_in("lending_market"), reserves=[usd, eth, btc], oracle=oracle)
 
-    def sign_prices(ether, bitcoin=30_000):
-        prices = {eth: ether, btc: bitcoin}
+    def sign_prices(ether):
+        prices = {eth: ether, btc: 30_000}
         return [oracle.sign(market, price * 10**8, of=token) for token, price in prices.items()]
 
     for account, token, amount in ((1, usd, 10**7), (2, eth, 1_000)):
@@ -150,7 +150,7 @@ def test_the_market_refuses_an_older_price_and_one_in_another_unit():
     sim.mine()
     alice.use(market.borrow(2, usd, 10**6, *sign_prices(2_000)))
     assert_refused(alice, market.borrow(2, usd, 1, *older))
-    assert_refused(alice, market.borrow(2, usd, 1, *sign_prices(2_000, bitcoin=3_000_000)))
-    assert_refused(alice, market.liquidate(2, usd, 1_000, eth, *sign_prices(400)))
-    sim.mine(6)  # a real crash is accepted after a while
+    expired = sign_prices(400)
+    sim.mine(6)
+    assert_refused(alice, market.liquidate(2, usd, 1_000, eth, *expired))
     assert alice.use(market.liquidate(2, usd, 1_000, eth, *sign_prices(400))).gets["ETH"] == 2

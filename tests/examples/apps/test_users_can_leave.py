@@ -131,7 +131,6 @@ class TestLendingMarket:
 
     ORACLE = grail.Oracle(bytes(32))
     PAR = 10**8
-    SUSPECT = (PAR // 10**5, PAR * 10**5)
 
     @pytest.fixture
     def market(self, launch):
@@ -162,68 +161,28 @@ class TestLendingMarket:
         assert bob.use(market.withdraw_without_debt(2, "B", 10**6)).gets == {"B": 10**6}
         assert alice.use(market.withdraw_without_debt(1, "A", 10**7)).gets == {"A": 10**7}
 
-    @pytest.mark.parametrize("suspect", SUSPECT)
-    def test_a_suspect_price_stops_no_exit_that_does_not_depend_on_it(
-        self, market, prices, alice, bob, suspect
-    ):
-        alice.use(market.supply(2, "C", 1))
-        assert alice.use(market.withdraw(1, "C", 10**6, *prices(c=suspect))).gets == {"C": 10**6}
-        assert bob.use(market.withdraw(2, "B", 10**5, *prices(c=suspect))).gets == {"B": 10**5}
-        sale = market.liquidate(2, "A", 1_000, "B", *prices(b=self.PAR // 2, c=suspect))
+    @pytest.mark.parametrize("price", [PAR // 10**5, PAR * 10**5])
+    def test_a_jump_of_one_price_stops_no_exit(self, market, prices, alice, bob, price):
+        assert alice.use(market.withdraw(1, "C", 10**6, *prices(c=price))).gets == {"C": 10**6}
+        assert bob.use(market.withdraw(2, "B", 10**5, *prices(c=price))).gets == {"B": 10**5}
+        sale = market.liquidate(2, "A", 1_000, "B", *prices(b=self.PAR // 2, c=price))
         assert alice.use(sale).gets == {"A": -1_000, "B": 2_100}
 
-    @pytest.mark.parametrize("suspect", SUSPECT)
-    def test_suspect_collateral_frees_nothing_and_is_not_sold(
-        self, market, prices, alice, bob, suspect
-    ):
-        bob.use(market.supply(2, "C", 10_000))
-        assert_refused(bob, market.withdraw(2, "B", 1, *prices(b=suspect)))
-        for collateral in "BC":
-            assert_refused(alice, market.liquidate(2, "A", 5, collateral, *prices(b=suspect)))
-
-    @pytest.mark.parametrize("suspect", SUSPECT)
-    def test_a_suspect_debt_frees_nothing_and_causes_no_sale(
-        self, market, prices, alice, bob, suspect
-    ):
-        bob.use(market.borrow(2, "C", 100_000, *prices()))
-        assert_refused(bob, market.withdraw(2, "B", 1, *prices(c=suspect)))
-        for debt in "AC":
-            assert_refused(alice, market.liquidate(2, debt, 5, "B", *prices(c=suspect)))
-
-    def test_a_week_does_not_admit_another_suspect_price(self, sim, market, prices, alice, bob):
-        low, high = self.SUSPECT
-        alice.use(market.withdraw(1, "A", 1, *prices(b=low)))
-        sim.mine(WEEK)
-        assert_refused(bob, market.borrow(2, "A", 10**6, *prices(b=high)))
-
-    def test_no_older_price_follows_a_suspect_one(self, sim, market, prices, alice, bob):
+    def test_no_older_price_follows_a_newer_one(self, sim, market, prices, alice, bob):
         older_b, _ = prices()
         sim.mine()
         crashed_b, c = prices(b=1_000)
         alice.use(market.withdraw(1, "A", 1, crashed_b, c))
         assert_refused(bob, market.borrow(2, "A", 1, older_b, c))
 
-    def test_a_borrower_adds_no_suspect_collateral(self, market, prices, alice, bob):
-        alice.use(market.withdraw(1, "A", 1, *prices(c=1_000)))
-        assert_refused(bob, market.supply(2, "C", 10**5))
-        bob.use(market.supply(2, "B", 1))
-        alice.use(market.supply(1, "C", 1))
-
-    def test_a_collapse_counts_a_week_after_it_was_shown(self, sim, market, prices, alice):
-        def liquidate():
-            return market.liquidate(2, "A", 5, "B", *prices(b=1_000))
-
-        sim.mine(4 * WEEK)  # time alone does not lift the guard
-        assert_refused(alice, liquidate())
+    def test_a_borrower_can_top_up_after_any_price(self, market, prices, alice, bob):
         alice.use(market.withdraw(1, "A", 1, *prices(b=1_000)))
-        sim.mine(WEEK - 1)
-        alice.use(market.withdraw(1, "A", 1, *prices(b=1_000)))
-        assert_refused(alice, liquidate())
-        sim.mine()
-        with sim.undo():
-            alice.use(market.withdraw(1, "A", 1, *prices()))
-            assert_refused(alice, liquidate())
-        assert alice.use(liquidate()).gets == {"A": -5, "B": 525_000}
+        bob.use(market.supply(2, "B", 10**6))
+        assert_refused(alice, market.liquidate(2, "A", 1_000, "B", *prices(b=self.PAR // 2)))
+
+    def test_a_collapse_counts_at_once(self, market, prices, alice):
+        sale = market.liquidate(2, "A", 5, "B", *prices(b=1_000))
+        assert alice.use(sale).gets == {"A": -5, "B": 525_000}
 
 
 def test_a_stablecoin_borrower_leaves_after_a_collapse_without_oracles(sim, launch, bob):
