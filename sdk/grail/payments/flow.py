@@ -29,7 +29,7 @@ from grail.protocol.charms.app import TOKEN, App, Contract, Data
 from grail.protocol.charms.history import COINBASE
 from grail.protocol.charms.state import kind_of
 from grail.storage.pickles import allow_missing_pickled_fields
-from grail.types import OutPoint, TxOut
+from grail.types import OutPoint, Txid, TxOut
 from grail.wallet.app_addresses import find_payable_apps
 from grail.wallet.ledger import Ledger
 from grail.wallet.names import DEPOSIT_OF, Labels
@@ -494,10 +494,10 @@ def flow_of(
         if len(prevouts) < len(parents):
             return None
         guarded = spent_by_quorum(tx, prevouts, ledger.record, ledger.network)
+        input_charms = _read_input_charms(tx, ledger)
         input_parts = []
         for index, (txin, prevout) in enumerate(zip(tx.inputs, prevouts, strict=True)):
-            verdict = ledger.verdict(txin.outpoint.txid)
-            charms = (verdict.charms[txin.outpoint.vout] if verdict else None) or {}
+            charms = input_charms[index]
             is_script_path = len(txin.witness) > 1
             escrow = is_script_path or index in guarded
             input_parts.append(outputs.part(txin.outpoint, prevout, charms, escrow=escrow))
@@ -596,6 +596,22 @@ def format_charms(charms: DenominatedDict[int | None]) -> list[str]:
     """Format each token and each state in a result of `named`."""
     tokens = get_denominations(charms)
     return [name if n is None else amount(n, tokens.of(name)) for name, n in charms.items()]
+
+
+def _read_input_charms(tx: Tx, ledger: Ledger) -> list[Mapping[App, Data]]:
+    """Return the charms of each coin that a transaction spends."""
+    # A reorg that drops a call with its parent deletes both verdicts. The wallet had checked the
+    # parent's spell, and without its charms the call's change would look like a gain.
+    is_dropped_spell = not ledger.is_live(tx.txid) and spell.readable(tx) is not None
+    charms: dict[Txid, Mapping[int, Mapping[App, Data] | None]] = {}
+    for txid in {txin.outpoint.txid for txin in tx.inputs}:
+        if verdict := ledger.verdict(txid):
+            charms[txid] = dict(enumerate(verdict.charms))
+        elif is_dropped_spell and (parent := ledger.ever_seen(txid)):
+            charms[txid] = _read_unchecked_charms(parent)
+        else:
+            charms[txid] = {}
+    return [charms[txin.outpoint.txid].get(txin.outpoint.vout) or {} for txin in tx.inputs]
 
 
 def _read_unchecked_charms(tx: Tx) -> dict[int, Mapping[App, Data]]:

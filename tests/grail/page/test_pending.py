@@ -313,3 +313,17 @@ def test_the_warning_of_a_pending_call_follows_filters_for_the_sdk(served, actio
         for sats in (2_000, 3_000):
             served.net.wallet("bob").pay(sats, "alice")
     assert len(caught) == count
+
+
+def test_a_call_that_was_dropped_with_its_parent_shows_what_it_pays(network, served):
+    bob = network.wallet("bob")
+    with Nodes(network.network) as nodes:
+        receipts = [bob.transfer("TOK", units, "alice", once=f"{units}") for units in (100, 200)]
+        network.mine()
+        network.reorg(1, drop=receipts)
+        nodes.lose(for_good=True)
+        calls = served.get("wallets/bob/pending")
+    summaries = {call["txid"]: call["summary"] for call in calls}
+    for receipt, units in zip(receipts, (100, 200), strict=True):
+        assert f"{units} TOK" in summaries[str(receipt.txid)]
+        assert "gets" not in summaries[str(receipt.txid)]
