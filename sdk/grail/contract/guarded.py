@@ -78,7 +78,8 @@ class PooledApp(Pooled):
 
         def __setattr__(self, name: str, value: object) -> None:
             """Before a deploy, as in an own `__init__`, this chooses a field's first value."""
-            if "_units" in vars(self) or name in KEPT or name not in resolve_type_hints(type(self)):
+            is_running = "_grail_units" in vars(self)
+            if is_running or name in KEPT or name not in resolve_type_hints(type(self)):
                 super().__setattr__(name, value)
             else:
                 vars(self)[name] = value

@@ -23,6 +23,7 @@ from grail.contract.forms.packed import (
 )
 from grail.contract.held import (
     KEPT,
+    PRIVATE_NAMES,
     Guarded,
     Held,
     Pooled,
@@ -38,7 +39,6 @@ from grail.contract.held import (
     questions_of,
     refresh_class_caches,
 )
-from grail.contract.language.edition import Correction
 from grail.contract.language.powers import PowerSearch
 from grail.contract.list_fields import get_own_annotations
 from grail.contract.maps.journal import Journal
@@ -99,7 +99,10 @@ class Layout:
         self.tokens = tuple(
             self.kinds[0].token(name) for name, type_ in fields_of(app).items() if type_ is Token
         )
-        self.asks_any_token: bool = getattr(app, "_any_token", False) is True
+        # A class that cloudpickle stored up to release 0.9 has the second name.
+        self.asks_any_token = any(
+            getattr(app, name, False) is True for name in ("_grail_any_token", "_any_token")
+        )
         is_open = self.asks_any_token or not self.tokens
         has_callees = len(get_app_fields(app)) > len(get_own_tokens(app))
         self.passes_tokens = is_open and identity.calls_other_apps(
@@ -195,13 +198,12 @@ def _check_names(app: type[Pooled]) -> None:
 def find_reserved_names(coin_class: type[Held]) -> Iterator[tuple[type, str, InvalidInput]]:
     """Yield each member with a reserved name: its declaring class, its name and an error."""
     hint = "choose another name"
-    private = {"_units", "_stored"} if Correction.WHOLE_CLASS.applies else set()
     for base in coin_class.__mro__:
         if base in {Held, Guarded, Pooled}:
             break
         fields = get_own_annotations(base).keys()
-        redefined = (KEPT | {"holds"}) & {*vars(base), *fields}
-        for name in sorted(redefined | (private & fields)):
+        redefined = (KEPT | PRIVATE_NAMES | {"holds"}) & {*vars(base), *fields}
+        for name in sorted(redefined):
             message = f"{base.__name__}.{name} is maintained by the SDK"
             yield base, name, InvalidInput(message, hint=hint)
     if not issubclass(coin_class, Pooled):

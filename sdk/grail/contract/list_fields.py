@@ -99,7 +99,7 @@ class Several:
             if not fields.keys() >= set(self.names):
                 misused(f"{self.name} has no items yet", "assign the whole list, or use `start`")
             items = [fields[name] for name in self.names]
-            fields.setdefault("_stored", {})[self.name] = items, tuple(items)
+            fields.setdefault("_grail_stored", {})[self.name] = items, tuple(items)
             fields[self.name] = Cells(self, items, items)
         cells: Cells = fields[self.name]
         return cells
@@ -156,7 +156,7 @@ class Item:
 
 def get_loaded_lists(coin: object) -> Mapping[str, tuple[list[Any], tuple[Any, ...]]]:
     """Return the lists that a method has read from the chain, each with its items at that time."""
-    lists: Mapping[str, Any] = vars(coin).get("_stored", {})
+    lists: Mapping[str, Any] = vars(coin).get("_grail_stored", {})
     return lists
 
 

@@ -82,7 +82,7 @@ def find_fee_declaration(app: type) -> Trades | None:
             is_void = trades.fee not in overridden and not overridden.isdisjoint(trades.actions)
         else:
             replaced_members = (
-                name for name in overridden - {"start", "_kind"} if hasattr(base, name)
+                name for name in overridden - {"start", "_grail_kind"} if hasattr(base, name)
             )
             is_void = any(replaced_members)
         return None if trades.fee is None or is_void else trades

@@ -24,7 +24,7 @@ def needs_app_fields(
     """Return whether a method uses a member of an item of the list `name` that a value lacks."""
     value_members = {"token", "own_token", *dir(AppId)} - {"read"}
     for base in item_class.__mro__:
-        if has_interface(base) and not hasattr(base, "_as_owner"):
+        if has_interface(base) and not hasattr(base, "_grail_as_owner"):
             value_members.update(dir(base))
     methods = {
         inspect.unwrap(function)

@@ -36,8 +36,8 @@ def has_interface(hint: object) -> bool:
 
 
 def is_app_type(hint: object) -> bool:
-    """Return whether a type is an interface, or an app's class (which has `_as_owner`)."""
-    return isinstance(hint, type) and (has_interface(hint) or hasattr(hint, "_as_owner"))
+    """Return whether a type is an interface, or an app's class (which has `_grail_as_owner`)."""
+    return isinstance(hint, type) and (has_interface(hint) or hasattr(hint, "_grail_as_owner"))
 
 
 class AppId(Id):

@@ -8,7 +8,7 @@ from dataclasses import is_dataclass
 from grail.calls import user_warnings
 from grail.contract import source
 from grail.contract.declarations.type_hints import resolve_type_hints
-from grail.contract.held import Pooled, defaults_of
+from grail.contract.held import Pooled, defaults_of, is_undeployed
 from grail.contract.language.edition import Correction
 from grail.contract.list_fields import Several
 from grail.contract.maps.declared import ABSENT
@@ -20,11 +20,12 @@ def given_to(app: Pooled) -> dict[str, object]:
 
     Raises `InvalidInput` if `__init__` has assigned a field whose first value the class fixes.
     """
-    values = dict(vars(app).get("_given", {}))
+    attributes = dict(vars(app))
+    values = dict(attributes.pop("_given")) if is_undeployed(app) else {}
     app_class = type(app)
     if not Correction.WHOLE_CLASS.applies:
         return values
-    for name, value in vars(app).items():
+    for name, value in attributes.items():
         default = inspect.getattr_static(app_class, name, ABSENT)
         if isinstance(default, Several):
             default = list(default.start)

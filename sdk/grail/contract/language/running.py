@@ -71,7 +71,7 @@ def raise_needs_value(message: str, hint: str) -> NoReturn:
 
 def as_owner(value: Any) -> Any:
     """Return the running app as an owner, if the value is `self`; and else the value."""
-    convert = getattr(type(value), "_as_owner", None)
+    convert = getattr(type(value), "_grail_as_owner", None)
     return value if convert is None else convert(value)
 
 

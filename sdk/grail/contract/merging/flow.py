@@ -255,7 +255,7 @@ class MergedFlow:
                 if is_cached and vars(coin).get(name) is not None:  # `is None` calls no operator
                     vars(coin)[name] = Cached(vars(coin)[name], self.guard)
                     names.add(name)
-                elif name not in {"_units", "_stored", *several_of(type(coin))}:
+                elif name not in {"_grail_units", "_grail_stored", *several_of(type(coin))}:
                     self.record_leak()
 
     # ---- values

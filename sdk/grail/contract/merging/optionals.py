@@ -10,7 +10,7 @@ from __future__ import annotations
 from functools import partial
 
 from grail.contract.forms.containers import PackedField, get_raw_attribute
-from grail.contract.held import Held, get_field_wrappers
+from grail.contract.held import Held, get_field_wrappers, is_undeployed
 from grail.contract.language.running import resolve_condition
 from grail.contract.merging.conditions import branch, get_flow, truth
 from grail.contract.merging.states import MaybeNone
@@ -31,7 +31,7 @@ def read_undecided_field(owner: object, name: str) -> MaybeNone | None:
 
 def _find_optional_field(owner: object, name: str) -> PackedField | None:
     # `App(..)` in a factory only holds arguments, and an author's own hook must see each read.
-    if not isinstance(owner, Held) or "_given" in vars(owner):
+    if not isinstance(owner, Held) or is_undeployed(owner):
         return None
     if type(owner).__getattribute__ is not Held.__getattribute__:
         return None

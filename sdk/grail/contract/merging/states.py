@@ -126,7 +126,10 @@ def copy_contents(obj: Any) -> Contents:
             for map_declaration in maps_of(type(obj)).values()
             for name in map_declaration.fields
         }
-        return {n: v for n, v in vars(obj).items() if n not in map_fields and n != "_stored"}
+        skipped = {*map_fields, "_grail_stored"}
+        if not Correction.WHOLE_CLASS.applies:
+            skipped.add("_stored")  # a field with the name that the SDK once used
+        return {n: v for n, v in vars(obj).items() if n not in skipped}
     return dict(enumerate(obj) if isinstance(obj, list) else obj.items())
 
 

@@ -87,7 +87,7 @@ class AnyPlaces(Places):
                 type(live_coin).__name__, is_main_utxo=live_coin is tx.pool
             )
             for token, line in self._iter_changed_tokens(
-                live_coin._units,  # noqa: SLF001
+                live_coin._grail_units,  # noqa: SLF001
                 is_main_utxo=live_coin is tx.pool,
             ):
                 if token not in amounts.named(*coin[:2]):
@@ -107,7 +107,8 @@ class AnyPlaces(Places):
             if token not in named_tokens:
                 raise Refusal(rejections.UNNAMED_PAYMENT).at(line)
         for index, live_coin in enumerate(tx.live):
-            other_balances = {slot.token: int(n) for slot, n in live_coin._units.others.items()}  # noqa: SLF001
+            other_units = live_coin._grail_units.others  # noqa: SLF001
+            other_balances = {slot.token: int(n) for slot, n in other_units.items()}
             tx.after[index] = tx.after[index]._replace(
                 holds=amounts.holding(tx.after[index], other_balances)
             )

@@ -258,7 +258,7 @@ class PlainCall(Call):
 
     @staticmethod
     def _class_of(coin: Any) -> type:
-        return coin._kind.held if isinstance(coin, PlainHeld) else type(coin)  # noqa: SLF001
+        return coin._grail_kind.held if isinstance(coin, PlainHeld) else type(coin)  # noqa: SLF001
 
     def _ref(self, token: object) -> int:
         return self.places[token]
@@ -269,7 +269,7 @@ class PlainCall(Call):
 
     @staticmethod
     def _units(coin: Any) -> Any:
-        return coin._units  # noqa: SLF001 -- public names belong to the app's methods
+        return coin._grail_units  # noqa: SLF001 -- public names belong to the app's methods
 
     @staticmethod
     def _carrier(_: object) -> int:
@@ -277,7 +277,7 @@ class PlainCall(Call):
 
     @staticmethod
     def _set(coin: Any, name: str, value: object) -> None:
-        coin._kind.set(coin, name, value)  # noqa: SLF001
+        coin._grail_kind.set(coin, name, value)  # noqa: SLF001
 
     _give = _set
 
@@ -292,11 +292,11 @@ class PlainCall(Call):
         """Do nothing: only a compiled app needs the units of its amounts."""
 
     def _moved(self, coin: Any, ref: Any, *_: object, asked: bool = False) -> None:  # noqa: ARG002
-        if ref != OWN and coin._units[ref].bit_length() > 64:  # noqa: SLF001
+        if ref != OWN and coin._grail_units[ref].bit_length() > 64:  # noqa: SLF001
             self.too_much_at = location.app_line()
 
     def _take_out(self, coin: Any, _: object, ref: int, amount: Any) -> None:
-        units = coin._units  # noqa: SLF001
+        units = coin._grail_units  # noqa: SLF001
         payout = int(numbers.finalize_number(amount))
         remaining = int(units[ref]) - payout
         if remaining < 0:

@@ -25,7 +25,6 @@ from grail.contract.plain.ids import PlainOwner, PlainToken
 from grail.contract.plain.lists import PlainListField
 from grail.contract.plain.numbers import NO, YES, ZERO, Unsigned
 from grail.contract.plain.refusal import Refusal
-from grail.contract.reflection.class_lines import find_member_line
 from grail.contract.values import Owner, Token, current_plain_call, misused
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -92,14 +91,6 @@ class Kind:
         self.held = user_class
         self.plain = plain_class
         self.classes = fields_of(user_class)
-        for name in ("_kind", "_places", "_stored"):
-            if name in self.classes or hasattr(user_class, name):
-                line = find_member_line(user_class, name)
-                prefix = f"{location.place(*line)}: " if line else ""
-                message = (
-                    f"{prefix}{user_class.__name__}.{name}: a run as plain Python needs this name"
-                )
-                raise InvalidInput(message, hint="choose another name")
         self.names = tuple(self.classes)
         self.fields = {n: (index, types[t]) for index, (n, t) in enumerate(self.classes.items())}
         self.lists: dict[str, PlainListField] = {}
@@ -134,7 +125,7 @@ class Kind:
             plain_class.__getattribute__ = _get_wrapped_attribute
         for name, container in self.lists.items():
             setattr(plain_class, name, container)
-        plain_class._kind = self  # noqa: SLF001 -- a class that `PlainApp` has made
+        plain_class._grail_kind = self  # noqa: SLF001 -- a class that `PlainApp` has made
 
     def _is_assignable(self, name: str) -> bool:
         try:
@@ -160,7 +151,8 @@ class Kind:
         """Return what a method has left in a coin. This is the inverse of `opened`."""
         for list_field in self.lists.values():
             list_field.store(coin)
-        return _new_tuple(Coin, (self.number, tuple(coin._stored), tuple(map(int, coin._units))))  # noqa: SLF001
+        holdings = tuple(map(int, coin._grail_units))  # noqa: SLF001
+        return _new_tuple(Coin, (self.number, tuple(coin._grail_stored), holdings))  # noqa: SLF001
 
     def set(self, coin: Any, name: str, value: object) -> None:
         """Set a field, even if methods may not assign it."""
@@ -169,7 +161,7 @@ class Kind:
             return
         index, (_, coerce, encode) = self.fields[name]
         coin.__dict__[name] = value = coerce(value)
-        coin._stored[index] = encode(value)  # noqa: SLF001
+        coin._grail_stored[index] = encode(value)  # noqa: SLF001
 
 
 class _HeightDescriptor:
@@ -198,18 +190,18 @@ class _OwnTokenDescriptor:
 class PlainHeld:
     """Replaces `Held`, the base class of app UTXOs, in the copy of an app's class."""
 
-    __slots__ = ("__dict__", "_places", "_stored", "_units")
+    __slots__ = ("__dict__", "_grail_places", "_grail_stored", "_grail_units")
 
-    _kind: ClassVar[Kind]
-    _places: Places
-    _stored: list[int]
-    _units: list[Any]
+    _grail_kind: ClassVar[Kind]
+    _grail_places: Places
+    _grail_stored: list[int]
+    _grail_units: list[Any]
 
     height = _HeightDescriptor()
 
     def __new__(cls, /, *_args: object, **_kwargs: object) -> Self:
         """Make a coin whose fields can be assigned, also by the author's own `__init__`."""
-        kind: Kind | None = vars(cls).get("_kind")
+        kind: Kind | None = vars(cls).get("_grail_kind")
         if kind is None:
             message = f"{cls.__name__} is not a coin of this app"
             misused(message, "define the coin's class inside the app's class")
@@ -217,10 +209,10 @@ class PlainHeld:
         return coin
 
     def __init__(self, /, **field_values: object) -> None:
-        construct_coin(self, self._kind.wrappers, field_values, PlainHeld.__fill)
+        construct_coin(self, self._grail_kind.wrappers, field_values, PlainHeld.__fill)
 
     def __fill(self, field_values: dict[str, object]) -> None:
-        kind = self._kind
+        kind = self._grail_kind
         list_values = {name: field_values.pop(name) for name in kind.lists if name in field_values}
         items = {
             n: v
@@ -242,8 +234,8 @@ class PlainHeld:
             ).assigned_at = location.app_line()
 
     def __setattr__(self, name: str, value: object) -> None:
-        if (field := self._kind.assignable.get(name)) is None:
-            if wrapper := self._kind.wrappers.get(name):
+        if (field := self._grail_kind.assignable.get(name)) is None:
+            if wrapper := self._grail_kind.wrappers.get(name):
                 wrapper.set(self, value, partial(_assign_compound_field, self, name))
             else:
                 _assign_compound_field(self, name, value)
@@ -254,11 +246,11 @@ class PlainHeld:
         except Refusal as exc:
             exc.field = name
             raise
-        self._stored[index] = encode(value)
+        self._grail_stored[index] = encode(value)
 
     def holds(self, token: object) -> Any:
         """Return how many units of a token, or how many sats, this coin holds now."""
-        return self._units[self._places[token]]
+        return self._grail_units[self._grail_places[token]]
 
     __copy__ = Held.__copy__
 
@@ -266,13 +258,13 @@ class PlainHeld:
         self.__copy__()  # type: ignore[misc]  # raises
 
     def __repr__(self) -> str:
-        kind = self._kind
+        kind = self._grail_kind
         names = dict.fromkeys([*vars(self), *kind.lists])
         return f"{kind.held.__name__}({', '.join(f'{n}={getattr(self, n)!r}' for n in names)})"
 
 
 def _get_wrapped_attribute(coin: PlainHeld, name: str) -> object:
-    wrapper = type(coin)._kind.wrappers.get(name)  # noqa: SLF001 -- a class of this module
+    wrapper = type(coin)._grail_kind.wrappers.get(name)  # noqa: SLF001 -- a class of this module
     if wrapper is None or current_plain_call.get() is None:
         return object.__getattribute__(coin, name)
     return wrapper.get(coin)
@@ -280,7 +272,7 @@ def _get_wrapped_attribute(coin: PlainHeld, name: str) -> object:
 
 def _assign_compound_field(coin: PlainHeld, name: str, value: object) -> None:
     """Assign a list, one of its items or a record. Raises `InvalidInput` for all other names."""
-    kind = coin._kind  # noqa: SLF001 -- a class of this module
+    kind = coin._grail_kind  # noqa: SLF001 -- a class of this module
     if issubclass(kind.held, Escrow):
         Escrow.__setattr__(coin, name, value)  # type: ignore[arg-type]  # raises
     if name in vars(coin) and value is vars(coin)[name] and name not in kind.fields:
@@ -305,7 +297,7 @@ class PlainPool(PlainHeld):
     token = _OwnTokenDescriptor()
     own_token = _OwnTokenDescriptor()
 
-    def _as_owner(self) -> object:
+    def _grail_as_owner(self) -> object:
         tx = current_plain_call.get()
         return self if tx is None else tx.types[Owner].read(tx.own[1])
 
@@ -323,9 +315,8 @@ class PlainEscrow(PlainHeld):
 
     def belongs_to(self, owner: object) -> Any:
         """See `Escrow.belongs_to`."""
-        return (
-            YES if compute_escrow_mark(PlainOwner.assigned(owner).number) == self._stored[0] else NO
-        )
+        mark = compute_escrow_mark(PlainOwner.assigned(owner).number)
+        return YES if mark == self._grail_stored[0] else NO
 
 
 def compute_escrow_mark(owner: int) -> int:
@@ -341,6 +332,6 @@ def encode_field_value(type_: FieldType, value: object) -> int:
 _Setter = Callable[[Any, Any], None]
 _new_object = object.__new__
 _new_tuple = tuple.__new__
-_set_stored: _Setter = vars(PlainHeld)["_stored"].__set__
-set_units: _Setter = vars(PlainHeld)["_units"].__set__
-set_token_slots: _Setter = vars(PlainHeld)["_places"].__set__
+_set_stored: _Setter = vars(PlainHeld)["_grail_stored"].__set__
+set_units: _Setter = vars(PlainHeld)["_grail_units"].__set__
+set_token_slots: _Setter = vars(PlainHeld)["_grail_places"].__set__

@@ -96,7 +96,7 @@ class PlainListField:
     def __get__(self, coin: Any, _: object = None) -> Any:
         if coin is None:
             return self
-        items = [*map(self.type.read, coin._stored[self.field_slice])]  # noqa: SLF001 -- its own coin
+        items = [*map(self.type.read, coin._grail_stored[self.field_slice])]  # noqa: SLF001 -- its own coin
         cells = coin.__dict__[self.of.name] = PlainCells(self.of, items, self.type.assigned)
         return cells
 
@@ -117,6 +117,6 @@ class PlainListField:
         if len(cells.items) != len(self.of.start):
             self.of.map_to_field_names(cells)  # raises
         try:
-            coin._stored[self.field_slice] = map(self.type.stored, cells)  # noqa: SLF001
+            coin._grail_stored[self.field_slice] = map(self.type.stored, cells)  # noqa: SLF001
         except Refusal as exc:
             raise exc.at(cells.resized_at or cells.assigned_at) from None

@@ -159,7 +159,7 @@ class OtherApp:
 
     def _read_balance(self, token: object) -> Any:
         def get_balance(run: Any) -> Any:
-            return run.pool._units[0] if token is self._token else run.pool.holds(token)
+            return run.pool._grail_units[0] if token is self._token else run.pool.holds(token)
 
         return self._read_and_record("holds(..)", get_balance)
 
@@ -466,7 +466,7 @@ def record_initial_lists(tx: PlainCall) -> None:
     """Keep the lists with which an action begins. A caller may hold a reference to one."""
     coins: Any = tx.ever
     tx.first_lists = {
-        (id(c), name): get_raw_attribute(c, name) for c in coins for name in c._kind.lists
+        (id(c), name): get_raw_attribute(c, name) for c in coins for name in c._grail_kind.lists
     }
 
 

@@ -307,7 +307,7 @@ class _AppField:
         instance = object.__new__(app)
         original_fields = vars(run.pool)
         vars(instance).update(
-            {member: original_fields[member] for member in (*fields_of(app), "_units")}
+            {member: original_fields[member] for member in (*fields_of(app), "_grail_units")}
         )
         for member in maps_of(app):
             vars(instance)[member] = _wrap_foreign_map(

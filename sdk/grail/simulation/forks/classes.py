@@ -9,7 +9,7 @@ from typing import NamedTuple, cast
 
 from grail.apps.pool.rules import Pool
 from grail.client.apps import related_apps
-from grail.client.find_app import OldCompiler, find_app_class
+from grail.client.find_app import OldCompiler, find_app_class, get_earlier_vks
 from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
 from grail.contract.pooled_compiler import describe_as_released
@@ -65,7 +65,7 @@ class ClassFinder:
             import_module(_SHIPPED_MODULES[name])
         classes = dict.fromkeys(_iter_subclasses(PooledApp))
         candidates = [app for app in classes if app.__name__ == name]
-        if any(contract.vk.hex() in vars(app).get("_earlier", ()) for app in candidates):
+        if any(contract.vk.hex() in get_earlier_vks(app) for app in candidates):
             return Omission(f"it has the rules of an earlier version of {name}")
         match = await find_app_class(session, contract, candidates, self._compile_as_released)
         if match is not None:

@@ -7,7 +7,9 @@ import textwrap
 import pytest
 
 import grail
+from grail.contract import held
 from grail.contract.language.edition import Edition
+from grail.contract.plain.coins import PlainEscrow, PlainPool
 from grail.contract.pooled_compiler import describe, describe_as_released
 from grail.errors import InvalidInput
 from grail.simulation import compiling
@@ -235,7 +237,7 @@ def test_a_field_may_have_a_name_that_the_sdk_uses(name, load):
 
 
 @pytest.mark.parametrize(
-    "name", ["start", "before", "holds", "shares", "_units", "_kind", "_stored"]
+    "name", ["start", "before", "holds", "shares", "_grail_units", "_grail_kind"]
 )
 def test_another_name_of_the_sdk_is_refused_with_its_line(name, load):
     app, line = load(FIELD.replace("NAME", name))
@@ -315,3 +317,54 @@ def test_pythons_own_decorators_are_blamed_at_the_authors_line(load):
         """)
         with pytest.raises(InvalidInput, match=f"^{line}"):
             describe(app)
+
+
+PRIVATE_NAMES = [
+    "_units",
+    "_kind",
+    "_stored",
+    "_places",
+    "_given",
+    "_as_owner",
+    "_any_token",
+    "_earlier",
+]
+
+WITH_PRIVATE_MEMBER = """
+class App(PooledApp, any_token=True):
+    seen: list[U64] = [0] * 2
+    best: U64 | None = None
+    boss: Owner = grail.NOBODY
+    {member}
+    @action
+    def go(self, tx, sats: U64):
+        tx.pay_in(grail.SATS, sats)
+        self.boss = self
+        if self.best is None:
+            self.best = sats
+        self.seen[1] += {read}
+        return self.seen[1] + self.holds(grail.SATS)
+"""
+
+
+@pytest.mark.parametrize(
+    ("member", "read"),
+    [("{}: U64 = 3", "self.{}"), ("{} = 3", "self.{}"), ("def {}(self): return 3", "self.{}()")],
+    ids=["fields", "constants", "helpers"],
+)
+def test_private_members_do_not_collide_with_the_sdks_attributes(member, read, load):
+    members = "\n    ".join(map(member.format, PRIVATE_NAMES))
+    reads = " + ".join(map(read.format, PRIVATE_NAMES))
+    app, _ = load(WITH_PRIVATE_MEMBER.format(member=members, read=reads))
+    with grail.local(1, 1, proofs=False, automine=True) as chain:
+        for net in (grail.simulate(), chain):
+            alice = net.wallet("alice")
+            alice.deploy(app(), name="APP")
+            receipt = alice.use(net.app("APP", app).go(5_000))
+            assert receipt.returned == 5_000 + 3 * len(PRIVATE_NAMES)
+
+
+def test_the_sdk_has_no_other_private_attribute_on_an_authors_object():
+    classes = grail.PooledApp, grail.Guarded, grail.Escrow, PlainPool, PlainEscrow
+    private = {name for class_ in classes for name in dir(class_) if re.match("_[a-z]", name)}
+    assert private <= held.PRIVATE_NAMES
