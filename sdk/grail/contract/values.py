@@ -11,6 +11,7 @@ constraints of their operators are in `language`: `division`, `powers` and `rela
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Mapping
 from inspect import ismethod
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self, cast, overload
@@ -23,6 +24,7 @@ from grail.contract.language.division import constrain_division
 from grail.contract.language.division import division_fault as division_fault  # noqa: PLC0414
 from grail.contract.language.edition import Correction
 from grail.contract.language.formulas import format_formula, name_condition
+from grail.contract.language.known_values import IntMethod, add_python_fallbacks, to_python
 from grail.contract.language.public_names import described, mistyped, type_name
 from grail.contract.language.running import (
     as_owner,
@@ -41,6 +43,7 @@ from grail.contract.language.texts import MAX_TEXT as MAX_TEXT  # noqa: PLC0414 
 from grail.contract.language.texts import check_fixed, format_symbolic, reject_text_length
 from grail.contract.language.texts import text_number as text_number  # noqa: PLC0414
 from grail.contract.language.texts import text_of as text_of  # noqa: PLC0414
+from grail.errors import Unsatisfied
 from grail.protocol.charms.fact_list import FieldRef
 from grail.runtime.copying import Immutable
 from grail.runtime.old_names import old_members
@@ -71,6 +74,14 @@ def _reject_as_key(_: object) -> NoReturn:
 
 def _reject_as_number(*_: object) -> NoReturn:
     raise_needs_value("a condition is not a number here", "convert it with where(condition, 1, 0)")
+
+
+def _format_known(value: object, spec: str) -> str:
+    """Format a known value as Python does. Empty for the compiler, whose texts are part of ids."""
+    caller = sys._getframe(2)  # noqa: SLF001 -- the caller of `__format__`
+    if to_python(value) is value or location.is_language_frame(caller):
+        return ""
+    return format(to_python(value), spec)
 
 
 def _require_unsigned_below(value: Any, end: int, message: str) -> Number:
@@ -151,8 +162,11 @@ class Condition(Immutable):
     def __ne__(self, other: object) -> Condition:  # type: ignore[override]
         return ~(self == other)
 
+    def _to_python(self) -> bool | Self:
+        return bool(self.element.value) if self.element.is_constant else self
+
     def __format__(self, spec: str = "") -> str:
-        return format_symbolic("a condition", self)
+        return _format_known(self, spec) or format_symbolic("a condition", self)
 
     __str__ = __repr__ = __format__
     __xor__ = __rxor__ = __ne__
@@ -332,10 +346,17 @@ class Number(Immutable):
     def __bool__(self) -> bool:
         return bool(self != 0)
 
+    def _to_python(self) -> int | Self:
+        is_known = type(self) in NUMBERS.values() and self.element.is_constant
+        return loaded(type(self), self.element.value) if is_known else self
+
     def __format__(self, spec: str = "") -> str:
-        return format_symbolic(self.element.name or "a number")
+        return _format_known(self, spec) or format_symbolic(self.element.name or "a number")
 
     __str__ = __repr__ = __format__
+    bit_length = IntMethod()
+    bit_count = IntMethod()
+    to_bytes = IntMethod()
 
     # ---- unsupported operations: the number is unknown when the app is compiled
 
@@ -445,6 +466,9 @@ class Signed(Number):
     def __abs__(self) -> Number:
         return Signed(SInt.of(self.sint.parts()[1]))
 
+
+add_python_fallbacks(Condition)
+add_python_fallbacks(Number)
 
 Wide.__name__ = "U128"
 Signed.__name__ = "I64"
@@ -752,7 +776,12 @@ def mul_div(a: U64, b: U64, c: U64, *, round_up: bool = False) -> U64:
     if round_up and is_signed:
         return -mul_div(cast(U64, -any_number(a)), b, c)
     is_exact = has_wide.get() or is_signed
-    quotient, _ = _exact_divmod(a, b, c) if is_exact else divide(as_number(a) * b, c, 64)
+    try:
+        quotient, _ = _exact_divmod(a, b, c) if is_exact else divide(as_number(a) * b, c, 64)
+    except Unsatisfied:
+        if branch_decider.get(None) is not None:
+            raise
+        quotient, _ = _exact_divmod(a, b, c)  # only an app limits the result to 64 bits
     return cast(U64, quotient.rounded_up() if round_up else quotient)
 
 

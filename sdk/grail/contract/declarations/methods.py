@@ -11,6 +11,7 @@ from grail.contract.abi.defined import Defined
 from grail.contract.abi.results import join_pieces
 from grail.contract.declarations.app_values import AppId
 from grail.contract.declarations.list_parameters import ListType
+from grail.contract.language.known_values import to_python
 from grail.contract.values import MAX_TEXT, NOBODY, Number, Owner, stored, text_number
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -62,7 +63,7 @@ def given_defaults(
             defaults[name] = text_number(value, getattr(type_, "SIZE", MAX_TEXT))
         elif value is NOBODY and isinstance(type_, type) and issubclass(type_, Owner | AppId):
             defaults[name] = 0
-        elif isinstance(value, int) and int(value) in number_class.RANGE:
+        elif isinstance(to_python(value), int) and int(value) in number_class.RANGE:
             defaults[name] = stored(number_class, int(value))
         else:
             raise InvalidInput(

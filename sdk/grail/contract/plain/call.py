@@ -179,6 +179,7 @@ class PlainCall(Call):
     # ---- the functions of the language, which `grail.where` and the others hand over to
 
     where = staticmethod(numbers.where)
+    convert_known_value = staticmethod(numbers.convert_known_value)
     isqrt = staticmethod(numbers.isqrt)
     ceil_div = staticmethod(numbers.ceil_div)
     state_that = staticmethod(numbers.require_condition)

@@ -17,6 +17,7 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.declarations.methods import is_invariant
 from grail.contract.held import Held
+from grail.contract.language.known_values import to_python
 from grail.contract.plain.constants import SCALARS, is_plain_data, is_table, make_comparable_copy
 from grail.contract.plain.deep_copy import list_wrapped_values
 from grail.contract.plain.frozen import Code, expand_module_attributes, is_python_class, is_reserved
@@ -48,6 +49,8 @@ class _FingerprintBuilder:
     def _make_reference(self, value: Any) -> object:
         if type(value) is tuple:
             return list(map(self._make_reference, value))
+        if (known := to_python(value)) is not value:
+            return type(value).__name__, known
         is_number = isinstance(value, Number) and not isinstance(value, Enum)
         if is_number or type(value) in (*SCALARS, range):
             return value if type(value) is int else repr(value)  # as a string, a NaN equals itself

@@ -21,6 +21,7 @@ from itertools import product
 from typing import Any, NoReturn
 
 from grail.contract import values
+from grail.contract.language.known_values import to_python
 from grail.contract.language.powers import require_constant_base
 from grail.contract.language.public_names import mistyped
 from grail.contract.plain.refusal import FailedComparison, Refusal, is_inspecting
@@ -265,8 +266,20 @@ def finalize_number(number: Any) -> Any:
     elif kind is not Unsigned and kind is not Signed and kind is not int:
         if isinstance(number, int) and kind is not bool:
             return int(number)  # such as a member of an `IntEnum`
+        if isinstance(known := convert_known_value(number), PlainNumber):
+            return known
         _raise_not_a_number(number)
     return number
+
+
+def convert_known_value(value: Any) -> Any:
+    """Convert what a math helper has returned outside the app. Other values stay as they are."""
+    known = to_python(value)
+    if known is value:
+        return value
+    if type(known) is bool:
+        return to_condition(known)
+    return Signed(known) if type(value) is values.Signed else Unsigned(known)
 
 
 def _raise_not_a_number(value: object) -> NoReturn:
@@ -278,7 +291,8 @@ def _raise_not_a_number(value: object) -> NoReturn:
 
 def is_signed(number: Any) -> bool:
     """Whether arithmetic with this number gives a signed number."""
-    return type(number) is Signed or (type(number) is int and number < 0)
+    kind = type(number)
+    return kind is Signed or (kind is int and number < 0) or kind is values.Signed
 
 
 def to_signed(value: object) -> Signed:
@@ -570,7 +584,7 @@ def mul_div(a: Any, b: Any, c: Any, *, round_up: bool, has_wide: bool) -> Any:
     """See `grail.mul_div`. `has_wide` says whether the app has a `U128` or an `I64`."""
     kinds = {type(a), type(b), type(c)}
     is_fast_path = kinds <= _FAST_PATH_TYPES
-    with_sign = Signed in kinds or (int in kinds and (is_signed(a) or is_signed(b) or is_signed(c)))
+    with_sign = kinds != {Unsigned} and (is_signed(a) or is_signed(b) or is_signed(c))
     if not with_sign and not has_wide:
         quotient = divide_to_u64(to_unsigned(a) * b, c)
         return round_quotient_up(quotient) if round_up else quotient
