@@ -376,7 +376,7 @@ def _trace_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
 def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
     merge_plan = enable_merging(layout, name)
     attempt = _get_attempt(layout.app)
-    first_error = None
+    first_error = latest_error = None
     trace = partial(
         trace_without_leaks, merge_plan, partial(_trace_all_list_lengths, layout, name, trial=trial)
     )
@@ -385,6 +385,7 @@ def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPath
             return trace()
         except CannotMerge as exc:
             first_error = first_error or exc.error
+            latest_error = exc.error or latest_error
             if not merge_plan.add_forks(exc.sites, exc.why):
                 raise InvalidInput(
                     f"{place(_get_method(layout, name))}: {name} cannot use {exc.why}",
@@ -392,9 +393,17 @@ def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPath
                     "if another app returns that value, convert it there with U64(..)",
                 ) from None
         except TooManyWays as exc:
+            cause = None
+            if latest_error is not None and 2**exc.forks_after_errors > MAX_WAYS:
+                cause = _explain_error(latest_error)
+                # The last attempt computes `bit_length`. An earlier retry could change an id.
+                needs_builtins = isinstance(cause, NeedsValue) and cause is not latest_error
+                merge_plan.last_attempt_may_help |= needs_builtins
             attempt.has_too_many_paths |= merge_plan.last_attempt_may_help
             if isinstance(first_error, InvalidInput):  # its line tells more
                 raise first_error from None
+            if cause is not None:  # it keeps its type, on which the retries and so ids depend
+                raise TooManyWays(*cause.args, hint=cause.hint) from latest_error
             # Merged constants may hide that two effects exclude each other.
             if merge_plan.forks or not merge_plan.add_forks(merge_plan.constants, NEEDS_CONSTANT):
                 raise
@@ -403,6 +412,12 @@ def _amend_until_traced(layout: Layout, name: str, *, trial: bool) -> TracedPath
             raise exc from None
         finally:
             attempt.last_attempt_may_help |= merge_plan.last_attempt_may_help
+
+
+def _explain_error(error: Exception) -> GrailError:
+    if isinstance(error, GrailError):
+        return error
+    return make_explained_error(error, location.place(*location.raised_at(error)))
 
 
 def retry_merged_if_too_large(

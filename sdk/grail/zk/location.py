@@ -23,12 +23,23 @@ from grail.runtime.code_origin import (
     LANGUAGE,
     find_origin,
 )
-from grail.zk.refusal_kinds import classify_rule_message, is_overdraft_message, is_shift_message
+from grail.zk.refusal_kinds import (
+    classify_rule_message,
+    is_overdraft_message,
+    is_shift_message,
+    is_wide_result_message,
+)
 
 _STANDARD_HELPERS = frozenset({"collections.abc", "copy", "enum"})
 """Standard modules that run as a part of the language. The first has methods of lists."""
 
 _OVERDRAFT_HINT = "insufficient balance: the call takes more out of the app than the app holds"
+
+WIDE_PRODUCT_HINT = (
+    "if the app multiplies and then divides, write mul_div(a, b, c) for a * b // c, and "
+    "mul_div(a, b, 2**n) for a * b >> n. In an app with a U128 field or parameter, that product "
+    "may have any size"
+)
 
 _HINTS = {
     RefusalKind.UNDERFLOW: "unsigned integer underflow: subtract less; for a signed result in an "
@@ -142,6 +153,8 @@ def unsatisfied(
 def _find_hint(message: str, kind: RefusalKind) -> str:
     if is_overdraft_message(message):
         return _OVERDRAFT_HINT
+    if is_wide_result_message(message):
+        return WIDE_PRODUCT_HINT
     for operator, hint in _SHIFT_HINTS.items():
         if is_shift_message(message, operator):
             return hint

@@ -57,6 +57,11 @@ def is_overdraft_message(message: str) -> bool:
     return message.startswith("more than is there")
 
 
+def is_wide_result_message(message: str) -> bool:
+    """Whether the message says that an intermediate result is too large for a circuit."""
+    return "the result does not fit 252 bits" in message
+
+
 def is_duplicate_bound_message(message: str) -> bool:
     """Whether this is the rule that `pay=` and `get=` of a call have different tokens."""
     return re.fullmatch("the bounds of .+ name a token twice", message) is not None

@@ -40,6 +40,8 @@ from grail.zk.gadgets.signed import LIMIT, SInt
 ZERO = Field.constant(0)
 ONE = Field.constant(1)
 
+HUGE_CONSTANT = "a huge constant that depends on a condition"
+
 Operator = Callable[..., Any]
 
 
@@ -649,9 +651,7 @@ def _apply_arithmetic(op: Operator, left: Any, right: Any) -> Any:
         sizes = [max(-operand.sint.low, operand.sint.high) for operand in (a, b)]
         result_bound = sizes[0] * sizes[1] if op is operator.mul else sum(sizes)
         if result_bound >= LIMIT:
-            raise CannotMerge(
-                get_merge_origins(left, right), "a huge constant that depends on a condition"
-            )
+            raise CannotMerge(get_merge_origins(left, right), HUGE_CONSTANT)
         if op is operator.sub or min(a.sint.low, b.sint.low) < 0:
             return apply_checked(a, b)
         return apply_checked(as_number(a), as_number(b))  # the same result, with fewer constraints

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import traceback
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from contextvars import ContextVar
 from typing import Any, Protocol, TypeVar
 
@@ -13,6 +13,7 @@ from grail.contract.language import signs
 from grail.contract.language.running import current_flow
 from grail.contract.merging import hooks
 from grail.contract.merging.flow import MergedFlow
+from grail.contract.merging.numbers import HUGE_CONSTANT
 from grail.contract.merging.plan import NO_ORIGINS, CannotMerge, Origins, Plan, get_merge_origins
 from grail.contract.traced.refusals import convert_to_traced_rejection
 from grail.contract.watching.caught_errors import raise_caught_errors
@@ -33,6 +34,9 @@ _is_forking = ContextVar("is_forking", default=False)
 class TooManyWays(InvalidInput):
     """A method has too many execution paths, or too many branches on one of them."""
 
+    forks_after_errors = 0
+    """How many branches of one path fork only because the merged method has raised an error."""
+
 
 class ForkedRun(Protocol):
     """A run of a method: the place and the cause of each branch of its execution path."""
@@ -41,7 +45,7 @@ class ForkedRun(Protocol):
     causes: list[str]
 
 
-def make_too_many_paths_error(problem: str, runs: Iterable[ForkedRun]) -> TooManyWays:
+def make_too_many_paths_error(problem: str, runs: Sequence[ForkedRun]) -> TooManyWays:
     """Return the error that names the effects which have forked in these runs."""
     lines_by_cause: dict[str, set[tuple[str, int]]] = {}
     for forked_run in runs:
@@ -64,11 +68,15 @@ def make_too_many_paths_error(problem: str, runs: Iterable[ForkedRun]) -> TooMan
             ". A field of the app that may be None costs none either, if you use it only under a "
             "test such as `if self.best is not None:`"
         )
-    return TooManyWays(
+    if HUGE_CONSTANT in lines_by_cause:
+        hint = f"a result may exceed 252 bits: {location.WIDE_PRODUCT_HINT}"
+    error = TooManyWays(
         f"{problem}. Each of these needs a circuit with it and one without: "
         f"{'; '.join(cause_texts)}",
         hint=hint,
     )
+    error.forks_after_errors = max((run.causes.count(NEEDS_CONSTANT) for run in runs), default=0)
+    return error
 
 
 def trace_without_leaks(plan: Plan, trace: Callable[[], _Result]) -> _Result:

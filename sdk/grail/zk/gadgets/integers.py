@@ -19,7 +19,7 @@ from math import isqrt
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field, Provable, circuit_of, existing_circuit
 from grail.zk.gadgets.bits import Bool, as_bool, decompose
-from grail.zk.location import app_line, place, refuse
+from grail.zk.location import WIDE_PRODUCT_HINT, app_line, place, refuse
 from grail.zk.program import Op
 from grail.zk.r1cs import MODULUS
 
@@ -45,7 +45,8 @@ class UInt(Provable):
     def constant(cls, value: int) -> UInt:
         """Return a constant. Raises: InvalidInput when it is not in 0 to 2^252 - 1."""
         if not 0 <= value < 1 << MAX_BITS:
-            raise InvalidInput(f"integer: got {value}, expected 0 to 2^{MAX_BITS} - 1")
+            hint = WIDE_PRODUCT_HINT if value > 0 else ""
+            raise InvalidInput(f"integer: got {value}, expected 0 to 2^{MAX_BITS} - 1", hint=hint)
         return cls(Field.constant(value), value)
 
     @classmethod
