@@ -95,16 +95,15 @@ def warn_if_undeployable(app: Deployed) -> None:
     if version in _checked_versions or find_origin(rules.app.__module__) is Origin.SHIPPED_APP:
         return
     _checked_versions.add(version)
-    for plain in (app.plain, *app.plain.children.values()):
-        pitfalls.issue_warnings(pitfalls.find_swapped_parameters(plain.layout.app))
-        pitfalls.issue_warnings(pitfalls.find_swapped_results(plain.layout.app, {}))
-    if (error := Context().run(_find_compile_error_quickly, rules.app)) is not None:
+    runs_by_class, error = Context().run(_check_quickly, rules.app)
+    if error is not None:
         _checked_versions.add(_make_warning_key(app))
         _warn_of_error(app, error)
-    else:
-        for plain in (app.plain, *app.plain.children.values()):
-            pitfalls.issue_warnings(record_writes.find_lost_writes(plain.layout))
-    ignored_code.warn_about_suspect_code(app.plain.layout.code)
+    for layout in (plain.layout for plain in (app.plain, *app.plain.children.values())):
+        pitfalls.warn_about_pitfalls(layout.app, runs_by_class.get(layout.app, {}))
+        if error is None:
+            pitfalls.issue_warnings(record_writes.find_lost_writes(layout))
+        ignored_code.warn_about_suspect_code(layout.code)
 
 
 def warn_of_too_many_writes(app: Deployed, action: str, count: int) -> None:
@@ -183,32 +182,31 @@ def report_all_errors(app: Any) -> Iterator[None]:
         raise
 
 
-def _find_compile_error_quickly(app: Any) -> GrailError | None:
+def _check_quickly(app: Any) -> tuple[Mapping[Any, pitfalls.Runs], GrailError | None]:
+    """Return the runs of the classes that were traced within the budget, or a compile error."""
     try:
         with (
             warnings.catch_warnings(action="ignore"),
             preserve_random_state(),
             debuggers.suspend_breakpoints(),
         ):
-            _check_or_forecast(app)
+            return _check_or_forecast(app) or {}, None
     except GrailError as error:
-        return error
+        return {}, error
     except Exception as crash:  # noqa: BLE001 -- the class still runs here
         message = f"the compiler fails with {type(crash).__name__}: {crash}"
-        return GrailError(message, hint="sim.check() shows its traceback")
-    return None
+        return {}, GrailError(message, hint="sim.check() shows its traceback")
 
 
-def _check_or_forecast(app: Any) -> None:
-    with suppress(OutOfBudget):
-        with report_all_errors(app), limit_work(app, BUDGET):
-            check_without_keys(app)
-        return
+def _check_or_forecast(app: Any) -> Mapping[Any, pitfalls.Runs] | None:
+    with suppress(OutOfBudget), report_all_errors(app), limit_work(app, BUDGET):
+        return check_without_keys(app)
     # A loop that never ends would use up the large budget, which takes seconds.
     is_unbounded = may_loop_forever(app)
     budget = BUDGET if is_unbounded else FORECAST_BUDGET
     with suppress(OutOfBudget), limit_work(app, budget, counts_steps=is_unbounded):
         forecast_limits(app)
+    return None
 
 
 def is_edited(app: Deployed, app_class: Any = None) -> bool:

@@ -28,11 +28,17 @@ class EarlierChecks:
     def list_conditions(self, node: ast.AST) -> list[ast.expr]:
         """Return the conditions that hold at a node. An assignment counts as an equation."""
         conditions: list[ast.expr] = []
+        overwritten: set[str] = set()
         while (parent := self._parents.get(node)) is not None:
             conditions += _list_branch_conditions(parent, node)
-            for statement in self.list_earlier_statements(node):
-                conditions += self._iter_checks(statement, set())
-                conditions += _iter_equations(statement)
+            block_start = len(conditions)
+            for statement in reversed(self.list_earlier_statements(node)):
+                overwritten.update(self._iter_overwritten(statement, set()))
+                equations = _iter_equations(statement, overwritten)
+                conditions[block_start:block_start] = (
+                    *self._iter_checks(statement, set()),
+                    *equations,
+                )
             node = parent
         assert isinstance(node, ast.FunctionDef)
         for name in ("before", *map(_get_name, node.decorator_list)):
@@ -43,6 +49,19 @@ class EarlierChecks:
             if start is not node:
                 conditions += self._list_deploy_checks(start)
         return conditions
+
+    def _iter_overwritten(self, tree: ast.AST, visited: set[ast.AST]) -> Iterator[str]:
+        """Yield what a statement or its helpers assign, other than by adding to it."""
+        for node in ast.walk(tree):
+            for target, value in iter_assignments(node):
+                is_sum = isinstance(value, ast.BinOp) and isinstance(value.op, ast.Add)
+                if not (is_sum and contains_expression(value, target)):
+                    yield ast.unparse(target)
+            if isinstance(node, ast.Call):
+                for function in set(self._functions.get(_get_name(node), ())) - visited:
+                    visited.add(function)
+                    targets = self._iter_overwritten(function, visited)
+                    yield from (text for text in targets if not text.isidentifier())
 
     def _list_deploy_checks(self, start: ast.FunctionDef) -> list[ast.expr]:
         """Return the checks of `start`, with the fields that store its parameters."""
@@ -217,11 +236,13 @@ def _iter_orderings(targets: Sequence[ast.expr], value: ast.expr) -> Iterator[as
                 yield ast.Compare(first, ops, [second])
 
 
-def _iter_equations(statement: ast.stmt) -> Iterator[ast.expr]:
+def _iter_equations(statement: ast.stmt, overwritten: set[str]) -> Iterator[ast.expr]:
     for target, value in iter_assignments(statement):
         match value:
             case _ if isinstance(target, ast.Tuple):
                 yield from _iter_orderings(target.elts, value)
+            case _ if ast.unparse(value) in overwritten:
+                pass  # a copy of an earlier value, such as of an accumulator before it wraps
             case _ if not contains_expression(value, target):
                 yield ast.Compare(target, [ast.Eq()], [value])
             case ast.BinOp(_, ast.Add(), increment):  # `count += 1`

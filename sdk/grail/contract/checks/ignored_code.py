@@ -14,6 +14,7 @@ from typing import Any, TypeGuard
 
 from grail.contract import source
 from grail.contract.checks import signed_targets, unsigned_differences, wrapping_differences
+from grail.contract.checks.departures.finder import find_departures
 from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import attributes_of, is_action, is_invariant, place
@@ -78,6 +79,7 @@ def warn_about_suspect_code(code: AppCode) -> None:
         unsigned_differences.find_underflowing_sign_tests,
         signed_targets.find_unsigned_differences,
         wrapping_differences.find_unchecked_differences,
+        find_departures,
     )
     findings = [finding for check in checks for finding in check(code)]
     for (file, line), problem, hint in dict.fromkeys(findings):

@@ -10,6 +10,7 @@ from typing import Any
 from grail.calls.user_warnings import PrivacyWarning
 from grail.contract import source
 from grail.contract.checks import branch_advice, revealing_rules
+from grail.contract.checks.departures.finder import find_exact_refunds
 from grail.contract.held import Pooled, collect_app_code
 from grail.contract.interfaces.signatures import get_interface_actions, get_result_tuple_class
 from grail.contract.language.doubts import Doubt
@@ -22,11 +23,12 @@ from grail.zk import location
 
 Finding = tuple[tuple[str, int], str]
 
+Runs = Mapping[str, Sequence[TracedCall]]
+"""The execution paths of each action. Empty if a simulated deploy has not traced the class."""
 
-def warn_about_pitfalls(
-    app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]], doubts: Sequence[Doubt] = ()
-) -> None:
-    """Issue one `UserWarning` for each pitfall, at its line. `runs` has all actions' paths."""
+
+def warn_about_pitfalls(app: type[Pooled], runs: Runs, doubts: Sequence[Doubt] = ()) -> None:
+    """Issue one `UserWarning` for each pitfall, at its line."""
     unresolved_findings = [
         (doubt.line, f"{doubt.what}. No check found a wrong rule. To be sure: {doubt.hint}")
         for doubt in doubts
@@ -34,7 +36,7 @@ def warn_about_pitfalls(
     issue_warnings(
         [
             *_find_unguarded_wheres(app),
-            *_find_cancelled_payments(runs),
+            *_find_cancelled_payments(app, runs),
             *_find_payees_used_as_senders(runs),
             *find_swapped_parameters(app),
             *unresolved_findings,
@@ -59,20 +61,26 @@ def _find_unguarded_wheres(app: type[Pooled]) -> Iterator[Finding]:
                     yield (function.__code__.co_filename, line), text
 
 
-def _find_cancelled_payments(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
+def _find_cancelled_payments(app: type[Pooled], runs: Runs) -> Iterator[Finding]:
     for name, calls in runs.items():
         for call in calls:
             for payment, refund in find_refunded_payments(call.moves):
-                text = (
-                    f"{name} gives this payment back at {location.place(*refund.line)}. "
-                    "Only the sum is paid, so a sender who holds none of it can call the action. "
-                    "To require a holding, lock it in a guarded coin with tx.open(..), "
-                    "and return it in another action"
-                )
-                yield payment.line, text
+                yield payment.line, _explain_refund(name, refund.line)
+    if not runs:
+        for name, pay_in, pay_out in find_exact_refunds(collect_app_code(app)):
+            yield pay_in.line, _explain_refund(name, pay_out.line)
 
 
-def _find_payees_used_as_senders(runs: Mapping[str, Sequence[TracedCall]]) -> Iterator[Finding]:
+def _explain_refund(action: str, line: tuple[str, int]) -> str:
+    return (
+        f"{action} gives this payment back at {location.place(*line)}. "
+        "Only the sum is paid, so a sender who holds none of it can call the action. "
+        "To require a holding, lock it in a guarded coin with tx.open(..), "
+        "and return it in another action"
+    )
+
+
+def _find_payees_used_as_senders(runs: Runs) -> Iterator[Finding]:
     all_calls = (call for calls in runs.values() for call in calls)
     for call in all_calls:
         sender: Any = None
@@ -110,9 +118,7 @@ def find_swapped_parameters(app: type[Pooled]) -> Iterator[Finding]:
             yield (code.co_filename, code.co_firstlineno), text
 
 
-def find_swapped_results(
-    app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]
-) -> Iterator[Finding]:
+def find_swapped_results(app: type[Pooled], runs: Runs) -> Iterator[Finding]:
     """Yield the actions whose named results are in a different order than in their interface.
 
     An action without `runs` is judged by its annotation.

@@ -176,7 +176,10 @@ class _WrappingCheck(FunctionValues):
         if any(getattr(operand, "attr", "") == "height" for operand in left_operands):
             return True
         right_operands = self._collect_operands([difference.right])
-        return any(contains_expression(operand, difference.left) for operand in right_operands)
+        # A mere copy may be an earlier value of the amount.
+        left_text = ast.unparse(difference.left)
+        formulas = (operand for operand in right_operands if ast.unparse(operand) != left_text)
+        return any(contains_expression(formula, difference.left) for formula in formulas)
 
     def _is_checked(
         self,

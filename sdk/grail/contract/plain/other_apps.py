@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NoReturn, cast
 
+from grail.contract.abi.results import iter_leaves
 from grail.contract.call import STATE, validate_result
 from grail.contract.declarations.list_parameters import Items, ListType
 from grail.contract.forms.containers import get_raw_attribute
@@ -30,7 +31,7 @@ from grail.contract.plain.call import RESULT_TYPES, PlainCall
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.ids import PlainId, PlainToken
 from grail.contract.plain.lists import PlainCells
-from grail.contract.plain.numbers import YES, Truth
+from grail.contract.plain.numbers import YES, Quotient, Truth, finalize_number
 from grail.contract.plain.refusal import Refusal, convert_to_rejection
 from grail.contract.values import Token, current_plain_call, misused
 from grail.errors import InvalidInput
@@ -124,6 +125,9 @@ class OtherApp:
         run = self._get_current_run()
         value = read(run)
         if run is self._run and not caller.is_looking:
+            for leaf in iter_leaves(value):
+                if type(leaf) is Quotient:
+                    finalize_number(leaf)  # in a circuit, recording the read is its first use
             label = f"{self._class.__name__}.{label}"
             caller.seen = [
                 *caller.seen,

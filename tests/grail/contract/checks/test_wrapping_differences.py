@@ -51,6 +51,8 @@ def count_warnings(body, members=""):
         "return (a - b - 1) % N",
         "return (a - 9) % N",
         "return abs(a - b)",
+        "old = self.index\nself.index = (old + a) % N\nreturn (self.index - old) % N",
+        "old = self.index\nself.index += a\nself.index &= 3\nreturn (self.index - old) % N",
         "return (N + (a - b)) % N",
         "a, b = sorted([a, b])\nreturn (a - b) % N",
         "a, b = (a, b) if a < b else (b, a)\nreturn (a - b) % N",
@@ -96,6 +98,7 @@ def test_an_unchecked_difference_warns(body):
         "match a:\n  case 0: return 3\n  case _: return (a - 1) % N",
         "is_late = a >= b\nassert is_late\nreturn (a - b) % N",
         "self.index += 1\nreturn (self.index - 1) % N",
+        "old = self.index\nself.index += a\nreturn (self.index - old) % N",
         "fee = a * 3 // 100\nreturn (a - fee) % N",
         "a, b = sorted([a, b])\nreturn (b - a) % N",
         "a, b = (a, b) if a < b else (b, a)\nreturn (b - a) % N",
@@ -116,6 +119,12 @@ def test_an_unchecked_difference_warns(body):
 )
 def test_a_checked_or_signed_difference_does_not_warn(body):
     assert count_warnings(body) == 0
+
+
+def test_an_accumulator_that_a_helper_wraps_warns():
+    helper = "def _grow(self, n):\n    self.index = (self.index + n) % N"
+    body = "old = self.index\nself._grow(a)\nnew = self.index\nreturn (new - old) % N"
+    assert count_warnings(body, helper) == 1
 
 
 def test_a_check_in_all_callers_counts():

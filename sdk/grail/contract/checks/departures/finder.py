@@ -1,0 +1,149 @@
+"""Applies all rules to an app's methods. The rules that need no module of their own are here."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+from collections.abc import Iterator
+from typing import Any
+
+from grail.contract import source
+from grail.contract.checks.departures import elapsed_blocks, quotients
+from grail.contract.checks.departures.operations import (
+    Opcode,
+    Operation,
+    SourcePath,
+    collect_reachable,
+)
+from grail.contract.checks.departures.source_paths import Trees, list_source_paths
+from grail.contract.checks.function_values import collect_field_types, read_declared_types
+from grail.contract.declarations.app_code import AppCode
+from grail.contract.held import actions_of, attributes_of, questions_of
+from grail.contract.language.doubts import Doubt
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.values import Signed
+
+
+def find_departures(code: AppCode) -> Iterator[Doubt]:
+    """Yield a warning for each line that probably relies on Python's meaning."""
+    trees = _parse_functions(code)
+    # Several paths may give different reasons for the same advice.
+    warnings: dict[object, Doubt] = {}
+    for warning in _apply_rules(code, trees) if trees else ():
+        warnings.setdefault((warning.line, warning.hint), warning)
+    yield from warnings.values()
+
+
+def find_exact_refunds(code: AppCode) -> Iterator[tuple[str, Operation, Operation]]:
+    """Yield each action whose only payments of a token cancel, with both. A trace finds more."""
+    app: Any = code.app
+    trees = _parse_functions(code)
+    for name in actions_of(app):
+        if not _uses_attributes(code, name, {"pay_in", "pay_out"}):
+            continue
+        for path in list_source_paths(code, trees, name):
+            payments_by_token: dict[int, list[Operation]] = {}
+            for op in path.operations:
+                token = op.get_argument(0, "token")
+                if token and op.is_call("tx.pay_in", "tx.pay_out", "tx.leave", "tx.buy_shares"):
+                    payments_by_token.setdefault(token.key, []).append(op)
+            for payments in payments_by_token.values():
+                payments.sort(key=lambda op: op.name)
+                if [op.name for op in payments] != ["tx.pay_in", "tx.pay_out"]:
+                    continue
+                pay_in, pay_out = payments
+                has_same_arguments = [a.key for a in pay_in.inputs] == [
+                    a.key for a in pay_out.inputs
+                ]
+                if has_same_arguments and pay_in.get_argument(2, "to") is None:
+                    yield name, pay_in, pay_out
+
+
+def _parse_functions(code: AppCode) -> Trees:
+    return {f: tree for f in code.functions if (tree := source.parse_function(f))}
+
+
+def _is_division(node: ast.AST) -> bool:
+    name = getattr(node, "id", None) or getattr(node, "attr", None)
+    return isinstance(node, ast.FloorDiv) or name in {"divmod", "mul_div"}
+
+
+def _uses_attributes(code: AppCode, method: str, names: set[str]) -> bool:
+    functions = code.find_called_functions(method, "before")
+    return not names.difference(*(summarize_bytecode(f.__code__).attributes for f in functions))
+
+
+def _apply_rules(code: AppCode, trees: Trees) -> Iterator[Doubt]:
+    app: Any = code.app
+    nodes = [node for tree in trees.values() for node in ast.walk(tree)]
+    has_inversion = any(isinstance(node, ast.Invert) for node in nodes)
+    needs_all_methods = has_inversion or code.uses("blocks_since_last", "buy_shares")
+    if not needs_all_methods and not (code.uses("pay_in") and any(map(_is_division, nodes))):
+        return
+    views = dict(questions_of(app))
+    for name, member in attributes_of(app).items():
+        if isinstance(member, property) and member.fget and not name.startswith("_"):
+            views[name] = member.fget
+    view_functions = set(map(inspect.unwrap, views.values()))
+    methods = {"start": app.start, **actions_of(app), **(views if has_inversion else {})}
+    paths_by_method = {
+        name: list_source_paths(code, trees, name)
+        for name in methods
+        if needs_all_methods or _uses_attributes(code, name, {"pay_in"})
+    }
+    written_fields = {
+        op.operands[0].field_name
+        for name in actions_of(app)
+        for path in paths_by_method.get(name, ())
+        for op in path.operations
+        if op.opcode is Opcode.STORE
+    }
+    field_types = collect_field_types(code)
+    for name, paths in paths_by_method.items():
+        types = *field_types.items(), *read_declared_types(methods[name]).items()
+        signed_names = {variable for variable, type_ in types if type_ is Signed}
+        yield from elapsed_blocks.find_skipped_reads(paths, written_fields - {""})
+        for path in paths:
+            yield from elapsed_blocks.find_second_reads(path)
+            yield from elapsed_blocks.find_counts_per_user(path, code)
+            yield from quotients.find_rounding_mistakes(path, view_functions, signed_names)
+            yield from _find_overbooked_deposits(path)
+            yield from _find_inverted_bools(path)
+
+
+def _find_overbooked_deposits(path: SourcePath) -> Iterator[Doubt]:
+    for purchase in (op for op in path.operations if op.is_call("tx.buy_shares")):
+        token = purchase.get_argument(0, "token")
+        amount = purchase.get_argument(1, "amount")
+        if not token or not amount:
+            continue
+        for total in (op for op in path.operations if op.name == "Add"):
+            if amount.key not in (operand.key for operand in total.operands):
+                continue
+            if any(
+                op.opcode is Opcode.STORE for op in collect_reachable(total, lambda op: op.uses)
+            ):
+                token_text = (
+                    token.name if token.opcode is Opcode.PARAMETER else ast.unparse(token.node)
+                )
+                balance = f"self.holds({token_text})"
+                yield Doubt(
+                    total.line,
+                    "this adds the whole amount of tx.buy_shares, which takes only the price of "
+                    "whole shares. So the app records more than it gets",
+                    f"write `held = {balance}` above tx.buy_shares, and add `{balance} - held` "
+                    "below it",
+                )
+
+
+def _find_inverted_bools(path: SourcePath) -> Iterator[Doubt]:
+    for op in (op for op in path.operations if op.name == "Invert"):
+        [test] = op.operands
+        if test.name in {"In", "NotIn", "Is", "IsNot", "Not"} or type(test.constant) is bool:
+            assert isinstance(op.node, ast.UnaryOp)
+            yield Doubt(
+                op.line,
+                f"`{ast.unparse(op.node)}` is always true: its operand is Python's own bool, "
+                "which `~` turns into -1 or -2",
+                f"write `(not ({ast.unparse(op.node.operand)}))`",
+            )
