@@ -100,7 +100,9 @@ def warn_if_undeployable(app: Deployed) -> None:
         _checked_versions.add(_make_warning_key(app))
         _warn_of_error(app, error)
     for layout in (plain.layout for plain in (app.plain, *app.plain.children.values())):
-        pitfalls.warn_about_pitfalls(layout.app, runs_by_class.get(layout.app, {}))
+        pitfalls.warn_about_pitfalls(
+            layout.app, runs_by_class.get(layout.app, {}), is_simulated=True
+        )
         if error is None:
             pitfalls.issue_warnings(record_writes.find_lost_writes(layout))
         ignored_code.warn_about_suspect_code(layout.code)

@@ -27,7 +27,9 @@ Runs = Mapping[str, Sequence[TracedCall]]
 """The execution paths of each action. Empty if a simulated deploy has not traced the class."""
 
 
-def warn_about_pitfalls(app: type[Pooled], runs: Runs, doubts: Sequence[Doubt] = ()) -> None:
+def warn_about_pitfalls(
+    app: type[Pooled], runs: Runs, doubts: Sequence[Doubt] = (), *, is_simulated: bool = False
+) -> None:
     """Issue one `UserWarning` for each pitfall, at its line."""
     unresolved_findings = [
         (doubt.line, f"{doubt.what}. No check found a wrong rule. To be sure: {doubt.hint}")
@@ -42,7 +44,8 @@ def warn_about_pitfalls(app: type[Pooled], runs: Runs, doubts: Sequence[Doubt] =
             *unresolved_findings,
         ]
     )
-    issue_warnings(find_swapped_results(app, runs))
+    # A simulated call checks its own result.
+    issue_warnings(find_swapped_results(app, {} if is_simulated else runs))
     issue_warnings(revealing_rules.find_revealing_rules(app, runs), PrivacyWarning)
 
 
