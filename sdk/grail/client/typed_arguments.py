@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from grail.client.amount_checks import iter_number_cells
 from grail.contract.abi.types import AbiType, prefix_errors
 from grail.display.amounts import AmountText
 from grail.protocol.charms.app import App
-from grail.wallet.amount_parser import explain_bare_number, keep_released_message, parse_amount
+from grail.wallet.amount_parser import (
+    Asset,
+    explain_bare_number,
+    keep_released_message,
+    parse_amount,
+)
 from grail.wallet.names import Labels
+
+AssetLister = Callable[[str], Collection[Asset]]
+"""Returns what the number with a path, such as `terms.amount`, may count."""
 
 
 def find_named_tokens(labels: Labels, value: object) -> list[App]:
@@ -23,21 +31,22 @@ def find_named_tokens(labels: Labels, value: object) -> list[App]:
 
 
 def list_bare_number_notes(
-    labels: Labels, name: str, type_: AbiType, value: object, tokens: Collection[App]
+    labels: Labels, name: str, type_: AbiType, value: object, list_assets: AssetLister
 ) -> list[str]:
-    """Return a note if an argument has a bare number, and one of the tokens has decimals."""
-    numbers = (cell for cell in iter_number_cells(type_, value) if isinstance(cell, int))
-    first_number = next(filter(None, numbers), 0)
-    note = explain_bare_number(name, first_number, map(labels.denomination, tokens))
-    return [note] if note else []
+    """Return a note for an argument's first bare number that may count a token with decimals."""
+    for path, cell in iter_number_cells(type_, value, name):
+        tokens = map(labels.denomination, filter(None, list_assets(path)))
+        if isinstance(cell, int) and (note := explain_bare_number(name, cell, tokens)):
+            return [note]
+    return []
 
 
 def check_typed_tokens(
-    labels: Labels, name: str, type_: AbiType, value: object, tokens: Collection[App]
+    labels: Labels, name: str, type_: AbiType, value: object, list_assets: AssetLister
 ) -> None:
-    """Raise `InvalidInput` if an argument has an amount of a token that is not among these."""
-    for cell in iter_number_cells(type_, value):
+    """Raise `InvalidInput` if an argument has an amount of a token that it cannot count."""
+    for path, cell in iter_number_cells(type_, value, name):
         if isinstance(cell, AmountText):
             message = f"got {cell!r:.60}, expected a whole number, digits only"
             with prefix_errors(name), keep_released_message(labels, message):
-                parse_amount(labels, cell, tokens)
+                parse_amount(labels, cell, list_assets(path))

@@ -14,6 +14,7 @@ from grail.client.exchanges.market import ROUNDING_UNITS
 from grail.comparison.venue import TRADER, Venue
 from grail.contract.abi.scalars import OWNER, U64, U128
 from grail.contract.call import DEPLOY
+from grail.contract.language.settings import get_locked_shares
 from grail.contract.own_tokens.fields import list_own_token_fields
 from grail.simulation.exchanges import get_builtin_pool_state
 from grail.simulation.plans import QuotePlan
@@ -89,8 +90,7 @@ class Dilution:
         self._venue = venue
         self._value_reserves = value_reserves
         self._shares_index = state.app.plain.kinds[0].names.index("shares")
-        locked_shares = getattr(state.app.plain.kinds[0].plain, "locked_shares", 0)
-        self._locked_shares = int(locked_shares) if isinstance(locked_shares, int) else 0
+        self._locked_shares = get_locked_shares(state.app.plain.kinds[0].plain) or 0
         self.stake = 1.0
         self.is_unchecked = False
         self._call: WithdrawalCall | None = None

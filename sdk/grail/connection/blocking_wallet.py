@@ -17,6 +17,7 @@ from grail.client.wallet import AsyncWallet
 from grail.contract.guarded import PooledApp
 from grail.contract.maps.hashes import Note
 from grail.display import Cell, Renderable
+from grail.display.user_input import has_amount_text
 from grail.errors import GrailError
 from grail.payments.joined_network import adapt_hint_to_network
 
@@ -103,7 +104,14 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
             coupon = alice.sign(shop, "Coupon", percent=10)
             bob.use(shop.redeem(coupon))
         """
-        return self.inner.sign(app, message, **fields)
+        if not has_amount_text(message, getattr(message, "__dict__", None), fields):
+            return self.inner.sign(app, message, **fields)
+
+        async def sign_with_current_tokens() -> str:
+            await self.inner.session.refresh()
+            return self.inner.sign(app, message, **fields)
+
+        return self.portal.call(sign_with_current_tokens)
 
     def keep_key(self) -> None:
         """Write the wallet's key file if that file is missing. See `AsyncWallet.keep_key`."""
@@ -180,6 +188,8 @@ class Wallet(Renderable, SyncWrapper[AsyncWallet]):
         arguments of the app's `start`, and the values of fields that have no value in the class.
         Fields may also go to the class, which frees a field called `name` from the option:
         `deploy(Shop(name="Corner shop"), name="SHOP")`.
+
+        `decimals=6` gives the app's shares decimals (docs/how-to/token-decimals.md).
 
         With `keys="keys/"`, the app gets the keys in this folder of `grail keys`. The folder is
         verified first, and the keys then go to the operators' hosts (docs/how-to/trusted-setup.md).

@@ -13,8 +13,8 @@ from typing import Any, Protocol
 from grail.display import amount, notebook
 from grail.display.amounts import short_amount
 from grail.display.user_input import whole
-from grail.payments.session import Session
 from grail.protocol.charms.app import App
+from grail.wallet.names import Labels
 
 UNIT = 10**8
 """A price says what this many units of collateral cost."""
@@ -40,15 +40,15 @@ class Priced(Protocol):
 
 
 def tell_first_price(
-    session: Session, price: Any, collateral: Any, asset: Any, *, exchanges: Iterable[Priced] = ()
+    labels: Labels, price: Any, collateral: Any, asset: Any, *, exchanges: Iterable[Priced] = ()
 ) -> None:
     """Display a bank's first price in words, and compare it with exchanges of the same tokens.
 
     `price`, `collateral` and `asset` are unchecked user input. Raises `InvalidInput` if one of them
     is invalid.
     """
-    price, tokens = whole(price, "units"), [session.labels.token(t) for t in (collateral, asset)]
-    one, other = map(session.labels.denomination, tokens)
+    price, tokens = whole(price, "units"), [labels.token(t) for t in (collateral, asset)]
+    one, other = map(labels.denomination, tokens)
     said = f"the bank begins at {amount(price, other)} for {amount(UNIT, one)}"
     for each in exchanges:
         if {*each.pair} != {*tokens} or not each.price:

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import anyio
 
+from grail.client.apps.amount_declarations import read_declarations, store_declarations
 from grail.contract.description import Description
 from grail.contract.held import Pooled
 from grail.contract.interfaces.signatures import find_child_classes
@@ -25,6 +26,18 @@ def describe_descendants(app: type[Pooled], factory: Description) -> list[Descri
                 for descendant in (*describe_descendants(child, description), description)
             }
     return [*by_vk.values()]
+
+
+def store_family_declarations(
+    session: Session, app: type[Pooled], description: Description, family: Sequence[Description]
+) -> None:
+    """Store the `AmountOf` declarations of an app, and of its descendants in `family`."""
+    store_declarations(session.store, description.compiled.vk, read_declarations(app, description))
+    child_vks = description.compiled.bundle.children
+    by_name = {child.name: child for child in family if child.compiled.vk in child_vks}
+    for child_class in find_child_classes(app) if by_name else ():
+        if child := by_name.get(child_class.__name__):
+            store_family_declarations(session, child_class, child, family)
 
 
 def link_child_vks(apps: Sequence[Description]) -> list[Description]:

@@ -6,11 +6,12 @@ import dataclasses
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Protocol
 
+from grail.client.amount_tokens import AmountTokens
 from grail.contract.abi.composites import SignedMessageType
 from grail.contract.abi.flat_fields import flatten_value
 from grail.contract.abi.message_shape import MessageShape
 from grail.contract.abi.scalars import OWNER, TOKEN
-from grail.contract.abi.types import Scalar, prefix_errors
+from grail.contract.abi.types import Leaf, Scalar, prefix_errors
 from grail.contract.description import Description
 from grail.contract.held import Pooled
 from grail.contract.maps.journal import Column
@@ -26,6 +27,8 @@ SecretLookup = Callable[[str], bytes]
 
 class FieldReader(Protocol):
     """The reader of an app's arguments."""
+
+    amounts: AmountTokens
 
     def part(self, name: str, column: Column, value: object) -> int:
         """Return the stored number of a value."""
@@ -104,6 +107,7 @@ def sign_message(
             leaves += flatten_value(type_, fields[name], absent)
     values = list[int | bytes]()
     names = {}
+    stored = list[Leaf]()
     for (name, type_), leaf in zip(shape.types.items(), leaves, strict=True):
         if leaf is absent:
             values.append(0)
@@ -112,6 +116,10 @@ def sign_message(
         values.append(reader.script(leaf) if type_ is OWNER and number else number)
         if type_ in (OWNER, TOKEN):
             names[name] = _get_display_name(leaf)
+            stored += type_.leaves(number, name)
+    for name, type_ in get_field_types(shape, fields).items():
+        with prefix_errors(shape.name, name):
+            reader.amounts.check_value(f"{shape.name}.{name}", type_, fields[name], stored)
     return text.sign_message(
         derive_storable_key(get_secret(description.name)), shape, scope, values, names
     )

@@ -10,16 +10,18 @@ from typing import Any, cast
 from grail.calls.user_warnings import warn
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView
-from grail.client.leaf_values import iter_row_leaves
+from grail.client.leaf_values import iter_field_leaves, iter_row_leaves
 from grail.client.lists.amounts import Amounts
 from grail.client.lists.defaults import find_map_defaults
 from grail.client.lists.entries import ParsedEntry, read_entries
 from grail.client.name_clashes import AppWarning
 from grail.contract.abi.scalars import APP, TOKEN, Internal
 from grail.contract.abi.types import prefix_errors
+from grail.contract.call import DEPLOY
 from grail.contract.held import KEPT
 from grail.contract.maps.journal import MapShape, Numbers
 from grail.contract.own_tokens.fields import list_own_token_fields, make_supply_field_name
+from grail.contract.plain.coins import Coin
 from grail.contract.plain.stored import Content
 from grail.display.progress import print_status_line
 from grail.display.user_input import as_given, nearest
@@ -35,7 +37,7 @@ def set_fields(world: World, target: Any, values: Mapping[str, object]) -> None:
     if not values:
         raise InvalidInput("set: got no field", hint="name one: sim.set(app, fee=5)")
     coin = state.pool if coin_key is None else state.coins[coin_key].coin
-    encoder = _FieldEncoder(world, state, coin.kind)
+    encoder = _FieldEncoder(world, state, coin)
     fields = list(coin.fields)
     effects: list[Effect] = []
     with prefix_errors("set"):
@@ -85,10 +87,13 @@ def _resolve_target(world: World, target: Any) -> tuple[AppState, tuple[int, int
 class _FieldEncoder:
     """Converts a user's values to the stored numbers of one class of coins."""
 
-    def __init__(self, world: World, state: AppState, kind: int) -> None:
+    def __init__(self, world: World, state: AppState, coin: Coin) -> None:
+        kind = coin.kind
         self._state = state
         self._reader = SimulatedReader(world, state.app)
         self._class = state.app.outline.coins[kind]
+        self._scope = self._class.name if kind else DEPLOY
+        self._leaves = [*iter_field_leaves(self._class, coin.fields)]
         self._counters = set(KEPT) if kind == 0 else {"serial"}
         self.maps: list[str] = []
         if kind == 0:
@@ -108,6 +113,9 @@ class _FieldEncoder:
         with prefix_errors(name):
             items = _read_items(value, len(indexes)) if name in self._class.lists else [value]
             numbers = [type_.from_python(item, self._reader) for item in items]
+            for item, number in zip(items, numbers, strict=True):
+                leaves = [*self._leaves, *type_.leaves(number, name)]
+                self._reader.amounts.check_value(f"{self._scope}.{name}", type_, item, leaves)
         self._reader.warn_of_decimal_fields({name: items})
         return dict(zip(indexes, numbers, strict=True))
 

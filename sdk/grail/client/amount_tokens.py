@@ -1,0 +1,176 @@
+"""Finds the token that a number of an app counts, and checks written amounts against it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from itertools import chain
+
+from grail.client.amount_checks import (
+    TokenLister,
+    WrittenAmount,
+    check_entries,
+    iter_amount_texts,
+    iter_number_cells,
+)
+from grail.client.apps.amount_declarations import SHARES, Declarations
+from grail.client.leaf_values import collect_numbers, iter_input_leaves, iter_row_leaves
+from grail.client.lists.entries import ParsedEntries, report_list_argument
+from grail.contract.abi.composites import ListOf
+from grail.contract.abi.defined import RecordType
+from grail.contract.abi.scalars import APP, TOKEN
+from grail.contract.abi.types import AbiType, Leaf, join_path, prefix_errors
+from grail.contract.call import DEPLOY
+from grail.contract.description import SATS, Description, Method
+from grail.contract.description_checks.sales import resolve_pairs
+from grail.display.amounts import AmountText
+from grail.protocol.charms.app import App
+from grail.wallet.amount_parser import Asset, list_meant_assets, parse_amount
+from grail.wallet.names import Labels
+
+
+@dataclass(frozen=True)
+class AmountTokens:
+    """Knows which tokens the numbers of one app may count. Its checks raise `InvalidInput`.
+
+    `read_state` returns the stored numbers of the app's fields, and that of its own token.
+    """
+
+    description: Description
+    labels: Labels
+    list_tokens: TokenLister
+    read_state: Callable[[], tuple[Sequence[int], int]]
+    get_declarations: Callable[[], Declarations]
+
+    def find_declared(
+        self, path: str, leaves: Iterable[Leaf] = (), leaf_path: str = ""
+    ) -> Sequence[Asset] | None:
+        """Return a number's declared asset in a list, which is empty if it is not an amount.
+
+        Returns None if its token is unknown. `leaves` are those of the call or record that has the
+        number at `leaf_path`.
+        """
+        declarations = self.get_declarations()
+        if path not in declarations:
+            return None
+        if (name := declarations[path]) is None:
+            return []
+        fields, own_token = self.read_state()
+        main_utxo = self.description.coins[0]
+        named_fields = zip(dict(main_utxo.fields), main_utxo.types, fields, strict=False)
+        tokens = {SHARES: own_token}
+        tokens |= {field: n for field, type_, n in named_fields if type_ in (TOKEN, APP)}
+        tokens |= {leaf.path: leaf.number or 0 for leaf in leaves if leaf.type in (TOKEN, APP)}
+        sibling = join_path(leaf_path.rpartition(".")[0], name)
+        if number := tokens.get(sibling, tokens.get(name)):
+            return self._find_token(number)
+        return [None] if name == SATS else None
+
+    def _find_token(self, number: int) -> list[App]:
+        return [token for token in self.list_tokens([number]) if token.fe == number]
+
+    def _find_sold(self, method: Method, name: str, inputs: Mapping[str, int]) -> list[App] | None:
+        """Return the token that `Trades` gives a parameter, as `find_declared` does."""
+        app = self.description
+        if app.trades is None or method.name not in app.trades.actions:
+            return None
+        for sale in chain(*resolve_pairs(app, app.trades)):
+            if (sale.method.name, sale.amount) != (method.name, name):
+                continue
+            if sale.direction and method.types[sale.direction] is TOKEN:
+                return self._find_token(inputs[sale.direction])
+            if not sale.direction or inputs[sale.direction] == sale.is_first:
+                return self._find_token(sale.token(*self.read_state()))
+        return None
+
+    def list_call_tokens(
+        self, method: Method, inputs: Mapping[str, int], numbers: Iterable[int] = ()
+    ) -> Collection[App]:
+        """Return the tokens of the app, of a call's arguments, and with these stored numbers."""
+        # A token in a list counts only for its own row.
+        scalars = {n: t for n, t in method.types.items() if not isinstance(t, ListOf)}
+        named = collect_numbers(iter_input_leaves(scalars, inputs), TOKEN)
+        return self.list_tokens([*named, *numbers])
+
+    def check_argument(
+        self, method: Method, name: str, value: object, inputs: Mapping[str, int]
+    ) -> Iterator[WrittenAmount]:
+        """Check an argument's written amounts. Yields those whose parameter states no token."""
+        type_ = method.types[name]
+        items = {name: (name, value)}
+        if isinstance(value, ParsedEntries) and isinstance(type_, ListOf):
+            list_tokens = partial(self.list_call_tokens, method, inputs)
+            report_list_argument(check_entries(self.labels, value, list_tokens))
+            is_row = len(type_.types) > 1 or isinstance(type_.types[0], RecordType)
+            items = {
+                f"{name}[{index}]": (f"{name}: {e.location}", [e.cells if is_row else e.cells[0]])
+                for index, e in enumerate(value.entries)
+            }
+        is_list = name not in items
+        is_strict = not is_list and not any(iter_amount_texts(value))
+        amounts = []
+        totals = Counter[str]()
+        for item_path, (label, item) in items.items():
+            for column, cell in iter_number_cells(type_, item, name):
+                if not isinstance(cell, AmountText):
+                    totals[column] += cell
+                    continue
+                path = item_path + column.removeprefix(name)
+                leaves = iter_input_leaves(method.types, inputs)
+                stated = self.find_declared(f"{method.name}.{column}", leaves, path)
+                stated = self._find_sold(method, column, inputs) if stated is None else stated
+                expected: Collection[Asset] | None = stated
+                if stated is None and not is_list:
+                    expected = self.list_call_tokens(method, inputs)
+                with prefix_errors(label):
+                    units, token = parse_amount(self.labels, cell, expected)
+                totals[column] += units
+                if token is not None and stated is None:
+                    assets = list_meant_assets(self.labels, cell, token)
+                    amounts.append(
+                        WrittenAmount(label, units, token, 0, path, column, assets, is_strict)
+                    )
+        for written in amounts:
+            yield written._replace(column_total=totals[written.column]) if is_list else written
+
+    def check_value(
+        self, path: str, type_: AbiType, value: object, leaves: Sequence[Leaf] = ()
+    ) -> None:
+        """Check the written amounts in a value that is only stored or signed, beside `leaves`."""
+        for cell_path, cell in iter_number_cells(type_, value, path):
+            if isinstance(cell, AmountText):
+                expected: Collection[Asset] | None
+                expected = self.find_declared(cell_path, leaves, cell_path.partition(".")[2])
+                if expected is None:
+                    expected = self.list_tokens(collect_numbers(leaves, TOKEN))
+                parse_amount(self.labels, cell, expected)
+
+    def check_field_entries(
+        self, parsed: ParsedEntries, inputs: Mapping[str, int]
+    ) -> ParsedEntries:
+        """Check the entries for a field, given the inputs of the deploy. See `check_entries`."""
+        deploy = self.description.method(DEPLOY)
+        shape = parsed.shape
+        declarations = self.get_declarations()
+        deploy_leaves = [*iter_input_leaves(deploy.types, inputs)]
+        for index, column in enumerate(shape.values, len(shape.keys)):
+            path = f"{DEPLOY}.{shape.name}"
+            if path not in declarations:  # each field of a record is a column
+                path = join_path(path, column.name)
+            if not any(declared.startswith(path) for declared in declarations):
+                continue
+            # One amount of each unit suffices for rows that name the same tokens.
+            samples = {}
+            for entry in parsed.entries:
+                row = iter_row_leaves(shape.columns, (*entry.key, *entry.values))
+                tokens = tuple(leaf for leaf in row if leaf.type is TOKEN)
+                units = tuple((t.unit, t.raw) for t in iter_amount_texts(entry.cells[index]))
+                samples[tokens, units] = entry
+            for (tokens, _), entry in samples.items():
+                with prefix_errors(shape.name, entry.location):
+                    self.check_value(
+                        path, column.abi, entry.cells[index], [*deploy_leaves, *tokens]
+                    )
+        return check_entries(self.labels, parsed, partial(self.list_call_tokens, deploy, inputs))

@@ -1,0 +1,136 @@
+"""Reads the `AmountOf` annotations of a class, and stores them for forms and commands.
+
+They cannot go into an app's description, because that would change the app's id.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from types import SimpleNamespace
+from typing import Annotated, Any, get_args, get_origin
+
+import msgspec
+
+from grail.contract.abi.scalars import APP, TOKEN
+from grail.contract.abi.types import AbiType, join_path
+from grail.contract.call import DEPLOY
+from grail.contract.declarations.methods import place
+from grail.contract.declarations.type_hints import resolve_type_hints
+from grail.contract.description import SATS, CoinClass, Description
+from grail.contract.forms.packed import is_record
+from grail.contract.held import Held, attributes_of, classes_in
+from grail.contract.language.amount_of import AmountOf
+from grail.contract.list_fields import get_own_annotations
+from grail.contract.maps.declared import Map
+from grail.contract.signed.parameter import Signed
+from grail.errors import InvalidInput
+from grail.storage.store import APPS, Store
+
+SHARES = "own_token"
+
+Declarations = Mapping[str, str | None]
+"""`AmountOf.token` by a number's path, such as `grant.terms.amount`.
+
+A path begins with the name of a method, a class of coins or a signed message. The app's own fields
+begin with `deploy`. All items of a list parameter, and all values of a map, have one path.
+"""
+
+
+def read_declarations(app: Any, description: Description) -> Declarations:
+    """Return the declarations of a class. Raises `InvalidInput` for one that names no token."""
+    declarations: dict[str, str | None] = {}
+    app_types = _get_field_types(description.coins[0])
+    for scope, location, hints, types in _iter_scopes(app, description):
+        known = [*_iter_token_names(types), *_iter_token_names(app_types), SHARES, SATS]
+        for name, hint in hints.items():
+            for path, token, siblings in _iter_annotations(hint, f"{scope}.{name}"):
+                if token not in (None, *known, *siblings):
+                    raise InvalidInput(
+                        f"{location}: {name}: got AmountOf({token!r:.40}), expected the name of a "
+                        "field or a parameter that is a token",
+                        hint=f"give {', '.join(map(repr, dict.fromkeys(known)))} or None",
+                    )
+                declarations[path] = token
+    return declarations
+
+
+def _get_field_types(coin: CoinClass) -> dict[str, AbiType]:
+    return dict(zip(dict(coin.fields), coin.types, strict=True))
+
+
+def _iter_token_names(types: Mapping[str, AbiType]) -> Iterator[str]:
+    return (name for name, type_ in types.items() if type_ in (TOKEN, APP))
+
+
+def _iter_scopes(
+    app: Any, description: Description
+) -> Iterator[tuple[str, str, Mapping[str, Any], Mapping[str, AbiType]]]:
+    """Yield the name, location, annotations and types of each class of coins and each method."""
+    classes = {class_.__name__: class_ for class_ in classes_in(app, Held)}
+    for coin in filter(None, (*description.coins, description.escrow)):
+        is_main = coin is description.coins[0]
+        hints = _resolve_hints(app if is_main else classes.get(coin.name, Held))
+        for (item, _), list_name in zip(coin.fields, coin.lists, strict=True):
+            hints[item] = hints.get(list_name or item)
+        yield DEPLOY if is_main else coin.name, coin.name, hints, _get_field_types(coin)
+    namespace = attributes_of(app)
+    for name, method in description.methods.items():
+        function = getattr(app, "start" if name == DEPLOY else name, None)
+        if inspect.isfunction(function):
+            # Without `tx`, whose type may be imported for type checkers only.
+            annotations = get_own_annotations(function)
+            own = {key: hint for key, hint in annotations.items() if key in method.parameters}
+            holder = SimpleNamespace(__annotations__=own)
+            hints = _resolve_hints(holder, inspect.unwrap(function).__globals__, namespace)
+            yield name, place(function), hints, method.types
+
+
+def _resolve_hints(annotated: object, *namespaces: Any) -> dict[str, Any]:
+    with suppress(InvalidInput):  # an unpickled class may lack a name that only annotations use
+        return resolve_type_hints(annotated, *namespaces, include_extras=True)
+    return {}
+
+
+def _iter_annotations(
+    hint: Any, path: str, declared: AmountOf | None = None, siblings: Sequence[str] = ()
+) -> Iterator[tuple[str, str | None, Sequence[str]]]:
+    """Yield each declared path in a type, with its token and the fields of the record around it."""
+    origin = get_origin(hint)
+    parts = get_args(hint)
+    if origin is Annotated:
+        declared = next((part for part in parts[::-1] if isinstance(part, AmountOf)), declared)
+        yield from _iter_annotations(parts[0], path, declared, siblings)
+    elif origin is Signed:
+        yield from _iter_annotations(parts[0], parts[0].__name__)
+    elif parts:
+        for index, part in enumerate(parts[-1:] if origin is Map else parts):
+            part_path = join_path(path, str(index)) if origin is tuple else path
+            yield from _iter_annotations(part, part_path, declared, siblings)
+    elif is_record(hint) and not issubclass(hint, Held):
+        fields = _resolve_hints(hint)
+        for name, field in fields.items():
+            others = [other for other in fields if other != name]
+            yield from _iter_annotations(field, join_path(path, name), declared, others)
+    elif declared is not None:
+        yield path, declared.token, siblings
+
+
+def store_declarations(store: Store, vk: bytes, declarations: Declarations) -> None:
+    """Store the declarations for all apps with these rules."""
+    if declarations != load_declarations(store, vk):
+        store.write(_make_file_name(vk), msgspec.json.encode(declarations))
+
+
+def load_declarations(store: Store, vk: bytes) -> Declarations:
+    """Return the stored declarations; none if the class was never here, or the file is damaged."""
+    raw = store.read(_make_file_name(vk)) or b"{}"
+    try:
+        return msgspec.json.decode(raw, type=dict[str, str | None])
+    except (msgspec.DecodeError, UnicodeError):
+        return {}
+
+
+def _make_file_name(vk: bytes) -> str:
+    return f"{APPS}/{vk.hex()}.amounts"

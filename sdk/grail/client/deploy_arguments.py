@@ -1,0 +1,127 @@
+"""Reads and checks the arguments of a deploy, on chains and in simulations."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from grail.apps.lending.first_price import Priced, tell_first_price
+from grail.apps.pool.fairness import warn_of_locked
+from grail.calls.user_warnings import warn
+from grail.client.app_arguments import ArgumentReader, Arguments
+from grail.client.call_options import split_options
+from grail.client.lists.entries import ParsedEntries
+from grail.client.maps.first_entries import read_lists, read_maps
+from grail.client.name_clashes import AppWarning, warn_of_hidden_names
+from grail.contract.abi.scalars import TOKEN, Integer
+from grail.contract.call import DEPLOY
+from grail.contract.description import Description
+from grail.contract.guarded import PooledApp
+from grail.contract.interfaces.constructors import get_initial_values
+from grail.contract.language.settings import get_first_price_names, get_locked_shares
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+from grail.wallet.token_decimals import check_decimals
+
+DEPLOY_OPTIONS = frozenset({"name", "decimals", "keys", "fee_rate", "fee_limit", "once"})
+
+
+def read_app_class(app: object) -> tuple[type[PooledApp], dict[str, object] | None]:
+    """Return the class to deploy, and the values of its constructor if `app` is an instance."""
+    constructor_values = get_initial_values(app)
+    app_class = type(app) if isinstance(app, PooledApp) else app
+    if not (isinstance(app_class, type) and issubclass(app_class, PooledApp)):
+        raise InvalidInput(
+            f"got {as_given(app, 60)}, expected a class of an app",
+            hint="give the class itself: wallet.deploy(Lending)",
+        )
+    return app_class, constructor_values
+
+
+def split_deploy_keywords(
+    description: Description,
+    constructor_values: Mapping[str, object] | None,
+    keywords: Mapping[str, Any],
+    ignored_options: Collection[str] = (),
+) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return a deploy's options, and the values for the app. Raises `InvalidInput`.
+
+    A keyword goes to the app if the app has a parameter of that name, and still lacks it.
+    """
+    parameters = description.method(DEPLOY).parameters.keys()
+    fields = dict(description.coins[0].fields).keys()
+    fixed_fields = {name for name in fields - parameters if keywords.get(name) is not None}
+    app_names = parameters - (constructor_values or {}).keys()
+    app_names |= (parameters | fields) & {"decimals"}
+    # The app's reader rejects a value for a field that the class has set.
+    app_names |= fixed_fields - DEPLOY_OPTIONS
+    if constructor_values is None:
+        app_names |= fixed_fields & {"fee_rate"}
+    options, values = split_options(keywords, {*DEPLOY_OPTIONS, *ignored_options}, app_names)
+    if duplicates := (constructor_values or {}).keys() & values.keys():
+        raise InvalidInput(f"{DEPLOY}: {min(duplicates)} is given twice", hint="give it once")
+    for name in sorted(fixed_fields & options.keys() & {"fee_rate", "fee_limit"}):
+        message = (
+            f"{DEPLOY}: {name}= is the wallet's option here, so {description.name}.{name} keeps "
+            "its value from the class. To set the field, remove that value; else rename the field"
+        )
+        warn(AppWarning(message))
+    return options, {**(constructor_values or {}), **values}
+
+
+@dataclass(frozen=True)
+class DeployArguments:
+    """What a deployer gives an app: the raw `values`, and what they were read as."""
+
+    app: type[PooledApp]
+    description: Description
+    reader: ArgumentReader
+    values: Mapping[str, object]
+    arguments: Arguments
+    lists: Sequence[ParsedEntries]
+
+    @classmethod
+    def from_values(
+        cls,
+        app: type[PooledApp],
+        reader: ArgumentReader,
+        values: Mapping[str, object],
+        options: Mapping[str, Any],
+    ) -> DeployArguments:
+        """Read everything but the entries of maps. Raises `InvalidInput`."""
+        description = reader.amounts.description
+        decimals = check_decimals(options.get("decimals", 0), options.get("name"))
+        warn_of_hidden_names(description)
+        reader.amounts.get_declarations()  # raises for a misspelled `AmountOf`
+        lists = read_lists(app, description, values, reader.part)
+        items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
+        values = {**values, **items}
+        arguments = replace(reader.read(description.method(DEPLOY), (), values), decimals=decimals)
+        lists = reader.check_lists(lists, arguments.private)
+        return cls(app, description, reader, values, arguments, lists)
+
+    def read_maps(self) -> list[ParsedEntries]:
+        """Read the first entries of maps, which may take long. Raises `InvalidInput`."""
+        return read_maps(self.app, self.description, self.values, self.reader.part)
+
+    @property
+    def has_first_price(self) -> bool:
+        """Whether the class names its first price. A subclass may have other parameters."""
+        match [*map(self.arguments.types.get, get_first_price_names(self.app))]:
+            case Integer(), base, quote:
+                return base is quote is TOKEN
+        return False
+
+    def warn_of_terms(self, count_shares: Callable[[], int], exchanges: Iterable[Priced]) -> None:
+        """Warn if many of the first shares are locked, or if the first price looks mistyped."""
+        is_field = "locked_shares" in dict(self.description.coins[0].fields)
+        if not is_field and (locked := get_locked_shares(self.app)):
+            warn_of_locked(count_shares() + locked, locked)
+        if self.has_first_price:
+            price, *tokens = get_first_price_names(self.app)
+            base, quote = map(self.values.get, tokens)
+            labels = self.reader.amounts.labels
+            tell_first_price(
+                labels, self.arguments.private[price], base, quote, exchanges=exchanges
+            )
