@@ -224,6 +224,7 @@ class Metrics:
                 f"metrics: cannot listen at {settings.address} port {settings.port}: {reason}",
                 hint="choose another address or port in the setting `metrics`",
             ) from exc
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # connections inherit it
         config = build_server_config(
             self.build_application(settings.token), settings.address, settings.port
         )

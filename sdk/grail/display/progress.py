@@ -64,6 +64,15 @@ class Showing:
         if self._cell is not None and is_visible:
             self._cell.say(f"{self._label}: {step} ({self._finished_steps + 1} of {self._steps})")
 
+    def show_wait(self, reason: str) -> None:
+        """Show at once what the call waits for. This does not count as a step."""
+        self._visible_from = 0  # the next step must replace this text
+        if self._bar is not None:
+            self._bar.delay = 0  # or else tqdm may not erase the bar at the end
+            self._bar.set_description(f"{self._label}: {reason}")
+        if self._cell is not None:
+            self._cell.say(f"{self._label}: {reason}")
+
     def close(self) -> None:
         """Remove the progress bar."""
         if self._bar is not None:
@@ -98,7 +107,7 @@ class CellLine:
 
 
 @contextmanager
-def showing(what: str, steps: int, *, shown: bool) -> Iterator[Step]:
+def showing(what: str, steps: int, *, shown: bool) -> Iterator[Showing]:
     """Show a progress bar during the `with` block."""
     bar = Showing(what, steps, shown=shown)
     try:

@@ -60,6 +60,8 @@ OUTDATED_HINT = (
 
 WAIT_FOR_BLOCK_HINT = "wait for a block; on a devnet: net.mine(), or `grail devnet mine`"
 
+PATIENCE_HINT = "With patience=SECONDS, swap and use wait for the block"
+
 
 def format_interrupt_message(job: Outgoing) -> str:
     """Return the message for a user who presses Ctrl-C when others may have this transaction."""

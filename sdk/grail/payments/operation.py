@@ -16,7 +16,7 @@ from hashlib import sha256
 
 from grail import codec
 from grail.display.user_input import as_given, pasted
-from grail.draft.assembled import Assembled
+from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InvalidInput
@@ -69,6 +69,7 @@ class Operation:
       other drafts before and after it. It may warn, or raise an error.
     - `stable_name`: takes the place of `name` in the intent, if `name` has an app's local name.
       Local names can change before a retry, so `identity` refers to apps and tokens by id too.
+    - `predict_acts`: returns the actions that the call would prove on the apps' present state.
     """
 
     name: str
@@ -81,6 +82,7 @@ class Operation:
     other_apps: Sequence[Contract] = field(default=(), kw_only=True)
     chosen: Callable[[Assembled], object] | None = field(default=None, kw_only=True)
     stable_name: str = field(default="", kw_only=True)
+    predict_acts: Callable[[], Sequence[Act]] | None = field(default=None, kw_only=True)
 
 
 def make_intent(call_name: str, details: Sequence[object], once: str | None = None) -> bytes:

@@ -17,13 +17,14 @@ from typing import Protocol, TypeVar
 import anyio
 
 from grail.bitcoin.tx import Tx
-from grail.display.progress import showing
+from grail.display.progress import is_interactive, showing
 from grail.display.user_input import limit
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import (
     ChainFull,
     CoinsTaken,
+    GrailError,
     InsufficientFunds,
     NodeError,
     QuorumNotReached,
@@ -31,6 +32,7 @@ from grail.errors import (
     TooManyTokens,
 )
 from grail.payments import ancestor_fees, coin_selection, hints, recovery, splitting, steps
+from grail.payments.keys.files import prepare_provers
 from grail.payments.operation import (
     CoinPolicy,
     Operation,
@@ -45,7 +47,7 @@ from grail.payments.records import Outgoing, request_of
 from grail.payments.send_context import ProgressCallback, SendContext
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
-from grail.quorum.pool_queue import ReadyWaiter, Turn
+from grail.quorum.pool_queue import PlaceCallback, ReadyWaiter, Turn
 from grail.types import OutPoint, Txid
 from grail.wallet.account import Account
 from grail.wallet.names import Labels
@@ -72,7 +74,8 @@ LAST_TURN_SECONDS = 1.0
 
 NODE_PAUSE = 0.02
 
-BLOCK_PAUSE = 0.1
+BLOCK_PAUSE, MAX_BLOCK_PAUSE = 0.1, 1.0
+"""Seconds between two polls for a block. The pause grows, since a whole class may be polling."""
 
 CONFLICT_RULES = frozenset({"InputSpent", "OutpointTaken"})
 """The refusals by which hosts report a rival in a block, or in their mempools."""
@@ -114,6 +117,7 @@ class _SendCall:
     step: ProgressCallback
     show_progress: bool = False
     fee_rate: int | None = None
+    on_place: PlaceCallback | None = None
     cancel: bool = False  # whether the coins of other pending transactions may be spent
     warned: bool = False
     attempt_txids: set[Txid] = field(default_factory=set)  # the transactions of its own attempts
@@ -191,6 +195,8 @@ async def send(
         call = _SendCall(
             session, account, wallet.shortlist, operation, intent, step, wallet.shown, fee_rate
         )
+        if wallet.shown and is_interactive():
+            call.on_place = lambda ahead: step.show_wait(f"in the queue, {ahead} ahead of you")
         deadline = anyio.current_time() + patience
         try:
             return await _execute_call(call, patience)
@@ -213,7 +219,22 @@ async def send(
 async def _execute_call(call: _SendCall, max_wait: float) -> Receipt:
     if (app := call.operation.app) is None:
         return await _send_with_rebuilds(call)
+    await _prepare_provers(call)
     return await _queue_and_send(call, [app, *call.operation.other_apps], max_wait)
+
+
+async def _prepare_provers(call: _SendCall) -> None:
+    """Make or fetch the call's proving keys before it queues, so that nobody waits for that."""
+    if call.operation.predict_acts is None or call.session.apps.token.simulated:
+        return
+    call.adopt_stored_intent()
+    if call.is_repeat:
+        return
+    try:
+        acts = call.operation.predict_acts()
+    except GrailError:  # the app may accept the call at its turn; otherwise the build reports this
+        return
+    await prepare_provers(call.session, acts, show_progress=call.show_progress)
 
 
 async def _wait_for_confirmations(
@@ -255,7 +276,7 @@ async def _queue_and_send(call: _SendCall, apps: Sequence[Contract], max_wait: f
 
     while True:
         try:
-            async with _acquire_turns(session, apps, wait_for_capacity) as turns:
+            async with _acquire_turns(call, apps, wait_for_capacity) as turns:
                 await _wait_for_previous_turns(session, [turn.last for turn in turns if turn.last])
                 receipt = await _send_with_rebuilds(call)
                 for turn in turns:
@@ -288,15 +309,15 @@ async def _wait_for_joint_capacity(
 
 @asynccontextmanager
 async def _acquire_turns(
-    session: SendContext, apps: Sequence[Contract], ready: ReadyWaiter
+    call: _SendCall, apps: Sequence[Contract], ready: ReadyWaiter
 ) -> AsyncIterator[list[Turn]]:
     """Wait for `ready` and for the turns. A call of several apps queues during that wait."""
-    if len(apps) > 1:
-        async with session.turns(apps, ready) as turns:
+    if len(apps) > 1 or call.on_place is not None:
+        async with call.session.turns(apps, ready, call.on_place) as turns:
             yield turns
     else:
         await ready()
-        async with session.turn(apps[0]) as turn:
+        async with call.session.turn(apps[0]) as turn:
             yield [turn]
 
 
@@ -528,8 +549,10 @@ async def _wait_for_new_block(session: SendContext, height: int, deadline: float
     tip = await session.node.getbestblockhash()
     if await session.node.getblockcount() != height:
         return True
-    while anyio.current_time() < deadline:
-        await anyio.sleep(BLOCK_PAUSE)
+    pause = BLOCK_PAUSE
+    while (seconds_left := deadline - anyio.current_time()) > 0:
+        await anyio.sleep(min(pause, seconds_left))
+        pause = min(1.05 * pause, MAX_BLOCK_PAUSE)
         if await session.node.getbestblockhash() != tip or session.ledger.height != height:
             return True
     return False

@@ -21,7 +21,7 @@ from grail.protocol.requests.configuration import Configuration
 from grail.protocol.rounds.messages import Scope
 from grail.quorum.asking import Limits, Slow
 from grail.quorum.client import Collected
-from grail.quorum.pool_queue import ReadyWaiter, Turn
+from grail.quorum.pool_queue import PlaceCallback, ReadyWaiter, Turn
 from grail.quorum.transport import HostTransport
 from grail.storage.network_file import NetworkFile
 from grail.storage.store import Store
@@ -88,7 +88,7 @@ class SendContext(Protocol):
         """Wait for a turn to use an app."""
 
     def turns(
-        self, contracts: Sequence[Contract], ready: ReadyWaiter
+        self, contracts: Sequence[Contract], ready: ReadyWaiter | None, on_place: PlaceCallback | None = None
     ) -> AbstractAsyncContextManager[list[Turn]]:
         """Wait for a turn at each of these apps."""
 

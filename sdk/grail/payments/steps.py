@@ -321,7 +321,7 @@ async def _check_ancestor_limit(session: SendContext, assembled: Assembled) -> N
         raise ChainFull(
             f"the next transaction would have {len(ancestors)} unconfirmed ancestors, and "
             f"operators accept at most {limit}",
-            hint=WAIT_FOR_BLOCK_HINT,
+            hint=f"{WAIT_FOR_BLOCK_HINT}. {hints.PATIENCE_HINT}",
         )
     # The cluster includes the ancestors, so a hint with its fee also satisfies the next check.
     await cluster_room.check_cluster_room(session, assembled)
@@ -332,7 +332,7 @@ async def _check_ancestor_limit(session: SendContext, assembled: Assembled) -> N
                 f"{len(ancestors)} earlier transactions wait for a block, and the last place is "
                 f"for whoever pays as much as all of them: {amount(ancestors_fee)}",
                 hint=f"{WAIT_FOR_BLOCK_HINT}; or allow that fee with "
-                f"fee_limit={ancestors_fee * 11 // 10}, or --fee-limit",
+                f"fee_limit={ancestors_fee * 11 // 10}, or --fee-limit. {hints.PATIENCE_HINT}",
             )
 
 

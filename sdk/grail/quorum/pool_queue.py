@@ -30,7 +30,20 @@ STUCK_SECONDS = 20.0
 honest host, a turn lasts at most 15 seconds."""
 
 QUEUE_SECONDS = 120.0
-"""Maximum number of seconds in a queue, since a dishonest host could let all others go first."""
+"""Timeout in a queue that does not move, since a dishonest host could let all others go first."""
+
+PLACE_SECONDS = 15.0
+"""Each place that a wallet gains extends its timeout by the longest turn. Otherwise the end of a
+long queue would give up all at once, and compete for the same output."""
+
+MAX_QUEUE_SECONDS = 18 * 60.0
+"""The limit of that extension, whatever places the hosts report. It suffices for 64 turns."""
+
+NEAR_FRONT = 4
+"""From this place on, a wallet reads the earlier turns' transactions, to keep its own turn short."""
+
+MAX_AHEAD = 9_999
+"""A larger place counts as this one. A dishonest host's number could overflow a float."""
 
 PAUSE = 0.1
 """Seconds between two requests. Without a pause, a host that answers at once causes a busy loop."""
@@ -45,6 +58,9 @@ Newest = Callable[[], Awaitable[object]]
 
 ReadyWaiter = Callable[[], Awaitable[None]]
 """Returns when the wallet can use a turn."""
+
+PlaceCallback = Callable[[int], None]
+"""Receives the number of calls that are ahead of a waiting wallet, whenever that changes."""
 
 ASKED = 3
 """Maximum number of hosts to try."""
@@ -77,7 +93,7 @@ class Turns:
 
     @contextlib.asynccontextmanager
     async def acquire_turns(
-        self, queues: Mapping[bytes, Newest], ready: ReadyWaiter | None = None
+        self, queues: Mapping[bytes, Newest], ready: ReadyWaiter | None = None, on_place: PlaceCallback | None = None
     ) -> AsyncIterator[list[Turn]]:
         """Wait for a turn at each app, by guard id, and keep all during the `with` block.
 
@@ -86,10 +102,16 @@ class Turns:
         When all are at the front and `ready` has returned, it takes the turns. All wallets do that
         in the order of the guard ids, so no two of them wait for each other.
         """
+
+        def report_place() -> None:
+            if on_place is not None:
+                on_place(max(place.ahead for place in places))
+
+        places: list[_QueuePlace] = [
+            _QueuePlace(self.transport, self.slow, guard_id, fetch_main_utxo, report_place)
+            for guard_id, fetch_main_utxo in sorted(queues.items())
+        ]
         async with contextlib.AsyncExitStack() as stack:
-            places = [
-                _QueuePlace(self.transport, self.slow, *queue) for queue in sorted(queues.items())
-            ]
             for place in places:
                 stack.push_async_callback(place.leave)
             if len(places) > 1:
@@ -119,9 +141,12 @@ class _QueuePlace:
     slow: Slow
     guard_id: bytes
     fetch_main_utxo: Newest
+    on_move: Callable[[], None]
     turn: Turn = field(default_factory=Turn)
     operator: int = 0
     ticket: str = ""
+    ahead: int = 0
+    _waited_seconds: float = 0
     _keepalive_task: asyncio.Task[None] | None = None
 
     async def wait_for_front(self, *, parked: bool) -> None:
@@ -137,7 +162,10 @@ class _QueuePlace:
             return  # the parked ticket has waited too long already
         for operator in [index for index in order if hosts[index] not in self.slow][:ASKED]:
             self.operator = operator
+            start = anyio.current_time()
             await self._wait_in_host_queue(parked=parked)
+            self._waited_seconds += anyio.current_time() - start
+            self.ahead = 0
             if self.ticket:
                 self._keepalive_task = asyncio.create_task(self._send_keepalives(parked=parked))
                 return
@@ -172,14 +200,15 @@ class _QueuePlace:
         main_utxo: object = None
         next_check = anyio.current_time()
         deadline = next_check + QUEUE_SECONDS
-        while anyio.current_time() < deadline:
+        last_deadline = next_check + MAX_QUEUE_SECONDS - self._waited_seconds
+        while anyio.current_time() < min(deadline, last_deadline):
             try:
                 with anyio.fail_after(ANSWER_SECONDS):
                     request = self._build_request(parked=parked)
                     reply = await self.transport.tell(self.operator, "turn", request)
                 ticket, ahead, last_txid = (
                     str(reply["ticket"]),
-                    int(reply["ahead"]),
+                    min(int(reply["ahead"]), MAX_AHEAD),
                     str(reply["last"]),
                 )
             except (
@@ -197,11 +226,18 @@ class _QueuePlace:
             self.ticket, self.turn.last = ticket, last_txid if TXID.fullmatch(last_txid) else ""
             if ahead <= 0:
                 return
+            places_gained = max(0, self.ahead - ahead)
+            deadline += places_gained * PLACE_SECONDS
+            if ahead != self.ahead:
+                self.ahead = ahead
+                self.on_move()
             if anyio.current_time() >= next_check:
                 previous_utxo = main_utxo
                 main_utxo = await self.fetch_main_utxo()
                 if main_utxo == previous_utxo:
                     break
                 next_check = anyio.current_time() + STUCK_SECONDS
+            elif places_gained and ahead <= NEAR_FRONT:
+                await self.fetch_main_utxo()
             await anyio.sleep(PAUSE)
         self.slow.add(host)  # the turn did not come in time

@@ -117,7 +117,7 @@ class Page(Renderable):
         )
         server = uvicorn.Server(config)
         self._jupyter = JupyterSocket(self.port)
-        listeners = [sockets[0], *self._jupyter.sockets]
+        listeners = [*sockets, *self._jupyter.sockets]
         thread = threading.Thread(
             target=_run_server, args=(server, listeners), name="grail page", daemon=True
         )
@@ -303,24 +303,21 @@ def _compute_csp_hash(style: str) -> str:
 
 
 def _bind_sockets(port: int) -> list[socket.socket]:
-    """Open a socket on 127.0.0.1, and reserve the same port on ::1.
+    """Listen at the same port of 127.0.0.1 and of ::1.
 
-    Browsers try ::1 first for localhost. Another program that listened there would get the URL's
-    secret. Raises `Unavailable` if the port is taken.
+    Clients try ::1 first for localhost, and on macOS and Windows they stall if it does not answer.
+    Another program that listened there would get the URL's secret.
+
+    Raises `Unavailable` if the port is taken.
     """
     for _ in range(TRIES):
-        listener = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-        if sys.platform == "win32":  # there, SO_REUSEADDR would share the port with other programs
-            listener.setsockopt(socket.SOL_SOCKET, socket.SO_EXCLUSIVEADDRUSE, 1)
-        else:
-            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        sockets = [listener]
+        sockets = []
         try:
-            listener.bind((LOOPBACK, port))
-            sockets += _reserve_ipv6_port(listener.getsockname()[1])
-            listener.listen()  # a request then waits until the server's thread has started
+            sockets.append(_listen(socket.AF_INET, LOOPBACK, port))
+            sockets += _listen_on_ipv6(sockets[0].getsockname()[1])
         except OSError as exc:
-            listener.close()
+            for sock in sockets:
+                sock.close()
             if port:
                 raise Unavailable(
                     f"port {port} of this machine is taken",
@@ -331,22 +328,32 @@ def _bind_sockets(port: int) -> list[socket.socket]:
     raise Unavailable("this machine has no free port")
 
 
-def _reserve_ipv6_port(port: int) -> list[socket.socket]:
-    """Reserve the port on ::1, without accepting connections. Returns [] if there is no IPv6."""
+def _listen_on_ipv6(port: int) -> list[socket.socket]:
+    """Listen at the port of ::1. Returns [] if there is no IPv6."""
     if not socket.has_ipv6:
         return []
     try:
-        sock = socket.socket(socket.AF_INET6, socket.SOCK_STREAM)
-    except OSError:  # `has_ipv6` describes Python's build; the kernel may still lack IPv6
-        return []
-    try:
-        sock.bind(("::1", port))
+        return [_listen(socket.AF_INET6, "::1", port)]
     except OSError as exc:
-        sock.close()
         if exc.errno in (errno.EADDRINUSE, errno.EACCES):  # Windows uses both for a taken port
             raise
-        return []
-    return [sock]
+        return []  # `has_ipv6` describes Python's build; the kernel may still lack IPv6
+
+
+def _listen(family: socket.AddressFamily, address: str, port: int) -> socket.socket:
+    # asyncio sets TCP_NODELAY only if the protocol is named. Without it, each answer waits 40 ms.
+    listener = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+    try:
+        if sys.platform == "win32":  # there, SO_REUSEADDR would share the port with other programs
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_EXCLUSIVEADDRUSE, 1)
+        else:
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listener.bind((address, port))
+        listener.listen()  # a request then waits until the server's thread has started
+    except OSError:
+        listener.close()
+        raise
+    return listener
 
 
 def _run_server(server: uvicorn.Server, listeners: list[socket.socket]) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from operator import attrgetter
 
 import anyio
 
@@ -32,6 +33,17 @@ async def load(session: SendContext, acts: Iterable[Act], *, show_progress: bool
     """
     for act in acts:
         await load_proving_key(session, act.app, act.action, show_progress=show_progress)
+
+
+async def prepare_provers(
+    session: SendContext, acts: Iterable[Act], *, show_progress: bool = False
+) -> None:
+    """As `load`, and also make the keys that come from the seed, which can take many seconds."""
+    for act in acts:
+        await load_proving_key(session, act.app, act.action, show_progress=show_progress)
+        circuit = act.app.circuits[act.action]
+        if not circuit.is_loaded:
+            await anyio.to_thread.run_sync(attrgetter("prover"), circuit)
 
 
 async def load_proving_key(
