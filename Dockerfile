@@ -60,7 +60,8 @@ RUN --mount=type=secret,id=ca,target=/etc/ssl/certs/ca-certificates.crt \
 COPY pyproject.toml uv.lock ./
 RUN --mount=type=secret,id=ca,target=/etc/ssl/certs/ca-certificates.crt \
     --mount=type=cache,target=/root/.cache/uv \
-    uv sync --locked --no-default-groups --extra notebook --extra containers --no-install-project --compile-bytecode \
+    uv sync --locked --no-default-groups --extra notebook --extra containers --extra test --extra verify \
+        --no-install-project --compile-bytecode \
     && cd /opt/grail/lib/python3*/site-packages && rm -rf matplotlib/tests numpy/tests numpy/*/tests pandas/tests \
     && find /opt/grail -name '*.js.map' -delete
 

@@ -1,4 +1,5 @@
-# Both tiers of tests, on Debian 12; and the quick tier and the compiler's tests on the newest Pythons.
+# Both tiers of tests, on Debian 12; the quick tier and the compiler's tests on the newest Pythons;
+# and the tutorial on Windows, on macOS and in the Docker image.
 name: test
 on:
   push:
@@ -60,3 +61,31 @@ jobs:
       - run: rustup toolchain install 1.95.0 --profile minimal
       - run: make test test-medium
       - run: .venv/bin/python -m pytest -q -m "slow and not nightly" tests/grail/contract/{reflection,watching,checks,debug,merging}
+  tutorial:  # installed as the README says
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-15, windows-2025]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 45
+    env:
+      RUSTUP_TOOLCHAIN: 1.95.0
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - run: rustup toolchain install 1.95.0 --profile minimal
+      - run: python -m pip install ".[notebook,test,verify]"
+      - run: python .ci/tutorial.py
+  tutorial-in-image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: docker build -t grail .
+      - run: docker run --rm -v "$PWD:/clone:ro" grail python /clone/.ci/tutorial.py

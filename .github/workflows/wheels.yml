@@ -22,9 +22,6 @@ jobs:
       CIBW_ENVIRONMENT_LINUX: PATH=$HOME/.cargo/bin:$PATH
       CIBW_ENVIRONMENT_MACOS: MACOSX_DEPLOYMENT_TARGET=11.0
       CIBW_TEST_COMMAND: python {project}/examples/demo.py --local
-      # Python does not ship MSVC's C++ runtime, which Bitcoin Core's script interpreter needs.
-      CIBW_BEFORE_BUILD_WINDOWS: python -m pip install delvewheel
-      CIBW_REPAIR_WHEEL_COMMAND_WINDOWS: delvewheel repair --wheel-dir {dest_dir} {wheel}
       CIBW_TEST_COMMAND_WINDOWS: python {project}/.ci/readme_example.py
     steps:
       - uses: actions/checkout@v6

@@ -39,7 +39,7 @@ def main() -> int:
     parser.add_argument("--name", required=True)
     parser.add_argument("--folder", type=Path)
     parser.add_argument("--operators", type=int, default=16)
-    parser.add_argument("--quorum", type=int, default=12)
+    parser.add_argument("--quorum", type=int)
     parser.add_argument("--replicas", type=int, default=1)
     parser.add_argument("--zones", type=int, default=ZONES)
     parser.add_argument("--max-unconfirmed", type=int, default=DEFAULT_UNCONFIRMED)

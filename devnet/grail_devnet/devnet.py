@@ -51,6 +51,7 @@ from grail_devnet.backend import backends, bitcoind_process, systems
 from grail_devnet.backend.processes import Process, ProcessBackend
 from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import Faucet
+from grail_devnet.bootstrap.quorum import choose_quorum
 from grail_devnet.bootstrap.zones import ZONES
 from grail_devnet.network import clusters, miner, reverting, saved_states, status
 from grail_devnet.network.fault_controls import FaultControls
@@ -92,7 +93,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         name: str | None = None,
         *,
         operators: int = 16,
-        quorum: int = 12,
+        quorum: int | None = None,
         deploy: bool = True,
         node_port: int | None = None,
         bitcoind: Path | None = None,
@@ -114,6 +115,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         """Start a network, and return when it can sign.
 
         - `name`, `folder`: by default the network gets a random name, in the state folder.
+        - `quorum`: by default 12 for 12 to 17 operators, and otherwise three quarters, up to 16.
         - `rogue`: the name of an operator that runs a faulty build, for `equivocate()`. The network
           accepts that build.
         - `replicas`, `zones`: each operator has `replicas` enclaves in different zones. The
@@ -136,6 +138,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
         a part cannot start. In these cases, nothing is left behind.
         """
         systems.require_linux()
+        if quorum is None:
+            quorum = choose_quorum(operators, preferred=12)
         if deploy:
             check_provable(operators, quorum)
         check_quorum(operators, quorum)

@@ -132,6 +132,7 @@ def _create_tls_context(certified_key: Holder) -> ssl.SSLContext:
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True  # or else the body follows its headers after 40 ms
     server: KmsServer | InProcessKms
 
     def do_POST(self) -> None:

@@ -282,6 +282,7 @@ def _copy_node_data(folder: StateFolder, seed: Path) -> str:
     Other containers cannot use the node's cookie, because it changes at each start.
     """
     shutil.copytree(folder.node, seed, dirs_exist_ok=True, ignore=shutil.ignore_patterns(".*"))
+    bitcoind_process.write_configuration(seed)  # a devnet of an earlier version has none
     return secrets.token_urlsafe(32)
 
 

@@ -20,6 +20,7 @@ from grail.payments.receipt import Receipt, txid_of
 from grail.protocol.charms.history import HistoryKind
 from grail.wallet.account import Account
 from grail_devnet.local.checks_trace import UNSENT_TXID, RequestTrace
+from grail_devnet.bootstrap.quorum import choose_quorum
 from grail_devnet.local.network import Client, LocalNetwork, Moment
 
 FUNDS = 100_000_000
@@ -194,7 +195,7 @@ class LocalConnection(Connection):
 
 def local(
     operators: int = 4,
-    quorum: int = 3,
+    quorum: int | None = None,
     *,
     attested: bool = False,
     proofs: bool = True,
@@ -211,7 +212,7 @@ def local(
 
     The chain is in memory. The operators run the same code as real operators, and the proofs and
     signatures of your calls are real. Each new wallet has `funds` sats. `grail.local(16, 12)` is as
-    large as a devnet.
+    large as a devnet. The default `quorum` is three quarters of the operators, up to 16.
 
     With `attested`, the operators attest to each other by emulated security modules, and keep a
     list of members (`net.roster`) and sealed stores. This takes some more seconds.
@@ -230,6 +231,8 @@ def local(
     """
     check_history(history)
     operators = whole(operators, "operators")
+    if quorum is None:
+        quorum = choose_quorum(operators, preferred=3)
     quorum = whole(quorum, "operators")
     max_unconfirmed = whole(max_unconfirmed, "calls")
     check_max_unconfirmed(max_unconfirmed)

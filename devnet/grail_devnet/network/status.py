@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import Any
+from urllib.parse import urlsplit
 
 import anyio
 
@@ -260,6 +262,14 @@ def _read_cluster(operator: Operator, process_states: dict[str, str]) -> tuple[R
         states = {process_states.get(f"{node}/{part}", "unknown") for part in ("enclave", "host")}
         replicas.append(Replica(zone, _classify_replica(states, roles[zone]), node))
     return tuple(replicas)
+
+
+def format_bitcoin_cli_command(file: NetworkFile) -> str:
+    """Return a shell command that calls the node. It names the cookie's file, not its secret."""
+    url = urlsplit(file.node_url)
+    options = [f"-rpcconnect={url.hostname}", f"-rpcport={url.port or 80}"]
+    cookie = f"-rpccookiefile={file.node_cookie.absolute()}"
+    return shlex.join(["bitcoin-cli", f"-{file.chain}", *options, cookie, "getblockchaininfo"])
 
 
 def _strip_url_scheme(url: str) -> str:

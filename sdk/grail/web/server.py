@@ -314,7 +314,7 @@ def _bind_sockets(port: int) -> list[socket.socket]:
         sockets = []
         try:
             sockets.append(_listen(socket.AF_INET, LOOPBACK, port))
-            sockets += _listen_on_ipv6(sockets[0].getsockname()[1])
+            sockets += _reserve_ipv6_port(sockets[0].getsockname()[1])
         except OSError as exc:
             for sock in sockets:
                 sock.close()
@@ -328,7 +328,7 @@ def _bind_sockets(port: int) -> list[socket.socket]:
     raise Unavailable("this machine has no free port")
 
 
-def _listen_on_ipv6(port: int) -> list[socket.socket]:
+def _reserve_ipv6_port(port: int) -> list[socket.socket]:
     """Listen at the port of ::1. Returns [] if there is no IPv6."""
     if not socket.has_ipv6:
         return []
