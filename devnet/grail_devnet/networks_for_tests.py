@@ -128,7 +128,7 @@ class OnDevnet:
         self._devnet: Devnet | None = None
 
     @property
-    def operators(self) -> Faults:
+    def operators(self) -> Devnet:
         """The devnet's operators."""
         assert self._devnet is not None
         return self._devnet

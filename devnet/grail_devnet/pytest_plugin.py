@@ -22,6 +22,7 @@ The fixture `operators` controls the operators of `net`: `operators.kill("operat
 fixture `devnet` is a running devnet of 16 operators, which all tests of a session share. A test
 that would damage this devnet should use `fresh_devnet` instead.
 
+`pytest --grail-network=devnet --grail-keep-failed` keeps the devnet of the first failed test.
 `pytest --grail-coverage` shows which paths and rules of apps the tests reached.
 `pytest --grail-network=simulate --grail-invariants` checks apps' invariants after each call.
 """
@@ -36,7 +37,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from grail_devnet import pytest_assertions, pytest_coverage, pytest_marker
+from grail_devnet import pytest_assertions, pytest_coverage, pytest_failures, pytest_marker
 
 if TYPE_CHECKING:
     from grail.connection.connection import Connection
@@ -45,6 +46,8 @@ if TYPE_CHECKING:
 
 NETWORKS: pytest.StashKey[dict[str, NetworkForTests]] = pytest.StashKey()
 """The network behind each of the fixtures `net` and `module_net`."""
+
+FAILURES: pytest.StashKey[pytest_failures.FailurePlugin] = pytest.StashKey()
 
 _MAX_OPEN_NETWORKS = 3
 """How many networks with different options keep running for later tests."""
@@ -73,11 +76,18 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="fail a test with `net` whose call breaks an app's @invariant; needs "
         "--grail-network=simulate",
     )
+    parser.getgroup("grail").addoption(
+        pytest_failures.KEEP_OPTION,
+        action="store_true",
+        help="keep the devnet of the first failed test, stopped and with its wallets",
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker, and measure the coverage of apps if an option asks for it."""
     config.addinivalue_line("markers", pytest_marker.HELP)
+    config.stash[FAILURES] = pytest_failures.FailurePlugin(config)
+    config.pluginmanager.register(config.stash[FAILURES])
     if config.getoption("--grail-invariants") and config.getoption("--grail-network") != "simulate":
         raise pytest.UsageError(
             "--grail-invariants works only in a simulation: add --grail-network=simulate"
@@ -141,14 +151,21 @@ def module_net(request: pytest.FixtureRequest) -> Iterator[Connection]:
     """A network that the tests of one module share. Each test uses `with module_net.undo():`."""
     network = _create_network(request.config, pytest_marker.read_options(request.node))
     request.config.stash.setdefault(NETWORKS, {})["module_net"] = network
-    with closing(network), network.fresh() as connection:
+    with (
+        closing(network),
+        network.fresh() as connection,
+        request.config.stash[FAILURES].watch("module_net", network, connection),
+    ):
         yield connection
 
 
 @pytest.fixture
-def net(_grail_network: NetworkForTests) -> Iterator[Connection]:
+def net(_grail_network: NetworkForTests, pytestconfig: pytest.Config) -> Iterator[Connection]:
     """A connection to a fresh network, which has nothing from earlier tests."""
-    with _grail_network.fresh() as connection:
+    with (
+        _grail_network.fresh() as connection,
+        pytestconfig.stash[FAILURES].watch("net", _grail_network, connection),
+    ):
         yield connection
 
 
@@ -162,7 +179,7 @@ def operators(net: Connection, _grail_network: NetworkForTests) -> object:  # no
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add the operators' logs to a failed test's report, and make its error easier to read."""
+    """Add a failed test's transactions to its report, and make its error easier to read."""
     if call.excinfo is not None and not item.config.getoption("fulltrace"):
         _trim_traceback(call.excinfo.value, item.config.rootpath)
     names = getattr(item, "fixturenames", ())
@@ -184,10 +201,8 @@ def pytest_runtest_makereport(
         setattr(report, NEEDS_SIMULATION, _needs_simulation(call))
         report.outcome = "skipped"
         report.longrepr = (str(item.path), (item.location[1] or 0) + 1, f"Skipped: {reason}")
-    if report.failed and call.when == "call" and not _is_client_side_error(call):
-        report.sections += [
-            ("operators' logs", logs) for logs in map(_read_operator_logs, used_networks) if logs
-        ]
+    if report.failed and call.when != "teardown" and call.excinfo is not None:
+        item.config.stash[FAILURES].explain(item, call.excinfo.value, report)
     return report
 
 
@@ -262,24 +277,6 @@ def _report_unchecked_tests(terminalreporter: pytest.TerminalReporter) -> None:
         )
 
 
-def _read_operator_logs(network: NetworkForTests) -> str:
-    """Return the operators' logs.
-
-    Never raises, because an error in a pytest hook ends the whole test run.
-    """
-    try:
-        return network.logs()
-    except Exception as exc:  # noqa: BLE001 -- a test may leave the network in any state
-        return f"not available: {type(exc).__name__}: {exc}"
-
-
-def _is_client_side_error(call: pytest.CallInfo[None]) -> bool:
-    """Return whether a test's error is of a kind that is raised before operators are asked."""
-    from grail.errors import InvalidInput, Unsatisfied
-
-    return call.excinfo is not None and isinstance(call.excinfo.value, InvalidInput | Unsatisfied)
-
-
 def _trim_traceback(error: BaseException, project: Path) -> None:
     """Cut the traceback of a `GrailError` after the line that called the SDK.
 
@@ -320,7 +317,7 @@ def devnet() -> Iterator[Devnet]:
 
 
 @pytest.fixture
-def fresh_devnet() -> Iterator[Callable[..., Devnet]]:
+def fresh_devnet(request: pytest.FixtureRequest) -> Iterator[Callable[..., Devnet]]:
     """A function that starts networks, such as `fresh_devnet(operators=4, quorum=3)`.
 
     The networks end with the test.
@@ -330,7 +327,9 @@ def fresh_devnet() -> Iterator[Callable[..., Devnet]]:
     with ExitStack() as stack:
 
         def start_devnet(**options: Any) -> Devnet:
-            return stack.enter_context(Devnet(progress=_ignore_progress, **options))
+            network = stack.enter_context(Devnet(progress=_ignore_progress, **options))
+            request.node.stash[pytest_failures.FRESH_DEVNET] = network
+            return network
 
         yield start_devnet
 

@@ -91,7 +91,7 @@ def test_a_failed_test_on_a_quick_network_does_not_end_the_run(pytester: pytest.
     plugin = ("-p", "grail_devnet.pytest_plugin", "--grail-network=quick")
     done = pytester.runpytest_inprocess(*plugin)
     done.assert_outcomes(passed=1, failed=1)
-    done.stdout.fnmatch_lines(["*operators' logs*", "operator-01:"])
+    done.stdout.fnmatch_lines(["*transactions of this test*", "*alice*"])
 
 
 def test_logs_that_cannot_be_read_do_not_end_the_run(pytester: pytest.Pytester) -> None:
@@ -169,7 +169,9 @@ def test_a_module_shares_the_chosen_network_and_a_lacking_call_skips(pytester) -
     )
     done = pytester.runpytest_inprocess(*QUICK, "-rs")
     done.assert_outcomes(passed=2, skipped=1, failed=1)
-    done.stdout.fnmatch_lines(["*operators' logs*", "SKIPPED*partition works on a devnet*"])
+    done.stdout.fnmatch_lines(
+        ["*transactions of this test*", "none", "SKIPPED*partition works on a devnet*"]
+    )
     done.stdout.no_fnmatch_line("*had no effect*")
 
 

@@ -180,6 +180,13 @@ class MemoryStore:
         clone.restore(self)
         return clone
 
+    def write_to(self, target: Store) -> None:
+        """Write all files into another store."""
+        with self._lock:
+            for folder, files in self._folders.items():
+                for name, data in files.items():
+                    target.write(f"{folder}/{name}" if folder else name, data)
+
     def restore(self, copy: MemoryStore) -> None:
         """Replace all files by the files of another store."""
         with copy._lock:
