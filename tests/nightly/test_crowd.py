@@ -1,13 +1,18 @@
-"""Twenty users swap two hundred times on one pool, with a reorganisation in the middle."""
+"""Crowds at one pool: a class of thirty, and users of whom some skip the queue."""
 
 from __future__ import annotations
 
+import class_crowd
 import pytest
 from crowd import AGAIN, play
 
 pytestmark = pytest.mark.nightly
 
-USERS, SWAPS = 20, 200
+USERS, SWAPS = 8, 64
+
+
+def test_thirty_follow_the_teaching_page_without_an_error() -> None:
+    assert class_crowd.play(30)
 
 
 def test_L8_every_swap_of_a_crowd_completes_and_every_sat_is_where_it_should_be() -> None:

@@ -32,8 +32,8 @@ class Tried:
     wrong: str = ""
 
 
-Test = Callable[..., Iterator[Tried]]
-"""A function that tries a student's answer on a network of its own, and yields the steps."""
+Test = Callable[..., Iterator[Tried] | None]
+"""A function that tries a student's answer on a network of its own. It yields steps, or asserts."""
 
 
 def normalize_answer(answer: Any) -> Any:
@@ -150,7 +150,8 @@ class Exercise:
         steps = list[Tried]()
         try:
             with notebook.quiet():  # hide the notes about wallets that the check creates
-                steps.extend(self.test(*args, **kwargs))
+                test_steps = self.test(*args, **kwargs)
+                steps.extend([Tried("the test passed")] if test_steps is None else test_steps)
         except GrailError as rejection:
             steps.append(Tried("your code was refused", format_error_with_hint(rejection)))
         except Exception as error:  # noqa: BLE001 -- report a student's mistake in one line
