@@ -78,8 +78,7 @@ RUN touch README.md && /usr/bin/python3 -c "import setuptools.build_meta as b; b
     && cp /ready/_native.abi3.so /opt/project/lib/python3*/site-packages/grail/
 
 FROM ${BASE}
-RUN apt-get update && apt-get install -y --no-install-recommends \
-        libevent-core-2.1-7t64 libevent-extra-2.1-7t64 libevent-pthreads-2.1-7t64 python3 tini \
+RUN apt-get update && apt-get install -y --no-install-recommends python3 tini \
     && rm -rf /var/lib/apt/lists/* && useradd --create-home --uid 1000 grail
 ENV PATH=/opt/grail/bin:$PATH LANG=C.UTF-8
 COPY --from=node /ready/bitcoind /usr/local/bin/

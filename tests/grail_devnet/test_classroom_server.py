@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import json
+import socket
 from dataclasses import replace
+from types import SimpleNamespace
 
 import anyio
 import httpx
 import pytest
+import uvicorn
 
 import grail
+from grail.http import IDLE_SECONDS
 from grail.storage.store import MemoryStore
 from grail_devnet import classroom
 from grail_devnet.class_register import ClassRegister
@@ -135,3 +139,15 @@ def test_a_join_code_with_a_lone_surrogate_is_a_wrong_code(room):
 
 def test_an_rpc_method_with_a_lone_surrogate_is_rejected(room):
     assert anyio.run(room.node, {"method": "\ud800"}).status_code == 400
+
+
+@pytest.mark.usefixtures("room")
+def test_the_server_sends_without_delay_and_outlasts_idle_clients(network, monkeypatch):
+    runs = []
+    monkeypatch.setattr(uvicorn.Config, "configure_logging", lambda _: None)
+    monkeypatch.setattr(uvicorn.Server, "run", lambda self, sockets: runs.append((self, *sockets)))
+    classroom.serve(SimpleNamespace(file=network[0]), "127.0.0.1", 0, lambda _: None)
+    [(server, listener)] = runs
+    with listener:
+        assert listener.proto == socket.IPPROTO_TCP  # only then does asyncio set TCP_NODELAY
+    assert server.config.timeout_keep_alive > IDLE_SECONDS

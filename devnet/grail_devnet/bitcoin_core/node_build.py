@@ -42,7 +42,7 @@ CMAKE_OPTIONS = (
 
 # Commands and headers that the build needs, each with its Debian package.
 COMMANDS = {"cmake": "cmake", "ninja": "ninja-build", "g++": "g++", "strip": "binutils"}
-HEADERS = {"boost/multi_index_container.hpp": "libboost-dev", "event2/event.h": "libevent-dev"}
+HEADERS = {"boost/multi_index_container.hpp": "libboost-dev"}
 
 
 def key(source: Path = SOURCE) -> str:

@@ -19,8 +19,8 @@ from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, check_max_unconfirmed
 from grail.payments.receipt import Receipt, txid_of
 from grail.protocol.charms.history import HistoryKind
 from grail.wallet.account import Account
-from grail_devnet.local.checks_trace import UNSENT_TXID, RequestTrace
 from grail_devnet.bootstrap.quorum import choose_quorum
+from grail_devnet.local.checks_trace import UNSENT_TXID, RequestTrace
 from grail_devnet.local.network import Client, LocalNetwork, Moment
 
 FUNDS = 100_000_000

@@ -88,7 +88,10 @@ class SendContext(Protocol):
         """Wait for a turn to use an app."""
 
     def turns(
-        self, contracts: Sequence[Contract], ready: ReadyWaiter | None, on_place: PlaceCallback | None = None
+        self,
+        contracts: Sequence[Contract],
+        ready: ReadyWaiter | None,
+        on_place: PlaceCallback | None = None,
     ) -> AbstractAsyncContextManager[list[Turn]]:
         """Wait for a turn at each of these apps."""
 

@@ -40,7 +40,7 @@ MAX_QUEUE_SECONDS = 18 * 60.0
 """The limit of that extension, whatever places the hosts report. It suffices for 64 turns."""
 
 NEAR_FRONT = 4
-"""From this place on, a wallet reads the earlier turns' transactions, to keep its own turn short."""
+"""From this place on, a wallet reads the earlier turns' transactions, to shorten its own."""
 
 MAX_AHEAD = 9_999
 """A larger place counts as this one. A dishonest host's number could overflow a float."""
@@ -93,7 +93,10 @@ class Turns:
 
     @contextlib.asynccontextmanager
     async def acquire_turns(
-        self, queues: Mapping[bytes, Newest], ready: ReadyWaiter | None = None, on_place: PlaceCallback | None = None
+        self,
+        queues: Mapping[bytes, Newest],
+        ready: ReadyWaiter | None = None,
+        on_place: PlaceCallback | None = None,
     ) -> AsyncIterator[list[Turn]]:
         """Wait for a turn at each app, by guard id, and keep all during the `with` block.
 

@@ -403,3 +403,22 @@ def test_the_sync_face_has_the_same_calls(tmp_path) -> None:
         assert client.getblockcount.__doc__ == Node.getblockcount.__doc__
     public = {name for name in vars(Node) if not name.startswith("_")}
     assert public - set(dir(NodeSync)) == {"stop", "over", "aclose"}
+
+
+def test_a_node_may_lack_the_deprecated_vsize(tmp_path: Path) -> None:
+    entry = {"vsize_adjusted": 141, "ancestorcount": 1, "descendantcount": 1, "ancestorsize": 141}
+    entry |= {"fees": {"base": 1, "ancestor": 1}, "depends": [], "spentby": []}
+    assert ask(node(tmp_path, answering(entry)), "getmempoolentry", Txid(bytes(32))).vsize == 141
+
+
+@pytest.mark.parametrize(
+    ("error", "setting"),
+    [(httpx.RemoteProtocolError(""), "rpcallowip"), (TimeoutError(), "rpcmaxconnections")],
+)
+def test_a_node_without_an_answer_gets_a_hint_on_its_settings(tmp_path, error, setting) -> None:
+    def fail(_request):
+        raise error
+
+    with pytest.raises(Unavailable) as raised:
+        ask(node(tmp_path, fail), "getblockcount")
+    assert setting in raised.value.hint

@@ -219,3 +219,53 @@ def test_a_turn_that_is_over_is_not_asked_for_again(monkeypatch: pytest.MonkeyPa
 
     anyio.run(main)
     assert [path for _, path, _ in hosts.calls] == ["/v1/turn"] * 2 + ["/v1/turn/done"]
+
+
+class TimedQueue:
+    """Hosts whose answers each take two seconds of a fake clock. The app's UTXO keeps moving."""
+
+    hosts = tuple(Host(f"memory://{index}") for index in range(3))
+
+    def __init__(self, monkeypatch, place_at):
+        self.now = 0
+        self.place_at = place_at
+        self.shown_places = []
+        self.read_at_places = []
+        self.turns = Turns(self)
+        monkeypatch.setattr(anyio, "current_time", lambda: self.now)
+        monkeypatch.setattr(pool_queue, "PAUSE", 0)
+
+    async def tell(self, _operator, path, _body):
+        self.now += 2 * (path == "turn")
+        return {"ticket": "t", "ahead": self.place_at(self.now), "last": ""}
+
+    async def read_utxo(self):
+        self.read_at_places.append(self.place_at(self.now))
+        return self.now
+
+    async def wait(self):
+        async with self.turns.acquire_turns({POOL: self.read_utxo}, None, self.shown_places.append):
+            return self.now
+
+
+def test_the_last_of_a_long_queue_waits_shows_its_place_and_catches_up(monkeypatch):
+    queue = TimedQueue(monkeypatch, lambda now: 63 - now // 14)
+    assert anyio.run(queue.wait) == 63 * 14
+    assert queue.shown_places == list(range(63, 0, -1))
+    assert queue.read_at_places[-1] == 1
+    assert {1, 2, 3, 4} <= set(queue.read_at_places)
+    assert not any(host in queue.turns.slow for host in queue.hosts)
+
+
+@pytest.mark.parametrize(
+    ("place_at", "seconds"),
+    [
+        (lambda _: 5, 120),
+        (lambda now: 10 ** (900 - now), 120),
+        (lambda now: 5_000 - now, 18 * 60),
+        (lambda now: 5 + now % 4, 18 * 60),
+        (lambda now: "a failure" if now == 1_000 else 5 + now % 4, 18 * 60),
+    ],
+)
+def test_false_places_delay_a_wallet_for_at_most_18_minutes(monkeypatch, place_at, seconds):
+    assert anyio.run(TimedQueue(monkeypatch, place_at).wait) == seconds

@@ -16,7 +16,7 @@ from grail.connection.connection import Connection
 from grail.display import tag
 from grail.errors import InvalidInput, Unavailable
 from grail.page.views import VIEWS
-from grail.web.server import Page, _reserve_ipv6_port
+from grail.web.server import Page, _bind_sockets, _reserve_ipv6_port
 from grail.web.site import Action, PageRequest, PageResponse, View, section
 
 SENT: list[Mapping[str, Any]] = []
@@ -147,11 +147,20 @@ def test_nobody_else_gets_the_port_by_ipv6(page: Page) -> None:
             other.bind(("::1", 0))
         except OSError:
             pytest.skip("this machine has no IPv6")
+    url = page.url.replace("localhost", "[::1]") + "hello"
+    answer = httpx.get(url, headers={"host": f"localhost:{page.port}"}, trust_env=False)
+    assert answer.status_code == 200
     is_in_use = pytest.raises(OSError, check=lambda error: error.errno == errno.EADDRINUSE)
     with socket.socket(socket.AF_INET6) as other, is_in_use:
         other.bind(("::1", page.port))
     with pytest.raises(Unavailable, match="taken"):
         Page(lambda: pytest.fail("nobody asked"), VIEWS, port=page.port)
+
+
+def test_listeners_name_tcp_so_that_asyncio_sends_without_delay() -> None:
+    for listener in _bind_sockets(0):
+        with listener:
+            assert listener.proto == socket.IPPROTO_TCP
 
 
 def test_the_page_opens_through_a_tunnel_with_another_port(page: Page) -> None:

@@ -47,3 +47,11 @@ def test_a_free_port_is_given_to_nobody_else_until_its_server_listens() -> None:
         server = socket.create_server(("127.0.0.1", port))
     with server, socket.create_connection(("127.0.0.1", port)):
         pass
+
+
+def test_the_connection_limit_is_raised_in_the_file_that_old_nodes_tolerate(tmp_path) -> None:
+    settings = tmp_path / "bitcoin.conf"
+    settings.write_text("[regtest]\ndebug=rpc\n")
+    for _ in range(2):
+        assert "rpcmaxconnections" not in " ".join(command(Path("bitcoind"), tmp_path, 1))
+        assert settings.read_text() == "rpcmaxconnections=256\n[regtest]\ndebug=rpc\n"

@@ -317,7 +317,7 @@ def test_what_is_missing_comes_with_the_one_line_to_type(machine) -> None:
     script(machine / "bin" / "cargo", "exit 0")
     with pytest.raises(Unavailable) as caught:
         bitcoind_binary.made(release_url="http://127.0.0.1:9")
-    line = "sudo apt-get install -y cmake ninja-build g++ binutils libboost-dev libevent-dev"
+    line = "sudo apt-get install -y cmake ninja-build g++ binutils libboost-dev"
     assert caught.value.hint == line
 
 
