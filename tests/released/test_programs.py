@@ -21,6 +21,7 @@ CORRECTED: dict[str, set[str]] = {
     "82f2060": set(),
     "43f0cde": set(),
     "d5f78fd": set(),
+    "2a6371c": set(),
 }
 """The classes whose rules a fix has corrected since that release, as `file:Class`."""
 
@@ -51,9 +52,17 @@ def run():
     [
         *(
             pytest.param(each, marks=nightly)
-            for each in ("0729742", "e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde")
+            for each in (
+                "0729742",
+                "e46c316",
+                "cb63ad4",
+                "7af970e",
+                "82f2060",
+                "43f0cde",
+                "d5f78fd",
+            )
         ),
-        "d5f78fd",
+        "2a6371c",
     ],
 )
 def test_the_program_of_a_release_runs(run, release: str) -> None:
@@ -62,7 +71,8 @@ def test_the_program_of_a_release_runs(run, release: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "release", [pytest.param("cb63ad4", marks=nightly), "7af970e", "82f2060", "43f0cde", "d5f78fd"]
+    "release",
+    [pytest.param("cb63ad4", marks=nightly), "7af970e", "82f2060", "43f0cde", "d5f78fd", "2a6371c"],
 )
 def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
     done = run(release, "ids.py", "check", ".")
@@ -71,7 +81,7 @@ def test_the_classes_of_a_release_keep_their_ids(run, release: str) -> None:
     assert other == CORRECTED[release]
 
 
-@pytest.mark.parametrize("release", ["7af970e", "82f2060", "43f0cde", "d5f78fd"])
+@pytest.mark.parametrize("release", ["7af970e", "82f2060", "43f0cde", "d5f78fd", "2a6371c"])
 def test_the_pickled_simulation_of_a_release_goes_on(run, release: str) -> None:
     done = run(release, "pickled.py", "check")
     assert done.stdout.endswith("released simulation: ok\n"), done.stdout + done.stderr

@@ -36,6 +36,7 @@ CELLS = {
     "82f2060": ["82f2060/apps.py"],
     "43f0cde": ["43f0cde/apps.py"],
     "d5f78fd": ["d5f78fd/apps.py"],
+    "2a6371c": ["2a6371c/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -110,6 +111,8 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         yield alice.use(shelf.put(terms, apps.Option.INSURED)).returned, rate + 5
     if apps := cells.get("d5f78fd/apps.py"):
         yield alice.use(deploy(apps.Desk).trade(apps.Offer(apps.Side.SELL, 81))).returned, 9
+    if apps := cells.get("2a6371c/apps.py"):
+        yield alice.use(deploy(apps.Leaky).give(5_000)).gets, {"sats": -5_000}
 
 
 def _read_fields(app: type) -> None:

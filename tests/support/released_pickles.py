@@ -31,7 +31,7 @@ RECORDS = Path(__file__).resolve().parents[1] / "released" / "records"
 CALLED = ("as_dict", "to_frame", "history", "balance", "balances")
 """The methods that are read like attributes."""
 
-WITH_CODE = ("audit of Bank", "audit of Unchecked")
+WITH_CODE = ("audit of Bank", "audit of Unchecked", "audit with a loss")
 """The findings of these audits hold code objects, which only cloudpickle stores."""
 
 
@@ -325,6 +325,25 @@ def use_cheats_and_invariants() -> Iterator[tuple[str, object]]:
     yield "receipt with a signed record", alice.use(permits.submit(permit))
 
 
+def use_decimals(net) -> Iterator[tuple[str, object]]:
+    apps = apps_of("2a6371c")
+    alice = net.wallet("alice")
+    yield "issue with decimals", alice.issue(10**13, "USD", decimals=6)
+    alice.issue(10**8, "GOLD", decimals=2)
+    alice.create_pool("GOLD", 10**5, "USD", 2 * 10**12, name="POOL")
+    yield "swap with decimals", alice.swap("POOL", "GOLD", 100)
+    yield "pool with decimals", net.pool("POOL")
+    yield "prices with decimals", net.prices("POOL")
+    yield "balance with decimals", alice.balance()
+    grants = alice.deploy(apps.Grants, asset="USD")
+    yield "receipt with decimals", alice.use(grants.grant(alice, apps.Terms(7)))
+    yield "state with decimals", grants.state
+
+
+def find_losses() -> Iterator[tuple[str, object]]:
+    yield "audit with a loss", apps_of("2a6371c").Leaky.audit(quick=True, progress=False)
+
+
 def inspect_operators() -> Iterator[tuple[str, object]]:
     with grail.local(1, 1, proofs=False, attested=True) as net:
         yield "operators", net.operators()
@@ -393,6 +412,11 @@ def record() -> dict[str, tuple[bytes, object]]:
     if hasattr(grail, "InvariantBroken"):
         keep("simulation", use_cheats_and_invariants())
         keep("chain", inspect_operators())
+    if hasattr(grail, "Amounts"):
+        keep("simulation", use_decimals(grail.simulate()))
+        with grail.local(1, 1, proofs=False, automine=True) as net:
+            keep("chain", use_decimals(net))
+        keep("checks", find_losses())
     return kept
 
 
