@@ -158,6 +158,7 @@ OTHERS = [
     "assert self.x + n < BPS\ntx.buy_shares(SATS, n, of=self.x)",
     "assert ~(n in (1, 2)) #!",
     "is_listed = n not in (1, 2)\nassert ~is_listed #!",
+    "if self.Eq: tx.pay_in(SATS, self.Add // 3)---Eq: bool = False\nAdd: U64 = 0",
     "assert ~(n > 2)\nself.x &= ~n",
 ]
 

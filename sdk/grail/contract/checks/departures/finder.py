@@ -117,7 +117,7 @@ def _find_overbooked_deposits(path: SourcePath) -> Iterator[Doubt]:
         amount = purchase.get_argument(1, "amount")
         if not token or not amount:
             continue
-        for total in (op for op in path.operations if op.name == "Add"):
+        for total in (op for op in path.operations if op.operator == "Add"):
             if amount.key not in (operand.key for operand in total.operands):
                 continue
             if any(
@@ -137,9 +137,9 @@ def _find_overbooked_deposits(path: SourcePath) -> Iterator[Doubt]:
 
 
 def _find_inverted_bools(path: SourcePath) -> Iterator[Doubt]:
-    for op in (op for op in path.operations if op.name == "Invert"):
+    for op in (op for op in path.operations if op.operator == "Invert"):
         [test] = op.operands
-        if test.name in {"In", "NotIn", "Is", "IsNot", "Not"} or type(test.constant) is bool:
+        if test.operator in {"In", "NotIn", "Is", "IsNot", "Not"} or type(test.constant) is bool:
             assert isinstance(op.node, ast.UnaryOp)
             yield Doubt(
                 op.line,

@@ -69,6 +69,11 @@ class Operation:
         return self.invocation.locate(self.node)
 
     @property
+    def operator(self) -> str:
+        """The `name` of an operator. Empty for other operations, which the author names."""
+        return self.name if self.opcode in (Opcode.ARITHMETIC, Opcode.COMPARISON) else ""
+
+    @property
     def inputs(self) -> list[Operation]:
         """The operands, the keyword arguments, and the object whose method is called."""
         return [*self.operands, *self.keywords.values(), *filter(None, [self.receiver])]

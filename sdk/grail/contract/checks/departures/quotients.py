@@ -47,11 +47,11 @@ def _is_quotient(value: Operation) -> bool:
         return len(value.operands) == 3 and not any(
             flag.constant is not False for flag in value.keywords.values()
         )
-    return value.name == "FloorDiv" and value.operands[1].constant != 1
+    return value.operator == "FloorDiv" and value.operands[1].constant != 1
 
 
 def _is_from_divmod(quotient: Operation) -> bool:
-    return quotient.name == "FloorDiv" and isinstance(quotient.node, ast.Call)
+    return quotient.operator == "FloorDiv" and isinstance(quotient.node, ast.Call)
 
 
 def _is_unsigned(quotient: Operation, signed_names: Collection[str]) -> bool:
@@ -101,7 +101,7 @@ def _explain_rounding_up(
     for twin in (op for op in path.operations if op.key == quotient.key and op.uses):
         use = twin.uses[0]
         # `n - n // 100` deducts a fee of its own, which only has the same rate.
-        is_deduction = use.name == "Sub" and use.operands[0] in collect_inputs(twin)
+        is_deduction = use.operator == "Sub" and use.operands[0] in collect_inputs(twin)
         if not is_deduction and not use.is_call("tx.pay_in", "U64", "U128"):
             place = location.place(*twin.line)
             return f"{prefix}, but the same division at {place} rounds down; change both"
@@ -133,9 +133,12 @@ def _list_terms(value: Operation, sign: int = 1) -> list[tuple[Operation, int]]:
     """Return a sum, its partial sums and its terms, each with its sign."""
     terms = [(value, sign)]
     for term, term_sign in terms:  # grows
-        if term.name in {"Add", "Sub"} and len(terms) < _MAX_TERMS:
+        if term.operator in {"Add", "Sub"} and len(terms) < _MAX_TERMS:
             left, right = term.operands
-            terms += [(left, term_sign), (right, term_sign if term.name == "Add" else -term_sign)]
+            terms += [
+                (left, term_sign),
+                (right, term_sign if term.operator == "Add" else -term_sign),
+            ]
     return terms
 
 
@@ -146,14 +149,14 @@ def _sum_terms(value: Operation, *subtrahends: Operation) -> Counter[int]:
     for term, sign in (*_list_terms(value), *negative_terms):
         if isinstance(term.constant, int):
             coefficients[_CONSTANT_TERM] += sign * term.constant
-        elif term.name not in {"Add", "Sub"}:
+        elif term.operator not in {"Add", "Sub"}:
             coefficients[term.key] += sign
     return coefficients
 
 
 def _is_rounding_idiom(quotient: Operation) -> bool:
     """Recognize `(a + b - 1) // b` and `(a + b // 2) // b`, in any order of their terms."""
-    if quotient.name != "FloorDiv":
+    if quotient.operator != "FloorDiv":
         return False
     dividend, divisor = quotient.operands
     rest = _sum_terms(dividend, divisor)
@@ -164,8 +167,8 @@ def _is_rounding_idiom(quotient: Operation) -> bool:
         if isinstance(divisor.constant, int) and isinstance(term.constant, int):
             if term.constant in (divisor.constant - 1, divisor.constant // 2):
                 return True
-        elif term.name in {"FloorDiv", "RShift"} and term.operands[0].key == divisor.key:
-            halving_operand = 2 if term.name == "FloorDiv" else 1
+        elif term.operator in {"FloorDiv", "RShift"} and term.operands[0].key == divisor.key:
+            halving_operand = 2 if term.operator == "FloorDiv" else 1
             if term.operands[1].constant == halving_operand:
                 return True
     return False

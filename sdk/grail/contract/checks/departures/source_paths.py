@@ -12,9 +12,9 @@ import operator
 from collections import ChainMap, Counter, deque
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from enum import Enum
+from enum import Enum, EnumType
 from types import FunctionType
-from typing import Any
+from typing import Any, cast
 
 from grail.contract import source
 from grail.contract.checks.departures.operations import (
@@ -50,8 +50,14 @@ _CONSTANT_OPERATORS: Mapping[str, Callable[..., object]] = {
     "LShift": operator.lshift,
     "RShift": operator.rshift,
     "USub": operator.neg,
-    "Eq": operator.eq, "NotEq": operator.ne, "Is": operator.is_, "IsNot": operator.is_not,
-    "Lt": operator.lt, "LtE": operator.le, "Gt": operator.gt, "GtE": operator.ge,
+    "Eq": operator.eq,
+    "NotEq": operator.ne,
+    "Is": operator.is_,
+    "IsNot": operator.is_not,
+    "Lt": operator.lt,
+    "LtE": operator.le,
+    "Gt": operator.gt,
+    "GtE": operator.ge,
 }
 _OPPOSITES = {"NotEq": "Eq", "GtE": "Lt", "LtE": "Gt", "IsNot": "Is", "NotIn": "In"}
 _SCALARS = int | str | Enum | None
@@ -92,7 +98,7 @@ class _PathWalker:
     def __init__(self, code: AppCode, trees: Trees, fixed_sides: Mapping[BranchSite, bool]) -> None:
         self.path = SourcePath()
         self._code = code
-        self._app: Any = code.app
+        self._app = cast(Any, code.app)
         self._trees = trees
         self._fixed_sides = fixed_sides
         self._fields = {*fields_of(self._app), *maps_of(self._app), *several_of(self._app)}
@@ -285,11 +291,11 @@ class _PathWalker:
         """Return the side that this path takes. It agrees with earlier tests of the same values."""
         if test.opcode is Opcode.CONSTANT and isinstance(test.constant, int | str | None):
             return bool(test.constant)
-        if test.name == "Not":
+        if test.operator == "Not":
             return not self._decide(node, test.operands[0], default=not default, can_fork=can_fork)
         branch = self._record(Opcode.BRANCH, node, "", [test])
-        is_negated = test.name in _OPPOSITES
-        relation = _OPPOSITES.get(test.name, test.name)
+        is_negated = test.operator in _OPPOSITES
+        relation = _OPPOSITES.get(test.operator, test.operator)
         keys = [operand.key for operand in test.operands]
         fact = (relation, *keys) if test.opcode is Opcode.COMPARISON else test.key
         tests_constant = relation in {"Eq", "Is"} and test.operands[1].opcode is Opcode.CONSTANT
@@ -404,6 +410,8 @@ class _PathWalker:
         bound = [owner]
         if owner.opcode is Opcode.CONSTANT:
             member = inspect.getattr_static(owner.constant, name, None)
+            if isinstance(owner.constant, EnumType):
+                member = owner.constant.__members__.get(name, member)
             if inspect.isclass(owner.constant) or inspect.ismodule(owner.constant):
                 bound = []
         elif owner is self._self and name not in self._fields:
