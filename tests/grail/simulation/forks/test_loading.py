@@ -169,3 +169,26 @@ def test_sats_that_a_selective_ledger_skips_are_reported_as_unknown(net, monkeyp
             read()
     assert sim.wallet("alice").balance().sats == net.wallet("alice").balance().sats
     assert sim.wallet("new").balance().sats == sim.funds
+
+
+def test_a_real_wallet_does_not_trade_at_a_forks_pool(net):
+    alice = net.wallet("alice")
+    gold, silver = (alice.issue(10**7, name).token for name in ("GOLD", "SILVER"))
+    alice.create_pool(gold, 10**6, silver, 10**6, name="POOL")
+    sim = grail.simulate(fork=net)
+    view = sim.pool("POOL")
+    calls = [(alice.swap, view.quote(gold, 1_000)), (alice.swap, sim.route(gold, silver, 1_000))]
+    for pool in (sim.app("POOL"), view, pickle.loads(pickle.dumps(view))):
+        calls += [
+            (alice.swap, pool, gold, 1_000),
+            (alice.swap, [pool], gold, 1_000),
+            (alice.add_liquidity, pool, 1_000, 1_000),
+            (alice.remove_liquidity, pool, 1_000),
+        ]
+    height = net.height
+    for method, *arguments in calls:
+        with pytest.raises(InvalidInput):
+            method(*arguments)
+    assert net.height == height
+    rehearsal = sim.wallet("alice").swap(view.quote(gold, 1_000))
+    assert alice.swap(net.app(sim.app("POOL")), gold, 1_000).got == rehearsal.got
