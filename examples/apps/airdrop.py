@@ -5,23 +5,28 @@ the Merkle path itself. A method cannot add up a map, so `start` cannot check th
 the list: compare `sum(drop.state.winners.values())` with what the pool holds.
 """
 
+from typing import Annotated
+
 import grail
 from grail import U64, Call, Map, Owner, Set, Step, Token, action, invariant, where
 
 YEAR = 52_560
 """In blocks. Without a limit, a date passed as `blocks` would lock unclaimed tokens for good."""
 
+Amount = Annotated[U64, grail.AmountOf("token")]
+Blocks = Annotated[U64, grail.AmountOf(None)]
+
 
 class Airdrop(grail.PooledApp):
     """Each winner takes his amount once, before a deadline."""
 
     token: Token
-    winners: Map[Owner, U64]  # no value: the deployer gives the list
+    winners: Map[Owner, Amount]  # no value: the deployer gives the list
     claimed: Set[Owner] = Set()
     giver: Owner
     ends_at: U64 = 0
 
-    def start(self, tx: Call, stock: U64, blocks: U64 = YEAR) -> None:
+    def start(self, tx: Call, stock: Amount, blocks: Blocks = YEAR) -> None:
         """The deployer pays in the tokens. Winners have `blocks` to claim: by default a year."""
         tx.require(blocks <= 5 * YEAR, "an airdrop lasts five years at most")
         tx.pay_in(self.token, stock)

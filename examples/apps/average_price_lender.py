@@ -6,12 +6,17 @@ most a quarter in a day. An average of over two days may hide a crash, so after 
 lender waits for a new day's average. For interest, see lending_market.py.
 """
 
+from typing import Annotated
+
 from uniswap_v2 import ONE, WRAP, Pair
 
 import grail
 from grail import U64, U128, Call, Guarded, Owner, Step, Token, action, invariant
 
 DAY = 144
+
+Dollars = Annotated[U64, grail.AmountOf("usd")]
+Gold = Annotated[U64, grail.AmountOf("gold")]
 
 
 class Lender(grail.PooledApp):
@@ -34,12 +39,12 @@ class Lender(grail.PooledApp):
         borrower: Owner
         debt: U64
 
-    def start(self, tx: Call, amount: U64, min_debt: U64 = 0) -> None:
+    def start(self, tx: Call, amount: Dollars, min_debt: Dollars = 0) -> None:
         """The deployer provides the dollars. `min_debt` should be worth a liquidation's fee."""
         self.min_debt = min_debt
         tx.pay_in(self.usd, amount)
 
-    def value(self, gold: U64) -> U128:
+    def value(self, gold: Gold) -> U128:
         """What this gold is worth in dollars."""
         return gold * self.price // ONE
 
@@ -58,7 +63,7 @@ class Lender(grail.PooledApp):
         self.update_by = tx.height + 2 * DAY
 
     @action
-    def borrow(self, tx: Call, amount: U64, pledge: U64) -> None:
+    def borrow(self, tx: Call, amount: Dollars, pledge: Gold) -> None:
         """Borrow dollars against gold."""
         tx.require(tx.height <= self.fresh_until, "the price is old: call update, a day apart")
         tx.require(2 * amount <= self.value(pledge), "too small a pledge")
@@ -75,7 +80,7 @@ class Lender(grail.PooledApp):
         tx.close(loan)
 
     @action
-    def withdraw(self, tx: Call, amount: U64) -> None:
+    def withdraw(self, tx: Call, amount: Dollars) -> None:
         """The owner takes dollars that are not lent."""
         tx.require(tx.sender == self.owner, "only the owner may")
         tx.pay_out(self.usd, amount)

@@ -8,7 +8,7 @@ whose range has the price. A swap crosses at most two ticks, and takes only what
 import math
 from decimal import Context, Decimal
 from fractions import Fraction
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 import grail
 from grail import I64, U64, U128, Call, Map, Owner, Step, Token, action, ceil_div, mul_div, where
@@ -29,6 +29,11 @@ ONE, WRAP = 2**64, 2**128
 """Fees per unit of liquidity are summed in fixed point, and wrap around: only differences count."""
 
 NO_LIMIT = 2**64 - 1
+
+Amount0 = Annotated[U64, grail.AmountOf("token0")]
+Amount1 = Annotated[U64, grail.AmountOf("token1")]
+Liquidity = Annotated[U64, grail.AmountOf(None)]
+TickIndex = Annotated[I64, grail.AmountOf(None)]
 
 
 def root_at(tick: I64) -> U128:
@@ -101,11 +106,11 @@ class RangePool(grail.PooledApp):
     def add(  # noqa: PLR0917 -- a range, its size and two limits
         self,
         tx: Call,
-        lower: I64,
-        upper: I64,
-        liquidity: U64,
-        max0: U64 = NO_LIMIT,
-        max1: U64 = NO_LIMIT,
+        lower: TickIndex,
+        upper: TickIndex,
+        liquidity: Liquidity,
+        max0: Amount0 = NO_LIMIT,
+        max1: Amount1 = NO_LIMIT,
     ) -> None:
         """Open a position for at most `max0` and `max1`. Ticks round down to multiples of 60."""
         lower, upper = lower - lower % SPACING, upper - upper % SPACING
@@ -138,7 +143,7 @@ class RangePool(grail.PooledApp):
         tx.close(position)
 
     @action
-    def sell0(self, tx: Call, amount: U64) -> None:
+    def sell0(self, tx: Call, amount: Amount0) -> None:
         """Sell at most this amount of token0. The price falls."""
         left = amount
         for _ in range(CROSSINGS):
@@ -163,7 +168,7 @@ class RangePool(grail.PooledApp):
         tx.pay_in(self.token0, amount - left)
 
     @action
-    def sell1(self, tx: Call, amount: U64) -> None:
+    def sell1(self, tx: Call, amount: Amount1) -> None:
         """Sell at most this amount of token1. The price rises."""
         left = amount
         for _ in range(CROSSINGS):

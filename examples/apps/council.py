@@ -5,10 +5,14 @@ can leave before a fee begins. The pair must exist before a council can name it,
 first keeper and hands it over, as with Uniswap's `setFeeToSetter`.
 """
 
+from typing import Annotated
+
 from uniswap_v2 import Pair
 
 import grail
 from grail import NOBODY, U64, Call, Guarded, Owner, Step, action, invariant
+
+Blocks = Annotated[U64, grail.AmountOf(None)]
 
 
 class GovernedPair(Pair):
@@ -36,7 +40,7 @@ class Council(grail.PooledApp):
     """Keeps a pair, and holds the shares that its protocol fee brings."""
 
     pair: GovernedPair
-    delay: U64  # the timelock, in blocks
+    delay: Blocks  # the timelock, in blocks
     members: list[Owner] = [...] * 3
 
     class Proposal(Guarded):

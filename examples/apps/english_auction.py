@@ -5,24 +5,29 @@ refuse a refund and so block all later bids. Nobody can refuse a Bitcoin payment
 refunds the one that it beats. The new bidder adds the 1,000 sats that carry this refund.
 """
 
+from typing import Annotated
+
 import grail
 from grail import NOBODY, SATS, U64, Call, Owner, Step, Token, action, invariant
 
 YEAR = 52_560
 """In blocks. Without a limit, a date passed as `blocks` would lock the lot and a bid for good."""
 
+Sats = Annotated[U64, grail.AmountOf("sats")]
+Blocks = Annotated[U64, grail.AmountOf(None)]
+
 
 class EnglishAuction(grail.PooledApp):
     """Sells one unit of a token for sats."""
 
     lot: Token
-    highest: U64  # the deployer gives the price that the first bid must beat
+    highest: Sats  # the deployer gives the price that the first bid must beat
     seller: Owner
     leader: Owner = NOBODY
     ends_at: U64 = 0
 
     @action
-    def begin(self, tx: Call, blocks: U64) -> None:
+    def begin(self, tx: Call, blocks: Blocks) -> None:
         """Hand in the lot. This puts the seller's address on the chain, so others can pay him."""
         tx.require(tx.sender == self.seller, "only the seller may")
         tx.require(self.ends_at == 0, "it has begun")
@@ -31,7 +36,7 @@ class EnglishAuction(grail.PooledApp):
         self.ends_at = tx.height + blocks
 
     @action
-    def bid(self, tx: Call, sats: U64) -> None:
+    def bid(self, tx: Call, sats: Sats) -> None:
         """Bid more than the leader, who gets his bid back."""
         tx.require(tx.height < self.ends_at, "the bidding is not open")
         # `tx.height` may be a block old, so the deadline alone would allow a bid after `settle`.

@@ -6,6 +6,8 @@ vote. As in OpenZeppelin's governor, abstentions count for the quorum, and votes
 Unlike there, a proposal to set the quorum or the threshold to n needs at least n votes.
 """
 
+from typing import Annotated
+
 import grail
 from grail import NOBODY, SATS, U64, Call, Guarded, Owner, Set, Step, Token, action, where
 
@@ -20,15 +22,20 @@ margin the same tokens could vote again from a new stake."""
 MONTH, GRACE = 4_320, 2_016
 """In blocks: the longest period or delay, and the time in which a proposal can be executed."""
 
+Votes = Annotated[U64, grail.AmountOf("token")]
+Sats = Annotated[U64, grail.AmountOf("sats")]
+Blocks = Annotated[U64, grail.AmountOf(None)]
+Choice = Annotated[U64, grail.AmountOf(None)]
+
 
 class Governor(grail.PooledApp):
     """Holds sats, and changes only by a vote and after a delay."""
 
     token: Token
-    period: U64  # blocks of voting
-    delay: U64  # the timelock: blocks from the end of the voting to the execution
-    quorum: U64  # the least votes, for or abstaining
-    threshold: U64  # the least stake of a proposer
+    period: Blocks  # blocks of voting
+    delay: Blocks  # the timelock: blocks from the end of the voting to the execution
+    quorum: Votes  # the least votes, for or abstaining
+    threshold: Votes  # the least stake of a proposer
     voted: Set[tuple[U64, U64]] = Set()  # the serials of a proposal and of a stake
 
     class Stake(Guarded):
@@ -53,7 +60,7 @@ class Governor(grail.PooledApp):
         self.check_time(tx, self.period)
         self.check_time(tx, self.delay)
 
-    def check_time(self, tx: Call, blocks: U64) -> None:
+    def check_time(self, tx: Call, blocks: Blocks) -> None:
         """Refuse a time that leaves no chance to react, or that would stop all change."""
         tx.require(MARGIN <= blocks <= MONTH, "a period or a delay is 6 blocks to a month")
 
@@ -63,12 +70,12 @@ class Governor(grail.PooledApp):
         return (yes > against) & (yes + abstain >= proposal.quorum)
 
     @action
-    def fund(self, tx: Call, sats: U64) -> None:
+    def fund(self, tx: Call, sats: Sats) -> None:
         """Give sats to the treasury."""
         tx.pay_in(SATS, sats)
 
     @action
-    def stake(self, tx: Call, amount: U64) -> None:
+    def stake(self, tx: Call, amount: Votes) -> None:
         """Stake tokens, to propose and to vote."""
         tx.open(self.Stake(owner=tx.sender), {self.token: amount})
 
@@ -100,7 +107,7 @@ class Governor(grail.PooledApp):
         )
 
     @action
-    def vote(self, tx: Call, proposal: Proposal, stake: Stake, choice: U64) -> None:
+    def vote(self, tx: Call, proposal: Proposal, stake: Stake, choice: Choice) -> None:
         """Vote with a whole stake: 0 is against, 1 is for, 2 abstains."""
         tx.require(tx.sender == stake.owner, "this is somebody else's stake")
         tx.require(tx.height < proposal.ends_at, "the voting is over")

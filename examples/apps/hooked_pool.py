@@ -4,12 +4,19 @@ The pool gives the hook no tokens, and limits the fee that it returns. A hook ca
 trade, so providers leave without asking it.
 """
 
+from typing import Annotated
+
 import grail
 from grail import U64, Call, Map, Owner, Step, Token, action, invariant, isqrt
 
 ALL = 10_000
 MOST_FEE = 100
 """Fees are in parts of `ALL`."""
+
+Amount0 = Annotated[U64, grail.AmountOf("token0")]
+Amount1 = Annotated[U64, grail.AmountOf("token1")]
+Amount = Annotated[U64, grail.AmountOf("token")]
+Shares = Annotated[U64, grail.AmountOf("own_token")]
 
 
 class Hook(grail.Interface):
@@ -42,14 +49,14 @@ class HookedPool(grail.PooledApp):
     locked_shares = 1_000  # nobody owns these, so the reserves never reach 0
     trades = grail.Trades("token0", "token1", "sell")
 
-    def start(self, tx: Call, amount0: U64, amount1: U64) -> None:
+    def start(self, tx: Call, amount0: Amount0, amount1: Amount1) -> None:
         """The deployer provides the liquidity."""
         tx.pay_in(self.token0, amount0)
         tx.pay_in(self.token1, amount1)
         tx.mint(isqrt(amount0 * amount1) - self.locked_shares)
 
     @action
-    def sell(self, tx: Call, token: Token, amount: U64) -> None:
+    def sell(self, tx: Call, token: Token, amount: Amount) -> None:
         """Sell exactly this amount for the other token."""
         tx.require(token in (self.token0, self.token1), "not a token of the pool")
         other = self.token1 if token == self.token0 else self.token0
@@ -60,7 +67,7 @@ class HookedPool(grail.PooledApp):
         tx.pay_out(other, rest * self.holds(other) // (x + rest))
 
     @action
-    def remove(self, tx: Call, shares: U64) -> None:
+    def remove(self, tx: Call, shares: Shares) -> None:
         """Give shares back for their part of both tokens."""
         for token in (self.token0, self.token1):
             part = shares * self.holds(token) // (self.shares + self.locked_shares)

@@ -14,12 +14,16 @@ Two rules keep a swap safe:
 
 import hashlib
 import secrets
+from typing import Annotated
 
 import grail
 from grail import SATS, U64, Bytes32, Call, Owner, Step, action, invariant
 
 YEAR = 52_560
 """In blocks. Without a limit, a date passed as `blocks` would lock the sats for good."""
+
+Sats = Annotated[U64, grail.AmountOf("sats")]
+Blocks = Annotated[U64, grail.AmountOf(None)]
 
 
 class Htlc(grail.PooledApp):
@@ -34,7 +38,7 @@ class Htlc(grail.PooledApp):
         until: U64
 
     @action
-    def lock(self, tx: Call, receiver: Owner, digest: Bytes32, sats: U64, blocks: U64) -> None:
+    def lock(self, tx: Call, receiver: Owner, digest: Bytes32, sats: Sats, blocks: Blocks) -> None:
         """Lock sats under a SHA-256 digest, for a number of blocks."""
         tx.require(blocks <= YEAR, "a lock lasts a year at most")
         until = tx.height + blocks

@@ -14,6 +14,7 @@ of tokens, and takes its prices from several oracles.
 # ruff: noqa: PLR0917 -- each price is a parameter
 
 import math
+from typing import Annotated
 
 import grail
 from grail import U64, U128, Call, OracleKey, Owner, Price, Step, Token, action, mul_div, where
@@ -29,6 +30,9 @@ BORROW, LIQUIDATE = (75, 80, 70), (80, 85, 75)
 
 BONUS = 105
 """A liquidator gets collateral for so many percent of what they repay."""
+
+Amount = Annotated[U64, grail.AmountOf("token")]
+Scalar = Annotated[U64, grail.AmountOf(None)]
 
 
 class Market(grail.PooledApp):
@@ -58,13 +62,13 @@ class Market(grail.PooledApp):
             self.borrow_index[i] += mul_div(self.borrow_index[i], interest, WAD, round_up=True)
             self.supply_index[i] += mul_div(self.supply_index[i], interest * lent // WAD, WAD)
 
-    def utilisation(self, i: U64) -> U64:
+    def utilisation(self, i: Scalar) -> U64:
         """The part of reserve i that is lent."""
         debt = self.borrowed[i] * self.borrow_index[i] // RAY
         return U64(debt * WAD // where(debt == 0, 1, debt + self.holds(self.reserves[i])))
 
     @staticmethod
-    def borrow_rate(utilisation: U64) -> U64:
+    def borrow_rate(utilisation: Scalar) -> U64:
         """What borrowers pay in a year."""
         low = where(utilisation < KINK, utilisation, KINK)
         return GENTLE * low // KINK + STEEP * (utilisation - low) // (WAD - KINK)
@@ -75,7 +79,7 @@ class Market(grail.PooledApp):
         tx.open(self.Account(owner=tx.sender))
 
     @action
-    def supply(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
+    def supply(self, tx: Call, account: Account, token: Token, amount: Amount) -> None:
         """Lend tokens for any account, even a stranger's. They are its collateral."""
         i = self.reserves.index(token)
         scaled = amount * RAY // self.supply_index[i]
@@ -85,14 +89,16 @@ class Market(grail.PooledApp):
 
     @action
     def withdraw(
-        self, tx: Call, account: Account, token: Token, amount: U64, price1: Price, price2: Price
+        self, tx: Call, account: Account, token: Token, amount: Amount, price1: Price, price2: Price
     ) -> None:
         """Take supplied tokens back, as far as no debt needs them."""
         self._take(tx, account, token, amount)
         self._require_cover(tx, account, self._read_prices(tx, price1, price2))
 
     @action
-    def withdraw_without_debt(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
+    def withdraw_without_debt(
+        self, tx: Call, account: Account, token: Token, amount: Amount
+    ) -> None:
         """Take supplied tokens back from an account that owes nothing. This needs no price."""
         tx.require(tx.sender == account.owner, "this is somebody else's account")
         tx.require(sum(account.borrowed) == 0, "this account has debts: repay, or use withdraw")
@@ -100,7 +106,7 @@ class Market(grail.PooledApp):
 
     @action
     def borrow(
-        self, tx: Call, account: Account, token: Token, amount: U64, price1: Price, price2: Price
+        self, tx: Call, account: Account, token: Token, amount: Amount, price1: Price, price2: Price
     ) -> None:
         """Borrow tokens against what the account has supplied."""
         i = self.reserves.index(token)
@@ -111,7 +117,7 @@ class Market(grail.PooledApp):
         self._require_cover(tx, account, self._read_prices(tx, price1, price2))
 
     @action
-    def repay(self, tx: Call, account: Account, token: Token, amount: U64) -> None:
+    def repay(self, tx: Call, account: Account, token: Token, amount: Amount) -> None:
         """Repay at most this amount of an account's debt."""
         i = self.reserves.index(token)
         offered = amount * RAY // self.borrow_index[i]
@@ -126,7 +132,7 @@ class Market(grail.PooledApp):
         tx: Call,
         account: Account,
         token: Token,
-        amount: U64,
+        amount: Amount,
         collateral: Token,
         price1: Price,
         price2: Price,

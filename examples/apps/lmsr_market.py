@@ -10,6 +10,7 @@ a loss by silence. A penalty would not stop a dishonest judge, who gains more by
 """
 
 import math
+from typing import Annotated
 
 import grail
 from grail import I64, SATS, U64, Call, Owner, Step, action, ceil_div, invariant, where
@@ -18,6 +19,8 @@ ONE = 10**18
 """1 as a fixed-point number."""
 
 YEAR = 52_560
+
+Count = Annotated[U64, grail.AmountOf(None)]
 
 
 def odds(yes: U64, no: U64, depth: U64, *, round_up: bool) -> U64:
@@ -53,7 +56,7 @@ class Market(grail.PooledApp):
         count: U64
         price: U64
 
-    def start(self, tx: Call, blocks: U64 = YEAR) -> None:
+    def start(self, tx: Call, blocks: Count = YEAR) -> None:
         """Pay in the most that the maker can lose. The judge has `blocks` to decide."""
         tx.require(blocks <= 5 * YEAR, "a market lasts five years at most")
         self.deadline = tx.height + blocks
@@ -65,7 +68,7 @@ class Market(grail.PooledApp):
         return where(self.yes > self.no, ONE, lesser) * 10**6 // (ONE + lesser)
 
     @action
-    def buy(self, tx: Call, answer: bool, count: U64) -> U64:
+    def buy(self, tx: Call, answer: bool, count: Count) -> U64:
         """Buy shares of an answer, and return their price. Each step rounds for the market."""
         tx.require(not (self.is_decided | self.is_void), "the market is closed")
         tx.require(tx.height < self.deadline, "the deadline has passed")

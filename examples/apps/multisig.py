@@ -5,16 +5,21 @@ proposals, so that a replaced key has no say in them. Others can pay only an add
 chain: before you execute a payment to a new one, send it a few sats.
 """
 
+from typing import Annotated
+
 import grail
 from grail import NOBODY, SATS, U64, Call, Guarded, Owner, Step, action, invariant, where
 
 SEATS = 3
 
+Sats = Annotated[U64, grail.AmountOf("sats")]
+Count = Annotated[U64, grail.AmountOf(None)]
+
 
 class Multisig(grail.PooledApp):
     """Holds sats for several owners."""
 
-    required: U64
+    required: Count
     owners: list[Owner] = [...] * SEATS
     epoch: U64 = 0  # how often an owner was replaced
 
@@ -42,7 +47,7 @@ class Multisig(grail.PooledApp):
         proposal.confirmed[self.owners.index(tx.sender)] = yes  # `index` refuses a stranger
 
     @action
-    def deposit(self, tx: Call, sats: U64) -> None:
+    def deposit(self, tx: Call, sats: Sats) -> None:
         """Pay in. Anybody may."""
         tx.pay_in(SATS, sats)
 

@@ -7,6 +7,8 @@ An order never trades when it is placed, and stays open until its maker closes i
 that is worth more than a transaction's fee, or small orders can slow down the takers.
 """
 
+from typing import Annotated
+
 import grail
 from grail import U64, Call, Map, Owner, Step, Token, action, invariant
 
@@ -19,13 +21,17 @@ TOP = 2**31 - 1
 BID, END = 1 << 63, 2**64 - 1
 """The bit that marks the key of a bid, and a key that no order has."""
 
+Money = Annotated[U64, grail.AmountOf("money")]
+Base = Annotated[U64, grail.AmountOf("base")]
+Lots = Annotated[U64, grail.AmountOf(None)]
+
 
 class Book(grail.PooledApp):
     """Trades lots of `base` for `money`."""
 
     base: Token
     money: Token
-    lot: U64  # units of `base`
+    lot: Base  # units of `base`
     open_lots: Map[U64, U64] = Map()
 
     class Order(grail.Guarded):
@@ -54,7 +60,7 @@ class Book(grail.PooledApp):
         return self._best(is_bid=True)[1], self._best(is_bid=False)[1]
 
     @action
-    def place(self, tx: Call, is_bid: bool, price: U64, lots: U64) -> U64:
+    def place(self, tx: Call, is_bid: bool, price: Money, lots: Lots) -> U64:
         """Offer to buy or to sell lots at this price each. Returns the order's number."""
         tx.require(0 < price <= TOP, "a price is from 1 to 2^31 - 1")
         tx.require(lots * self.lot > 0, "an order is for at least one unit")
@@ -70,7 +76,7 @@ class Book(grail.PooledApp):
         return order.serial
 
     @action
-    def take(self, tx: Call, selling: bool, limit: U64, lots: U64) -> tuple[U64, U64]:
+    def take(self, tx: Call, selling: bool, limit: Money, lots: Lots) -> tuple[U64, U64]:
         """Buy or sell up to so many lots at `limit` or better. Returns the lots and their cost."""
         filled = cost = 0
         for _ in range(FILLS):

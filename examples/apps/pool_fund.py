@@ -5,10 +5,17 @@ So no share is ever valued at a price that somebody could move. The investors tr
 limits decide how bad a trade the fund accepts.
 """
 
+from typing import Annotated
+
 from uniswap_v2 import Pair
 
 import grail
 from grail import U64, Call, Owner, Step, Token, action, invariant
+
+Dollars = Annotated[U64, grail.AmountOf("usd")]
+Gold = Annotated[U64, grail.AmountOf("gold")]
+Shares = Annotated[U64, grail.AmountOf("own_token")]
+PairShares = Annotated[U64, grail.AmountOf("pair")]
 
 
 class Fund(grail.PooledApp):
@@ -20,14 +27,14 @@ class Fund(grail.PooledApp):
     manager: Owner
 
     @action
-    def join(self, tx: Call, amount: U64) -> None:
+    def join(self, tx: Call, amount: Dollars) -> None:
         """Buy shares for at most these dollars."""
         invested = self.holds(self.gold) + self.holds(self.pair.token)
         tx.require(invested == 0, "the fund has invested, and takes no more money")
         tx.buy_shares(self.usd, amount, of=self.holds(self.usd))
 
     @action
-    def leave(self, tx: Call, shares: U64) -> None:
+    def leave(self, tx: Call, shares: Shares) -> None:
         """Give shares back for their part of the dollars, the gold and the pair's shares."""
         for token in (self.gold, self.usd, self.pair.token):
             held = self.holds(token)
@@ -35,7 +42,7 @@ class Fund(grail.PooledApp):
         tx.burn(shares)
 
     @action
-    def buy(self, tx: Call, amount: U64, least: U64) -> U64:
+    def buy(self, tx: Call, amount: Dollars, least: Gold) -> U64:
         """Spend dollars on at least this much gold, and return how much it is."""
         tx.require(tx.sender == self.manager, "only the manager may")
         before = self.holds(self.gold)
@@ -45,7 +52,7 @@ class Fund(grail.PooledApp):
         return got
 
     @action
-    def invest(self, tx: Call, least: U64) -> None:
+    def invest(self, tx: Call, least: PairShares) -> None:
         """Put all that fits the pair's ratio into the pair, for at least these of its shares."""
         tx.require(tx.sender == self.manager, "only the manager may")
         before = self.holds(self.pair.token)
@@ -53,7 +60,7 @@ class Fund(grail.PooledApp):
         tx.require(self.holds(self.pair.token) - before >= least, "too few shares")
 
     @action
-    def divest(self, tx: Call, shares: U64) -> None:
+    def divest(self, tx: Call, shares: PairShares) -> None:
         """Give shares of the pair back, for gold and dollars."""
         tx.require(tx.sender == self.manager, "only the manager may")
         tx.call(self.pair.remove(shares))

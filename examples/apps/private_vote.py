@@ -10,6 +10,8 @@ sats, and the running count. A unanimous result shows every vote, and members wh
 know learn about the others. A voter can prove his choice by showing his note, so he can sell it.
 """
 
+from typing import Annotated
+
 import grail
 from grail import SATS, U64, Call, Hash, Note, Owner, Set, Step, action, invariant, where
 
@@ -19,6 +21,8 @@ one of its coins must pay. The new wallet gets the rest, which names him if he s
 
 YEAR = 52_560
 """In blocks. Without a limit, a date passed as `blocks` would lock the postage for good."""
+
+Blocks = Annotated[U64, grail.AmountOf(None)]
 
 
 class PrivateVote(grail.PooledApp):
@@ -33,7 +37,7 @@ class PrivateVote(grail.PooledApp):
     yes: U64 = 0
     no: U64 = 0
 
-    def start(self, tx: Call, blocks: U64) -> None:
+    def start(self, tx: Call, blocks: Blocks) -> None:
         """Members have `blocks` to register, and then as many to vote."""
         tx.require(blocks <= YEAR, "the registration lasts a year at most")
         self.opens_at = tx.height + blocks

@@ -4,6 +4,8 @@ The reserves x and y define the pool's depth D by 2A(x + y) + D = 2AD + D^3 / 4x
 which holds the price near 1 until one reserve runs low. Both tokens must have the same decimals.
 """
 
+from typing import Annotated
+
 import grail
 from grail import I64, U64, Call, Step, Token, action, invariant, isqrt
 
@@ -16,6 +18,11 @@ FEE = 1_000
 LOPSIDED, ROUNDS = 10_000, 8
 """A circuit cannot loop until a result converges. While one reserve is at most `LOPSIDED` times the
 other, `ROUNDS` steps of Newton's method find D to within 1."""
+
+Amount0 = Annotated[U64, grail.AmountOf("token0")]
+Amount1 = Annotated[U64, grail.AmountOf("token1")]
+Amount = Annotated[U64, grail.AmountOf("token")]
+Shares = Annotated[U64, grail.AmountOf("own_token")]
 
 
 def depth(x: U64, y: U64) -> U64:
@@ -52,7 +59,7 @@ class StableSwap(grail.PooledApp):
         return depth(*self._reserves()) * 10**18 // (self.shares + self.locked_shares)
 
     @action
-    def sell(self, tx: Call, token: Token, amount: U64) -> None:
+    def sell(self, tx: Call, token: Token, amount: Amount) -> None:
         """Sell this amount for the other token."""
         other = self.token1 if token == self.token0 else self.token0
         d = depth(*self._reserves())
@@ -62,7 +69,7 @@ class StableSwap(grail.PooledApp):
         self._require_balance(tx)
 
     @action
-    def add(self, tx: Call, amount0: U64, amount1: U64) -> None:
+    def add(self, tx: Call, amount0: Amount0, amount1: Amount1) -> None:
         """Buy shares with any mix. What differs from the pool's mix is a trade, and pays a fee."""
         old = self._reserves()
         tx.pay_in(self.token0, amount0)
@@ -75,7 +82,7 @@ class StableSwap(grail.PooledApp):
         tx.mint((self.shares + self.locked_shares) * (depth(x, y) - was) // was)
 
     @action
-    def remove(self, tx: Call, shares: U64) -> None:
+    def remove(self, tx: Call, shares: Shares) -> None:
         """Give shares back for their part of both reserves."""
         for token in (self.token0, self.token1):
             tx.pay_out(token, shares * self.holds(token) // (self.shares + self.locked_shares))

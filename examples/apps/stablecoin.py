@@ -8,6 +8,8 @@ falls by over a quarter before anybody liquidates, a debt can outlast its collat
 that debt, and the coin's holders bear the loss.
 """
 
+from typing import Annotated
+
 import grail
 from grail import I64, U64, Call, MedianPrice, OracleKey, Owner, Step, Token, action, invariant
 
@@ -20,13 +22,18 @@ BONUS = 110
 FAR, HOUR = 4, 6
 """A price is within a factor `FAR` of the last one. Each `HOUR` of blocks adds 1 to that factor."""
 
+Collateral = Annotated[U64, grail.AmountOf("btc")]
+Debt = Annotated[U64, grail.AmountOf("own_token")]
+CollateralChange = Annotated[I64, grail.AmountOf("btc")]
+DebtChange = Annotated[I64, grail.AmountOf("own_token")]
+
 
 class Stable(grail.PooledApp):
     """Lock zkBTC, and mint coins against it."""
 
     btc: Token
     oracle: OracleKey
-    least: U64  # the smallest debt: its bonus should pay for a liquidation's fee
+    least: Debt  # the smallest debt: its bonus should pay for a liquidation's fee
     priced: U64 = 0  # the height of the newest price that was used
     last_price: U64 = 0
     ceiling: U64 = 0  # the most debt of all loans together
@@ -37,7 +44,7 @@ class Stable(grail.PooledApp):
         owner: Owner
         debt: U64
 
-    def start(self, tx: Call, price: U64 = 0, ceiling: U64 = 2**64 - 1) -> None:
+    def start(self, tx: Call, price: U64 = 0, ceiling: Debt = 2**64 - 1) -> None:
         """Without today's `price`, nothing checks the oracles' first one."""
         self.priced, self.last_price, self.ceiling = tx.height, price, ceiling
 
@@ -56,7 +63,14 @@ class Stable(grail.PooledApp):
         return tx.open(self.Loan(owner=tx.sender, debt=0)).serial
 
     @action
-    def adjust(self, tx: Call, loan: Loan, collateral: I64, debt: I64, price: MedianPrice) -> None:
+    def adjust(
+        self,
+        tx: Call,
+        loan: Loan,
+        collateral: CollateralChange,
+        debt: DebtChange,
+        price: MedianPrice,
+    ) -> None:
         """Add collateral and debt to your loan. Negative amounts withdraw and repay."""
         tx.require(tx.sender == loan.owner, "this is somebody else's loan")
         self._accept(tx, price)
@@ -77,7 +91,7 @@ class Stable(grail.PooledApp):
             tx.require(worth * 100 >= loan.debt * OPEN, "too little collateral")
 
     @action
-    def top_up(self, tx: Call, loan: Loan, sats: U64) -> None:
+    def top_up(self, tx: Call, loan: Loan, sats: Collateral) -> None:
         """Add collateral to your loan. This needs no price."""
         tx.require(tx.sender == loan.owner, "this is somebody else's loan")
         tx.pay_in(self.btc, sats, to=loan)
@@ -90,7 +104,7 @@ class Stable(grail.PooledApp):
         tx.close(loan)
 
     @action
-    def liquidate(self, tx: Call, loan: Loan, most: U64, price: MedianPrice) -> tuple[U64, U64]:
+    def liquidate(self, tx: Call, loan: Loan, most: Debt, price: MedianPrice) -> tuple[U64, U64]:
         """Repay up to `most` of an unsafe loan, for collateral. Returns both amounts."""
         self._accept(tx, price)
         worth = price.of(loan.holds(self.btc))

@@ -5,6 +5,8 @@ is a coin that remembers this sum as of its last payment. Unlike at Synthetix, t
 nothing is staked, and `fund` takes only what divides among the blocks. So no reward is lost.
 """
 
+from typing import Annotated
+
 import grail
 from grail import U64, U128, Call, Owner, Step, Token, action, invariant, where
 
@@ -16,6 +18,9 @@ ONE = 2**64
 
 WRAP = 2**128
 """The running sum wraps around. An overflow in `before` would lock all stakes for ever."""
+
+Reward = Annotated[U64, grail.AmountOf("reward")]
+Staked = Annotated[U64, grail.AmountOf("staked")]
 
 
 class Staking(grail.PooledApp):
@@ -48,7 +53,7 @@ class Staking(grail.PooledApp):
         return stake.holds(self.staked) * ((self.per_unit + WRAP - stake.paid) % WRAP) // ONE
 
     @action
-    def fund(self, tx: Call, amount: U64) -> None:
+    def fund(self, tx: Call, amount: Reward) -> None:
         """Pay at most this amount, and what is left of earlier ones, over the next week."""
         tx.require(tx.sender == self.sponsor, "only the sponsor may: it delays earlier rewards")
         left = self.rate * self.blocks_left
@@ -57,7 +62,7 @@ class Staking(grail.PooledApp):
         self.blocks_left = WEEK
 
     @action
-    def stake(self, tx: Call, amount: U64) -> None:
+    def stake(self, tx: Call, amount: Staked) -> None:
         """Open a stake, which earns from the next block on."""
         tx.open(self.Stake(owner=tx.sender, paid=self.per_unit), {self.staked: amount})
         self.total += amount

@@ -7,12 +7,14 @@ can give himself every role and revoke the guardians', so he can take the funds 
 import functools
 from collections.abc import Callable
 from enum import Flag, auto
-from typing import Any, Final, NamedTuple, TypeVar, cast
+from typing import Annotated, Any, Final, NamedTuple, TypeVar, cast
 
 import grail
 from grail import U64, Call, Hash, Map, Owner, PooledApp, Step, Token, action, invariant
 
 Method = TypeVar("Method", bound=Callable[..., Any])
+
+Dollars = Annotated[U64, grail.AmountOf("usd")]
 
 
 class Role(Flag):
@@ -92,7 +94,7 @@ class Payment(NamedTuple):
     """`salt` tells two equal payments apart."""
 
     to: Owner
-    amount: U64
+    amount: Dollars
     salt: U64 = 0
 
 
@@ -105,7 +107,7 @@ class Treasury(AccessControl, Pausable, PooledApp):
     usd: Token
     ready: Map[Hash, U64] = Map(capacity=500)
 
-    def start(self, tx: Call, admin: Owner, funds: U64) -> None:
+    def start(self, tx: Call, admin: Owner, funds: Dollars) -> None:
         """Name the first admin, and pay the funds in."""
         self.roles[admin] = Role.ADMIN
         tx.pay_in(self.usd, funds)

@@ -4,10 +4,15 @@ The factory's id fixes the pairs' rules and keys, so every app in `pairs` is a t
 created with its first liquidity, and its creator gets the shares. He also sets the first price.
 """
 
+from typing import Annotated
+
 from uniswap_v2 import Pair
 
 import grail
 from grail import U64, Call, Map, Owner, Step, Token, action, invariant
+
+AmountA = Annotated[U64, grail.AmountOf("a")]
+AmountB = Annotated[U64, grail.AmountOf("b")]
 
 
 class Factory(grail.PooledApp):
@@ -17,7 +22,7 @@ class Factory(grail.PooledApp):
     pairs: Map[tuple[Token, Token], Pair] = Map()
 
     @action
-    def create(self, tx: Call, a: Token, b: Token, amount_a: U64, amount_b: U64) -> Pair:
+    def create(self, tx: Call, a: Token, b: Token, amount_a: AmountA, amount_b: AmountB) -> Pair:
         """Create a pair with this liquidity."""
         tx.require((a, b) not in self.pairs, "the pair exists")
         tx.pay_in(a, amount_a)

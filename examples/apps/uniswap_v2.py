@@ -8,6 +8,7 @@ a little of that token to the pair first.
 """
 
 import math
+from typing import Annotated
 
 import grail
 from grail import U64, U128, Call, Owner, Step, Token, action, invariant, isqrt, where
@@ -17,6 +18,12 @@ ONE = 2**64
 
 WRAP = 2**128
 """Sums of prices wrap around, so they never overflow. Only their differences have a meaning."""
+
+Amount0 = Annotated[U64, grail.AmountOf("token0")]
+Amount1 = Annotated[U64, grail.AmountOf("token1")]
+Amount = Annotated[U64, grail.AmountOf("token")]
+Shares = Annotated[U64, grail.AmountOf("own_token")]
+Blocks = Annotated[U64, grail.AmountOf(None)]
 
 
 class Pair(grail.PooledApp):
@@ -32,7 +39,7 @@ class Pair(grail.PooledApp):
     locked_shares = 1_000  # nobody owns these, so the reserves never reach 0
     trades = grail.Trades("token0", "token1", "sell", fee=0.003)
 
-    def start(self, tx: Call, amount0: U64, amount1: U64) -> None:
+    def start(self, tx: Call, amount0: Amount0, amount1: Amount1) -> None:
         """The deployer provides the first liquidity, and so sets the price."""
         tx.pay_in(self.token0, amount0)
         tx.pay_in(self.token1, amount1)
@@ -44,7 +51,7 @@ class Pair(grail.PooledApp):
         self.price_sum0 = (self.price_sum0 + y * ONE // x * blocks) % WRAP
         self.price_sum1 = (self.price_sum1 + x * ONE // y * blocks) % WRAP
 
-    def average_price(self, earlier_sum0: U128, blocks: U64) -> U128:
+    def average_price(self, earlier_sum0: U128, blocks: Blocks) -> U128:
         """The average price of token0, times `ONE`, since a `price_sum0` of `blocks` ago."""
         return (self.price_sum0 + WRAP - earlier_sum0) % WRAP // blocks
 
@@ -59,7 +66,7 @@ class Pair(grail.PooledApp):
         return shares * grown // (5 * root + self.last_root)
 
     @action
-    def sell(self, tx: Call, token: Token, amount: U64) -> None:
+    def sell(self, tx: Call, token: Token, amount: Amount) -> None:
         """Sell exactly this amount for the other token."""
         other = self.token1 if token == self.token0 else self.token0
         x, y = self.holds(token), self.holds(other)
@@ -67,7 +74,7 @@ class Pair(grail.PooledApp):
         tx.pay_out(other, amount * 997 * y // (x * 1_000 + amount * 997))
 
     @action
-    def buy(self, tx: Call, token: Token, amount: U64) -> None:
+    def buy(self, tx: Call, token: Token, amount: Amount) -> None:
         """Buy exactly this amount with the other token."""
         other = self.token1 if token == self.token0 else self.token0
         x, y = self.holds(other), self.holds(token)
@@ -75,7 +82,7 @@ class Pair(grail.PooledApp):
         tx.pay_out(token, amount)
 
     @action
-    def add(self, tx: Call, amount0: U64, amount1: U64, min_shares: U64 = 0) -> None:
+    def add(self, tx: Call, amount0: Amount0, amount1: Amount1, min_shares: Shares = 0) -> None:
         """Buy at least `min_shares` with at most these amounts, in the ratio of the reserves."""
         total, x, y = self._pay_fee(tx), self.holds(self.token0), self.holds(self.token1)
         shares = min(amount0 * total // x, amount1 * total // y)
@@ -86,7 +93,7 @@ class Pair(grail.PooledApp):
         self.last_root = self.root()
 
     @action
-    def remove(self, tx: Call, shares: U64) -> None:
+    def remove(self, tx: Call, shares: Shares) -> None:
         """Give shares back for their part of the reserves."""
         total = self._pay_fee(tx)
         for token in (self.token0, self.token1):

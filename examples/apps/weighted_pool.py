@@ -5,6 +5,7 @@ the first token. Unlike Balancer's, this pool has two tokens, and takes deposits
 """
 
 import math
+from typing import Annotated
 
 import grail
 from grail import U64, Call, Step, Token, action, ceil_div, fixed_pow, invariant
@@ -17,17 +18,23 @@ FEE = 3
 
 NO_LIMIT = 2**64 - 1
 
+Amount0 = Annotated[U64, grail.AmountOf("token0")]
+Amount1 = Annotated[U64, grail.AmountOf("token1")]
+Amount = Annotated[U64, grail.AmountOf("token")]
+Shares = Annotated[U64, grail.AmountOf("own_token")]
+Weight = Annotated[U64, grail.AmountOf(None)]
+
 
 class WeightedPool(grail.PooledApp):
     """An exchange of two tokens. `weight` is that of `token0`, in percent."""
 
     token0: Token
     token1: Token
-    weight: U64
+    weight: Weight
     locked_shares = 1_000  # nobody owns these, so the reserves never reach 0
     trades = grail.Trades("token0", "token1", "sell", fee=FEE / 1_000)
 
-    def start(self, tx: Call, amount0: U64, amount1: U64) -> None:
+    def start(self, tx: Call, amount0: Amount0, amount1: Amount1) -> None:
         """The deployer provides both reserves, and so sets the first price."""
         tx.require((self.weight > 0) & (self.weight < 100), "a weight is from 1 to 99 percent")
         tx.pay_in(self.token0, amount0)
@@ -35,7 +42,7 @@ class WeightedPool(grail.PooledApp):
         tx.mint(grail.isqrt(amount0 * amount1) - self.locked_shares)
 
     @action
-    def sell(self, tx: Call, token: Token, amount: U64) -> None:
+    def sell(self, tx: Call, token: Token, amount: Amount) -> None:
         """Sell this amount for the other token. Every step rounds in the pool's favour."""
         if token == self.token0:
             other, weight = self.token1, self.weight
@@ -49,7 +56,9 @@ class WeightedPool(grail.PooledApp):
         tx.pay_out(other, self.holds(other) * (ONE - left) // ONE)
 
     @action
-    def add(self, tx: Call, shares: U64, max0: U64 = NO_LIMIT, max1: U64 = NO_LIMIT) -> None:
+    def add(
+        self, tx: Call, shares: Shares, max0: Amount0 = NO_LIMIT, max1: Amount1 = NO_LIMIT
+    ) -> None:
         """Buy shares for their part of both reserves, and pay at most `max0` and `max1`."""
         for token, limit in ((self.token0, max0), (self.token1, max1)):
             cost = ceil_div(shares * self.holds(token), self.shares + self.locked_shares)
@@ -58,7 +67,7 @@ class WeightedPool(grail.PooledApp):
         tx.mint(shares)
 
     @action
-    def remove(self, tx: Call, shares: U64) -> None:
+    def remove(self, tx: Call, shares: Shares) -> None:
         """Give shares back for their part of both reserves."""
         for token in (self.token0, self.token1):
             part = shares * self.holds(token) // (self.shares + self.locked_shares)
