@@ -151,7 +151,7 @@ def get_compiler_class(value: object) -> type | None:
     """Return the compiler's class for a value that a method emits or returns, or None."""
     if isinstance(value, numbers.Truth | bool):
         return values.Condition
-    if isinstance(value, int):
+    if isinstance(value, (int, values.Number)):
         return values.Signed if numbers.is_signed(value) else values.Number
     if isinstance(value, PlainPacked):
         return cast(type, value.form)

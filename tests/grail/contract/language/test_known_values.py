@@ -55,6 +55,13 @@ def test_a_wallet_takes_a_result_as_an_amount_a_field_and_an_argument():
     assert (alice.balance()[gold], app.state.x) == (9, 14)
 
 
+def test_a_simulated_action_emits_and_returns_such_a_constant():
+    alice = grail.simulate().wallet("alice")
+    app = alice.deploy(define_app("ceil_div(-7, 2)", "tx.emit('Done', k=K); return K, n"))
+    receipt = alice.use(app.go(1))
+    assert (receipt.events[0].k, receipt.returned) == (-3, (-3, 1))
+
+
 @pytest.mark.parametrize(
     ("constant", "statement", "result", "released_id"),
     [
