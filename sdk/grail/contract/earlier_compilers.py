@@ -7,6 +7,7 @@ from contextlib import suppress
 from enum import IntFlag
 from itertools import combinations, product
 
+from grail.contract import syntax
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import Pooled, collect_app_code, get_app_fields
 from grail.contract.interfaces.signatures import find_child_classes
@@ -41,6 +42,18 @@ def list_compilers(app: type[Pooled], deployed_by: int | None = None) -> Iterato
             yield variant
             if may_test_enums and edition < Correction.CAUGHT_ERRORS.since:
                 yield variant._replace(drops_enum_tests=True)
+    if any(map(_may_fail_source_checks, codes)):
+        for edition in editions if deployed_by and editions else (Edition.CURRENT, *editions):
+            yield Variant(edition, checks_source=False)
+
+
+def _may_fail_source_checks(code: AppCode) -> bool:
+    """Return whether a class has a syntax error, or an `is` or a type check that is watched."""
+    summaries = (summarize_bytecode(function.__code__) for function in code.functions)
+    return any(syntax.find_errors(code)) or any(
+        "IS_OP" in bytecode.opnames or {"isinstance", "type", "hasattr"} & {*bytecode.globals}
+        for bytecode in summaries
+    )
 
 
 def _collect_code(app: type[Pooled]) -> list[AppCode]:

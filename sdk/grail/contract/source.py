@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import ast
 import importlib.util
 import inspect
 import sys
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
-from functools import lru_cache
-from tokenize import TokenError
 from types import CellType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 
 from grail.contract.language.edition import Correction
+from grail.contract.reflection.instructions import iter_code_objects as iter_code_objects  # noqa: PLC0414 -- exports it
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.reflection.source_text import iter_code_objects as iter_code_objects  # noqa: PLC0414 -- exports it
-from grail.contract.reflection.source_text import text_of
+from grail.contract.reflection.source_match import FunctionNode as FunctionNode  # noqa: PLC0414 -- exports it
+from grail.contract.reflection.source_text import find_source
 from grail.runtime.code_origin import (
     APP_CODE,
     OURS,
@@ -25,8 +23,6 @@ from grail.runtime.code_origin import (
     find_origin,
     list_packages,
 )
-
-FunctionNode = ast.FunctionDef | ast.Lambda
 
 APP_HOOKS = ("start", "before")
 """Methods of the SDK that an app may override."""
@@ -173,28 +169,10 @@ def get_stdlib_module(callee: object) -> str:
 
 
 def parse_function(function: FunctionType) -> FunctionNode | None:
-    """Return a function's syntax tree, or None if there is no source, as at Python's prompt.
+    """Return the syntax tree of the code that a function runs, even if its file has changed.
 
-    All callers share the tree: copy it before you change it.
+    Returns None without source, as at Python's prompt. All callers share the tree: copy it before
+    you change it.
     """
-    code = function.__code__
-    return parse_function_at(text_of(code, function.__globals__), code.co_firstlineno - 1)
-
-
-@lru_cache(256)
-def parse_function_at(text: str, line_offset: int) -> FunctionNode | None:
-    """Parse the function that begins after `line_offset` lines, as `parse_function` does."""
-    try:
-        lines = inspect.getblock([f"{line}\n" for line in text.split("\n")[line_offset:]])
-    except (TokenError, SyntaxError):  # the code was taken from a page, and has the page's name
-        return None
-    if not text or not lines:
-        return None
-    indented = lines[0][:1].isspace()
-    try:
-        tree = ast.parse(("if 1:\n" if indented else "") + "".join(lines))
-    except SyntaxError:  # a lambda in the middle of an expression
-        return None
-    ast.increment_lineno(tree, line_offset - indented)
-    kinds = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
-    return next((node for node in ast.walk(tree) if isinstance(node, kinds)), None)  # type: ignore[return-value]
+    source = find_source(function.__code__, function.__globals__)
+    return source.tree if source else None

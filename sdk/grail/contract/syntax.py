@@ -22,7 +22,8 @@ from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import Pooled, Sats, collect_app_code, is_action, place
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
-from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.instructions import discards_comparison, summarize_bytecode
+from grail.contract.reflection.source_text import differs_from_file, format_reload_hint
 from grail.errors import InvalidInput
 from grail.runtime.code_origin import (
     Origin,
@@ -163,6 +164,10 @@ def check_app(app: type[Pooled]) -> list[Doubt]:
 def find_errors(code: AppCode) -> Iterator[tuple[FunctionType, InvalidInput]]:
     """Yield the function and an error for each line with syntax that an app may not use."""
     printing.install_print_guards(code)
+    for function in code.functions:
+        if error := _find_unverifiable_rule(function):
+            yield function, error
+            return  # the other checks would blame the author's text
     for function in _list_compiled_functions(code):
         tree = source.parse_function(function)
         try:
@@ -181,6 +186,26 @@ def find_errors(code: AppCode) -> Iterator[tuple[FunctionType, InvalidInput]]:
             message = f"{function.__name__} has a decorator of {module} that cannot work in an app"
             errors = [InvalidInput(f"{place(function)}: {message}", hint="write a plain function")]
         yield from ((function, problem) for problem in errors)
+
+
+def _find_unverifiable_rule(function: FunctionType) -> InvalidInput | None:
+    """Return an error if an edit has replaced a function's source, and a rule may be lost in it."""
+    if source.parse_function(function) is not None or not differs_from_file(function):
+        return None
+    bytecode = summarize_bytecode(function.__code__)
+    if not (
+        bytecode.has_handler
+        or bytecode.stored_globals
+        or _FORBIDDEN_OPCODES.keys() & bytecode.opnames
+        or {*_FORBIDDEN_BUILTINS, "type", "hasattr"}.intersection(bytecode.globals)
+        or discards_comparison(function.__code__)
+    ):
+        return None
+    return InvalidInput(
+        f"{place(function)}: Python runs another {function.__code__.co_name} than this file has, "
+        "and its rules cannot be checked without its source",
+        hint=f"{format_reload_hint(function.__module__)}. If this error stays, delete __pycache__",
+    )
 
 
 def _list_compiled_functions(code: AppCode) -> list[FunctionType]:

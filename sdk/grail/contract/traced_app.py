@@ -94,7 +94,8 @@ class TracedApp:
         self.doubts: list[Doubt] = []
         if edition.Correction.SYNTAX_CHECK.applies and not skipped:
             ignored_code.raise_first_mistake(collect_app_code(app))
-            self.doubts = syntax.check_app(app)
+            if edition.get_variant().checks_source:
+                self.doubts = syntax.check_app(app)
         self.layout = Layout(app, own=own)
         self._in_method = partial(all_mistakes.attribute_errors_to_method, app)
         remove_simulated_values(self.layout.code)
@@ -178,7 +179,7 @@ class TracedApp:
         This is slow, but no cache may replace it: the mistakes that it finds leave no mark in a
         trace, so an edit can add one without changing a fingerprint.
         """
-        if edition.Correction.WATCHED_HELPERS.applies:
+        if edition.Correction.WATCHED_HELPERS.applies and edition.get_variant().checks_source:
             self.type_queries = watched_code.check_traced_code(self.layout, self._summarize_paths)
 
     def _describe_children(self) -> tuple[tuple[str, bytes], ...]:

@@ -13,6 +13,7 @@ from grail.client.maps.first_entries import check_entries_alone, compress_with_e
 from grail.contract.call import DEPLOY
 from grail.contract.checks import ignored_code, pitfalls, record_writes, same_meaning
 from grail.contract.checks.budget import OutOfBudget, limit_work, may_loop_forever
+from grail.contract.checks.edited_source import warn_if_source_differs
 from grail.contract.description import Description
 from grail.contract.held import place
 from grail.contract.maps.journal import MAX_ENTRIES, Numbers, pack_entries
@@ -86,6 +87,7 @@ def warn_if_undeployable(app: Deployed) -> None:
     read are one version, so that a sweep pays for one check.
     """
     rules = app.plain.rules
+    warn_if_source_differs(rules.app, app.plain.layout.code)
     for plain in (app.plain, *app.plain.children.values()):
         pitfalls.issue_warnings(_explain_duplicates(plain))
     parameters = [

@@ -3,20 +3,15 @@
 from __future__ import annotations
 
 import ast
-import warnings
 from collections.abc import Collection, Iterator
 from functools import lru_cache
-from types import CodeType, FunctionType
+from types import FunctionType
 from typing import Any, NamedTuple
 
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.debug.recompile import recompile_function
 from grail.contract.reflection.source_text import (
-    iter_code_objects,
-    normalize_bytecode,
     restore_source,
-    text_of,
 )
 from grail.verification.paths import Unreadable
 from grail.zk import location
@@ -35,43 +30,13 @@ class FunctionSource(NamedTuple):
 def read_function_source(function: FunctionType, app: type) -> FunctionSource:
     """Read a function. Raises `Unreadable` if its source is missing, or has been edited."""
     restore_source(function, app)
-    guard = printing.find_print_guard(function.__code__)
-    code = function.__code__ if guard is None else guard.original
-    text = text_of(code, function.__globals__)
-    module, compiled = _compile_module(text)
-    tree: ast.AST | None = source.parse_function(function)
-    if code.co_name == "<lambda>":
-        lambdas = (node for node in ast.walk(module) if isinstance(node, ast.Lambda))
-        on_line = [node for node in lambdas if node.lineno == code.co_firstlineno]
-        tree = on_line[0] if len(on_line) == 1 else None
-    if not isinstance(tree, Definition) or not _is_source(tree, code, text, compiled):
+    code = function.__code__
+    tree = source.parse_function(function)
+    if not isinstance(tree, Definition):
         error = Unreadable(f"{code.co_name}, because its source is missing or has been edited")
         error.place = location.place(code.co_filename, code.co_firstlineno)
         raise error
     return FunctionSource(function, tree, printing.find_skipped_nodes(function, tree))
-
-
-@lru_cache(8)
-def _compile_module(text: str) -> tuple[ast.Module, list[CodeType]]:
-    try:
-        with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
-            module = ast.parse(text)
-            return module, list(iter_code_objects(compile(module, "", "exec", dont_inherit=True)))
-    except (SyntaxError, ValueError):
-        return ast.Module([], []), []
-
-
-def _is_source(tree: Definition, code: CodeType, text: str, compiled: list[CodeType]) -> bool:
-    if getattr(tree, "name", "<lambda>") != code.co_name:
-        return False
-    place = code.co_name, code.co_firstlineno
-    for candidate in compiled:
-        is_same_place = (candidate.co_name, candidate.co_firstlineno) == place
-        if is_same_place and normalize_bytecode(candidate) == normalize_bytecode(code):
-            return True
-    dumps: list[str] = []  # notebooks and pytest compile in their own ways
-    recompile_function(code, text, lambda node: dumps.append(ast.dump(node)), None)
-    return dumps == [ast.dump(tree)]
 
 
 def _walk_scope(node: ast.AST) -> Iterator[ast.AST]:

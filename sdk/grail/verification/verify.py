@@ -19,6 +19,7 @@ from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
 from grail.contract.audit.wording import Reworded, fill_template
 from grail.contract.call import DEPLOY, check_asserts
+from grail.contract.checks.edited_source import warn_if_source_differs
 from grail.contract.declarations.invariants import explain_skipped_invariants, has_invariant
 from grail.contract.held import Pooled, actions_of, attributes_of
 from grail.contract.layout import Layout
@@ -75,6 +76,7 @@ def verify(
             raise InvalidInput(f"{name}: got {number:,}, expected {minimum} to 100")
     solver.find_z3()
     check_asserts()
+    warn_if_source_differs(app)
     syntax.check_app(app)
     ignored = issue_warnings(find_ignored_invariants(Layout(app)))
     skipped = explain_skipped_invariants(app)

@@ -8,10 +8,16 @@ from __future__ import annotations
 
 import sys
 from dataclasses import dataclass, field
+from functools import lru_cache
+from types import CodeType, FunctionType
 from weakref import WeakKeyDictionary
 
 from grail.client.app_reader import AppReader
+from grail.contract.declarations.app_code import AppCode
+from grail.contract.held import Pooled, collect_app_code
 from grail.contract.plain.constants import is_plain_data, make_comparable_copy
+from grail.contract.reflection.instructions import normalize, summarize_bytecode
+from grail.contract.reflection.source_text import unwrap_code
 from grail.display import notebook
 from grail.protocol.charms.app import App, Contract
 from grail.wallet.names import Labels
@@ -23,21 +29,36 @@ LastNote = tuple[int, str]
 class DeployedClass:
     """A class as it was when it was deployed."""
 
-    def __init__(self, app: type) -> None:
+    def __init__(self, app: type[Pooled], code: AppCode | None = None) -> None:
         self._app = app
         self._attributes = _snapshot_attributes(app)
+        functions = (code or collect_app_code(app)).functions
+        self._codes = {function: function.__code__ for function in functions}
+        self._globals = {
+            (function, name): value
+            for function in functions
+            for name in summarize_bytecode(function.__code__).globals
+            if isinstance(value := function.__globals__.get(name), FunctionType)
+            or is_plain_data(value)
+        }
         self._was_named = self._look_up_by_name() is app
 
     def _look_up_by_name(self) -> object:
         module = sys.modules.get(self._app.__module__)
         return getattr(module, "__dict__", {}).get(self._app.__name__)
 
+    def _has_edited_helpers(self) -> bool:
+        """Return whether a function that the class uses, or a constant of a module, has changed."""
+        pairs: list[tuple[object, object]] = [(old, f.__code__) for f, old in self._codes.items()]
+        pairs += [(old, f.__globals__.get(name)) for (f, name), old in self._globals.items()]
+        return any(old is not new and _summarize(old) != _summarize(new) for old, new in pairs)
+
     def change(self) -> str:
         """Describe how the class has changed since its deploy, or return an empty string."""
         current_class = self._look_up_by_name()
         if self._was_named and isinstance(current_class, type) and current_class is not self._app:
             change = "redefined"
-        elif _snapshot_attributes(self._app) != self._attributes:
+        elif _snapshot_attributes(self._app) != self._attributes or self._has_edited_helpers():
             change = "edited"
         else:
             return ""
@@ -47,13 +68,24 @@ class DeployedClass:
         )
 
 
+def _summarize(value: object) -> object:
+    code = getattr(value, "__code__", value)
+    return _summarize_code(code) if isinstance(code, CodeType) else make_comparable_copy(value)
+
+
+@lru_cache(1024)
+def _summarize_code(code: CodeType) -> object:
+    """Leave out the lines, which an edit further up in the file moves."""
+    return code.co_name, normalize(unwrap_code(code))
+
+
 def _snapshot_attributes(app: type) -> dict[tuple[type, str], object]:
     """The methods and plain values of a class and its bases. `%autoreload` replaces their code."""
     attributes: dict[tuple[type, str], object] = {}
     for base in app.__mro__[:-1]:
         for name, value in vars(base).items():
             if hasattr(value, "__code__"):
-                attributes[base, name] = value.__code__
+                attributes[base, name] = _summarize(value), value.__doc__
             elif not name.startswith("__") and (
                 isinstance(value, int | str) or is_plain_data(value)
             ):

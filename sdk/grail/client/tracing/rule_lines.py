@@ -7,10 +7,10 @@ lacks the class can still show its author which statement has refused a call.
 from __future__ import annotations
 
 import json
-import linecache
 from contextlib import suppress
 
 from grail.contract.description import Description, FailingPath
+from grail.contract.reflection.source_text import read_line
 from grail.errors import Unsatisfied
 from grail.storage.store import APPS, Store
 from grail.zk.location import place
@@ -57,5 +57,5 @@ def _make_path_key(method: str, branches: tuple[bool, ...]) -> str:
 
 
 def _format_source_line(file: str, line: int) -> str:
-    text = linecache.getline(file, line).strip()
+    text = read_line(file, line)
     return f"{place(file, line)}: {text}" if text else ""

@@ -5,12 +5,12 @@ from __future__ import annotations
 import ast
 import re
 import traceback
-import warnings
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
 from grail.contract import source
 from grail.contract.reflection.instructions import is_at_raise
+from grail.contract.reflection.source_match import parse_text
 from grail.errors import Unsatisfied
 from grail.runtime.code_origin import (
     Origin,
@@ -67,11 +67,7 @@ def _is_computed(part: ast.expr) -> bool:
 @lru_cache(64)
 def find_computed_message_lines(text: str) -> frozenset[int]:
     """Return the lines of a file with a `raise`, or with a message that may have values."""
-    try:
-        with warnings.catch_warnings(action="ignore"):
-            nodes = [n for n in ast.walk(ast.parse(text)) if isinstance(n, ast.stmt | ast.expr)]
-    except (SyntaxError, ValueError):
-        return frozenset()
+    nodes = [n for n in ast.walk(parse_text(text)) if isinstance(n, ast.stmt | ast.expr)]
     lines: set[int] = set()
     for node in nodes:
         if isinstance(node, ast.Raise) or any(map(_is_computed, get_message_expressions(node))):

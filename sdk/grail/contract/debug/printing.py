@@ -27,13 +27,13 @@ from grail.contract import source
 from grail.contract.debug.recompile import (
     build_hook_call,
     copy_locations,
-    is_rewritten_by_pytest,
-    read_file_source,
     recompile_function,
 )
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.language.edition import Correction
 from grail.contract.reflection.instructions import summarize_bytecode, summarize_own_bytecode
+from grail.contract.reflection.source_match import is_rewritten_by_pytest
+from grail.contract.reflection.source_text import Rewritten, text_of
 from grail.contract.values import branch_decider, current_plain_call
 from grail.display import notebook
 from grail.zk import location
@@ -67,10 +67,9 @@ class Effects:
 
 
 @dataclass(frozen=True, eq=False)
-class Guard:
+class Guard(Rewritten):
     """Decides whether one function's debug code runs. `original` is its unmodified code."""
 
-    original: CodeType
     effects: Effects
 
     @staticmethod
@@ -242,7 +241,7 @@ def _guard_functions(functions: Iterable[FunctionType], callees: Iterable[Functi
         old_guard = find_print_guard(function.__code__)
         if old_guard is None or old_guard.effects != effects:
             function.__code__ = _recompile_with_guards(
-                code, code.co_filename, read_file_source(code), effects
+                code, code.co_filename, text_of(code), effects
             )
 
 
@@ -254,7 +253,7 @@ def compile_without_pytest(functions: Iterable[FunctionType]) -> dict[FunctionTy
         if is_rewritten_by_pytest(function.__code__)
     }
     return {
-        f: _recompile_without_pytest(code, code.co_filename, read_file_source(code))
+        f: _recompile_without_pytest(code, code.co_filename, text_of(code))
         for f, code in rewritten_codes.items()
     }
 

@@ -7,27 +7,25 @@ compiles to the function's own bytecode.
 from __future__ import annotations
 
 import ast
-import sys
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from types import CodeType
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from grail.contract import source
-from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.reflection.source_text import (
+from grail.contract.reflection.source_match import (
     compile_module,
-    normalize_bytecode,
+    find_definition,
+    get_first_line,
+    is_rewritten_by_pytest,
+    match_source,
     parse_module,
-    text_of,
+    rewrite_asserts,
 )
 
 Node = TypeVar("Node", bound=ast.AST)
 
 _PLACEHOLDER = "\0the hook"
-
-
-read_file_source = text_of
 
 
 def build_hook_call(method: str, *arguments: ast.expr | int, anchor: ast.AST) -> ast.Call:
@@ -65,19 +63,18 @@ def recompile_function(
     `target` becomes a constant of the new code, so the function needs no new global. With
     `as_imported`, an `assert` that pytest has rewritten is rewritten again.
     """
+    if (verified := match_source(code, text)) is None:
+        return None
     try:
         with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
             module = parse_module(text, code)
-            definitions = (n for n in ast.walk(module) if isinstance(n, ast.FunctionDef))
-            candidates = [node for node in definitions if node.name == code.co_name]
-            candidates.sort(key=lambda node: abs(_get_first_line(node) - code.co_firstlineno))
-            node = next((n for n in candidates if _matches_bytecode(code, text, module, n)), None)
-            if node is None:
+            node = find_definition(module, verified.relocated or code)
+            if not isinstance(node, ast.FunctionDef):
                 return None
             transform(node)
-            new_code = _compile_function(
-                node, _rewrite_asserts(module, code, text) if as_imported else module, code
-            )
+            if as_imported and is_rewritten_by_pytest(code):
+                rewrite_asserts(module, text, code.co_filename)
+            new_code = _compile_function(node, module, code)
     except (SyntaxError, ValueError):
         return None
     if new_code is None or new_code.co_freevars != code.co_freevars:
@@ -85,56 +82,11 @@ def recompile_function(
     return bind_hook_target(new_code, target)
 
 
-def _get_first_line(node: ast.FunctionDef) -> int:
-    return min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
-
-
-def _matches_bytecode(code: CodeType, text: str, module: ast.Module, node: ast.FunctionDef) -> bool:
-    expected_bytecode = normalize_bytecode(code)
-    candidates = (
-        _compile_function(*variant, code)
-        for variant in _iter_compilation_variants(code, text, module, node)
-    )
-    return any(
-        candidate is not None and normalize_bytecode(candidate) == expected_bytecode
-        for candidate in candidates
-    )
-
-
-def _iter_compilation_variants(
-    code: CodeType, text: str, module: ast.Module, node: ast.FunctionDef
-) -> Iterator[tuple[ast.FunctionDef, ast.Module]]:
-    """Yield the trees from which import, IPython and `%autoreload` compile a function."""
-    yield (
-        node,
-        _rewrite_asserts(ast.parse(text), code, text) if is_rewritten_by_pytest(code) else module,
-    )
-    yield (
-        node,
-        ast.Module([statement for statement in module.body if node in ast.walk(statement)], []),
-    )
-    wrapper = ast.parse("class Reloaded: pass")
-    wrapper.body[0].body = [node]  # type: ignore[attr-defined]  # a `ClassDef`
-    reloaded_module: Any = ast.parse(ast.unparse(wrapper))
-    yield reloaded_module.body[0].body[0], reloaded_module
-
-
-def is_rewritten_by_pytest(code: CodeType) -> bool:
-    """Return whether pytest has rewritten an `assert` of a function."""
-    return "@pytest_ar" in summarize_bytecode(code).names
-
-
-def _rewrite_asserts(module: ast.Module, code: CodeType, text: str) -> ast.Module:
-    if is_rewritten_by_pytest(code) and (pytest := sys.modules.get("_pytest.assertion.rewrite")):
-        pytest.rewrite_asserts(module, text.encode(), code.co_filename)
-    return module
-
-
 def _compile_function(
     node: ast.FunctionDef, module: ast.Module, original: CodeType
 ) -> CodeType | None:
     module_code = compile_module(module, original)
-    name_and_line = node.name, _get_first_line(node)
+    name_and_line = node.name, get_first_line(node)
     return next(
         (
             c

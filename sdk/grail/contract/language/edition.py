@@ -44,6 +44,8 @@ class Variant(NamedTuple):
     """Whether `number in SomeEnum` was always false, as on Python 3.12.10 and later 3.12."""
     uses_pickled_order: bool = False
     """Whether a class that cloudpickle had copied numbered its actions and coins by name."""
+    checks_source: bool = True
+    """False if the checks read another text than Python ran, as they could up to release 0.9."""
 
 
 class Correction(Enum):

@@ -6,13 +6,13 @@ The exception is `constant ** n`, which has the gadget `constant_power`.
 
 from __future__ import annotations
 
-import linecache
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeGuard
 
 from grail.contract.language.edition import Edition, get_active_edition
 from grail.contract.language.running import current_traced_call, misused
+from grail.contract.reflection.source_text import read_line
 from grail.runtime.code_origin import is_compiler_class
 from grail.zk import location
 
@@ -139,5 +139,5 @@ def _require_constant_exponent(value: object, operator: str) -> int:
 
 def suggest_isqrt() -> str:
     """Return a suggestion if the app's line takes a square root with `math`, or else ""."""
-    line = linecache.getline(*location.app_line())
+    line = read_line(*location.app_line())
     return "write grail.isqrt(n) for the whole part of a square root" if "sqrt(" in line else ""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import linecache
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass
@@ -19,6 +18,7 @@ from grail.contract.measure.sizes import SIZE_ASSUMPTIONS, TxSizeEstimator
 from grail.contract.measure.traces import PathTracer
 from grail.contract.other_apps.links import Child, Invoke
 from grail.contract.pooled_compiler import describe
+from grail.contract.reflection.source_text import read_line
 from grail.display import Cell, Html, Table, frame, html_table, tag, text_table
 from grail.display.progress import showing
 from grail.display.user_input import as_given
@@ -257,6 +257,6 @@ def _compute_line_costs(
             ] == method:
                 counts[charged_claim.file, charged_claim.line] += sum(count for _, count in proofs)
     return tuple(
-        LineCost(*source_line, linecache.getline(*source_line).strip(), n)
+        LineCost(*source_line, read_line(*source_line), n)
         for source_line, n in counts.most_common()
     )

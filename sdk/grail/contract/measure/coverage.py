@@ -10,7 +10,6 @@ from __future__ import annotations
 import hashlib
 import inspect
 import json
-import linecache
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -30,6 +29,8 @@ from grail.contract.measure.recording import (
 from grail.contract.measure.traces import PathTracer, SourceLine, Trace
 from grail.contract.merging.guards import Guard
 from grail.contract.pooled_compiler import describe
+from grail.contract.reflection.class_lines import find_class_line
+from grail.contract.reflection.source_text import read_line
 from grail.display import Cell, text_table
 from grail.errors import escaped
 from grail.storage.relative_paths import format_relative_path
@@ -187,7 +188,7 @@ def measure_app_coverage(
             source_line = (
                 tracer.statement(*source_line)
                 if source_line[0] in tracer.files
-                else (app_file, _get_class_line(app))
+                else (app_file, find_class_line(app))
             )
             method_counts = {
                 (decisions, rule): n
@@ -213,13 +214,6 @@ def _describe_class_variant(app: type, rules: AppFingerprint) -> str:
     return ", ".join(
         [*factory_path, *numbers, hashlib.sha256(repr(rules).encode()).hexdigest()[:8]]
     )
-
-
-def _get_class_line(app: type) -> int:
-    try:
-        return inspect.getsourcelines(app)[1]
-    except (OSError, TypeError):
-        return 1
 
 
 def _measure_method_coverage(
@@ -286,7 +280,7 @@ def _measure_method_coverage(
         if not _is_excluded(source_line):
             text = message.partition("\n")[0]  # pytest adds lines to the message of an `assert`
             if text in {"", "does not hold"}:
-                text = linecache.getline(*source_line).strip() or message
+                text = read_line(*source_line) or message
             counts = list(pass_counts[source_line, message].values())
             if not counts:
                 counts = count_calls_by_path(source_line)
@@ -323,7 +317,7 @@ def _measure_merged_branch_coverage(
                     )
     for index, ((_, line, holds), count) in enumerate(counts.items()):
         if line[0] in tracer.files and not _is_excluded(line):
-            text = f"the {holds} branch of `{linecache.getline(*line).strip()}`"
+            text = f"the {holds} branch of `{read_line(*line)}`"
             side = template._replace(
                 file=line[0], line=line[1], text=text, branches=f"side {index}"
             )
@@ -331,7 +325,7 @@ def _measure_merged_branch_coverage(
 
 
 def _is_excluded(source_line: SourceLine) -> bool:
-    return PRAGMA.search(linecache.getline(*source_line)) is not None
+    return PRAGMA.search(read_line(*source_line)) is not None
 
 
 def _describe_path(trace: Trace, paths: Sequence[Branches]) -> str:

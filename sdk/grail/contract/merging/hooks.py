@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.debug.recompile import read_file_source, recompile_function
+from grail.contract.debug.recompile import recompile_function
 from grail.contract.forms.containers import PackedList
 from grail.contract.functions.text_length import length
 from grail.contract.language.edition import Correction
@@ -60,6 +60,7 @@ from grail.contract.merging.numbers import Kind, Mixed, split_by_kind, unmask_op
 from grail.contract.merging.plan import ITERATORS, CannotMerge, ExactOption
 from grail.contract.merging.rewrite import rewrite_control_flow
 from grail.contract.reflection import traced_code
+from grail.contract.reflection.source_text import text_of
 from grail.contract.signed.parameter import resolve_property_owner
 from grail.contract.values import Condition, Id, Number, misused, state_that
 from grail.contract.watching import set_order
@@ -226,7 +227,7 @@ def to_merging_callable(callee: Any) -> Any:
     if id(code) not in code_cache:
         is_user_code = source.is_outside_sdk(callee) and not source.is_generated(callee)
         needs_no_rewrite = code.co_name == "<lambda>" or is_rewritten(code) or not is_user_code
-        text = "" if needs_no_rewrite else read_file_source(code)
+        text = "" if needs_no_rewrite else text_of(code)
         plan = get_flow().plan
         key = code, code.co_filename, text, plan.by_value, plan.computes_builtins
         code_cache[id(code)] = code, code if needs_no_rewrite else _compile_merging_code(*key)

@@ -17,6 +17,13 @@ from typing import NamedTuple
 from grail.contract import source
 from grail.contract.held import Pooled
 from grail.contract.plain.frozen import Code, Constants
+from grail.contract.reflection.source_match import (
+    get_first_line,
+    list_functions_at,
+    match_source,
+    parse_text,
+)
+from grail.contract.reflection.source_text import unwrap_code
 from grail.runtime.code_origin import (
     Origin,
     find_origin,
@@ -52,10 +59,12 @@ def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
     serialized_trees = []
     for code in codes:
         for function in filter(_is_portable, _list_hashed_functions(code)):
-            text = code.texts[function.__code__.co_filename]
-            tree = source.parse_function_at(text, function.__code__.co_firstlineno - 1)
-            if tree is None:
+            running = unwrap_code(function.__code__)
+            verified = match_source(running, code.texts[running.co_filename])
+            if verified is None:
                 return None
+            # Released pickles have hashed the first of several lambdas on a line.
+            tree = list_functions_at(parse_text(verified.text), get_first_line(verified.tree))[0]
             serialized_trees.append(list(_serialize_syntax_tree(tree)))
     return _hash_unordered(serialized_trees)
 

@@ -25,7 +25,6 @@ from typing import Any, NamedTuple, cast
 
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.debug.recompile import read_file_source
 from grail.contract.forms.packed import is_record
 from grail.contract.forms.runs import ORIGINAL_CLASS_ATTRIBUTE
 from grail.contract.functions.text_length import length
@@ -33,6 +32,7 @@ from grail.contract.held import Pooled, collect_app_code
 from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_plain_data, is_table
 from grail.contract.plain.numbers import Member, defer_arithmetic
 from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.source_text import text_of
 
 _NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__", "_abc_impl"})
 
@@ -81,7 +81,7 @@ class ClassCopier:
     def collect_code(self) -> Code:
         """Return the functions that have been copied."""
         files = {function.__code__.co_filename: function.__code__ for function in self.functions}
-        texts = {file: read_file_source(code) for file, code in files.items()}
+        texts = {file: text_of(code) for file, code in files.items()}
         copies = {f: self._copies[id(f)] for f in self._originals if isinstance(f, FunctionType)}
         return Code(self.functions, texts, self._has_debug_code, copies)
 

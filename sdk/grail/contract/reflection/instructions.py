@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from itertools import pairwise
 from types import CodeType, TracebackType
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 AttributePath = tuple[str, ...]
 """A variable and its attributes: `self.pool.fee` is ("self", "pool", "fee"), `f(tx)` has ("tx",).
@@ -63,6 +63,14 @@ class BytecodeSummary(NamedTuple):
     def has_handler(self) -> bool:
         """Whether it has a `try` or a `with`."""
         return "PUSH_EXC_INFO" in self.opnames
+
+
+def iter_code_objects(code: CodeType) -> Iterator[CodeType]:
+    """Yield a function's code, and the code of all functions inside it."""
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from iter_code_objects(constant)
 
 
 @lru_cache(2048)
@@ -141,6 +149,36 @@ def normalize(code: CodeType) -> list[object]:
     return normalized
 
 
+def list_operations(code: CodeType, *, positions: bool = True) -> list[object]:
+    """Return a function's instructions, in a form that the rest of its module does not affect.
+
+    Python compiles `math.isqrt(n)` differently if it sees the import, which a notebook does not.
+    """
+    bytecode: Any = dis.Bytecode(code)
+    steps = [each for each in bytecode if each.opname not in (*_WITHOUT_EFFECT, "PUSH_NULL")]
+    offsets = [each.offset for each in steps]
+    operations: list[object] = [code.co_varnames, code.co_argcount, code.co_kwonlyargcount]
+    operations.append(code.co_firstlineno if positions else None)
+    for step in steps:
+        operand = step.argval
+        constant: Any = None
+        if step.opcode in dis.hasconst:
+            constant = code.co_consts[step.arg]
+            is_code = isinstance(constant, CodeType)
+            value = list_operations(constant, positions=positions) if is_code else constant
+            operand = type(constant), value
+        elif step.opcode in dis.hasjrel:
+            operand = bisect_left(offsets, operand)
+        name = step.opname.replace("LOAD_METHOD", "LOAD_ATTR").replace("_BORROW", "")
+        end = step.positions.end_lineno, step.positions.end_col_offset
+        # The positions of a global and of keywords' names also depend on the import.
+        has_position = positions and name != "LOAD_GLOBAL" and type(constant) is not tuple
+        operations.append((name, operand, end if has_position else None))
+    for entry in bytecode.exception_entries:
+        operations += [bisect_left(offsets, at) for at in (entry.start, entry.end, entry.target)]
+    return operations
+
+
 def is_at_raise(step: TracebackType) -> bool:
     """Return whether a step of a traceback stands at a `raise` or at a failed `assert`."""
     return step.tb_frame.f_code.co_code[step.tb_lasti] == dis.opmap["RAISE_VARARGS"]
@@ -172,6 +210,18 @@ def _iter_imports(instructions: Sequence[dis.Instruction]) -> Iterator[Import]:
             yield Import(
                 dots + instruction.argval, names.argval if type(names.argval) is tuple else ()
             )
+
+
+def discards_comparison(code: CodeType) -> bool:
+    """Return whether a function ignores the result of a comparison or of `not`."""
+    variables = {path[0] for path in summarize_bytecode(code).paths}
+    return any(
+        test.opname in {"COMPARE_OP", "CONTAINS_OP", "UNARY_NOT"}
+        and (
+            use.opname == "POP_TOP" or (use.opname == "STORE_FAST" and use.argval not in variables)
+        )
+        for test, use in pairwise(dis.get_instructions(code))
+    )
 
 
 def has_assert(code: CodeType) -> bool:

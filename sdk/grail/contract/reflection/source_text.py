@@ -1,4 +1,7 @@
-"""Finds the source of a function, wherever Python has compiled it.
+"""Finds the source of a function, wherever Python has compiled it. No other module reads source.
+
+A file may change after its import. So its earlier texts are kept, and `find_source` accepts only a
+text that compiles to the function's bytecode.
 
 Most source is in `linecache`: files, archives and notebook cells. Code from `%%time`, `exec`,
 `python -c` or a pickle has a file name such as `<dynamic-code>`, which many texts share. Where its
@@ -7,23 +10,23 @@ text is found, `restore_source` gives the function a file name of its own and pu
 """
 
 from __future__ import annotations
-import __future__
 
 import ast
 import hashlib
 import linecache
 import re
 import sys
-import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
-from dataclasses import is_dataclass, replace
+from dataclasses import dataclass, replace
 from functools import lru_cache
+from importlib.machinery import SourceFileLoader
 from pathlib import PurePath
 from types import CodeType, FrameType, FunctionType
 from typing import Any
 
 from grail.contract.reflection.definition_order import Order, read_order, sort_attributes
+from grail.contract.reflection.instructions import iter_code_objects
+from grail.contract.reflection.source_match import Source, get_first_line, match_source, parse_text
 
 SOURCE_ATTRIBUTE = "__grail_source__"
 """The attribute of an app's class that holds its `Carried`."""
@@ -33,24 +36,111 @@ Text = tuple[str, str]
 """The name of a file, and its text."""
 
 _NEAREST_FRAMES = 8
-_PRIVATE_IN_MARIMO = re.compile(r"_cell_[A-Za-z0-9]+(_.*)")
+_MAX_KEPT_TEXTS = 16
+
+_kept_texts: dict[str, list[str]] = {}
+"""The versions of each file that Python has run. The one that was needed last comes first."""
 
 
-def iter_code_objects(code: CodeType) -> Iterator[CodeType]:
-    """Yield a function's code, and the code of all functions inside it."""
-    yield code
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from iter_code_objects(constant)
+@dataclass(frozen=True, eq=False)
+class Rewritten:
+    """A constant of code that the SDK has rewritten, which leads to the code before that."""
+
+    original: CodeType
 
 
-def text_of(code: CodeType, module_globals: dict[str, Any] | None = None) -> str:
-    """Return the present text of a function's file or cell; empty if there is none.
+def find_source(code: CodeType, module_globals: dict[str, Any] | None = None) -> Source | None:
+    """Return the source of a running function, or None if no known text compiles to it.
 
     With the function's globals, the text may come from its module's loader, as for a zip file.
     """
-    linecache.checkcache(code.co_filename)
-    return "".join(linecache.getlines(code.co_filename, module_globals))
+    code = unwrap_code(code)
+    file = code.co_filename
+    hook = _get_import_hook(module_globals or {})
+    best = None
+    for text in _iter_versions(file, module_globals):
+        source = match_source(code, text, hook=hook)
+        if source is not None and source.relocated is None:
+            best = source
+            break
+        best = best or source
+    if best is not None:
+        keep_text(file, best.text)
+    return best
+
+
+def _iter_versions(file: str, module_globals: dict[str, Any] | None) -> Iterator[str]:
+    yield from _kept_texts.get(file, ())
+    yield read_file(file, module_globals)
+
+
+def _get_import_hook(module_globals: Mapping[str, object]) -> object:
+    """Return a module's loader if it may change the code, as that of a type checker does."""
+    loader = module_globals.get("__loader__")
+    is_hook = isinstance(loader, SourceFileLoader) and type(loader) is not SourceFileLoader
+    return loader if is_hook else None
+
+
+def unwrap_code(code: CodeType) -> CodeType:
+    """Return a function's code as it was before the SDK rewrote it."""
+    for constant in (constant for each in iter_code_objects(code) for constant in each.co_consts):
+        if isinstance(constant, Rewritten):
+            # An inner function has the constant of the function around it.
+            parts = {(c.co_name, c.co_firstlineno): c for c in iter_code_objects(constant.original)}
+            return unwrap_code(parts.get((code.co_name, code.co_firstlineno), constant.original))
+    return code
+
+
+def text_of(code: CodeType, module_globals: dict[str, Any] | None = None) -> str:
+    """Return the text to which the lines of some code refer; empty if there is none.
+
+    This is also for frames, whose code may be a rewritten part of a function. Only `find_source`
+    tells whether a function has its source.
+    """
+    source = find_source(code, module_globals)
+    return source.text if source else read_running_text(code.co_filename)
+
+
+def read_running_text(file: str) -> str:
+    """Return a file or cell as Python has run it, for the class that was read last."""
+    return next(_iter_versions(file, None))
+
+
+def read_line(file: str, line: int) -> str:
+    """Return a line of `read_running_text` without its indentation, or an empty string."""
+    return "".join(read_running_text(file).split("\n")[line - 1 : line]).strip()
+
+
+def read_file(file: str, module_globals: dict[str, Any] | None = None) -> str:
+    """Return the present text of a file or cell, which Python may never have run."""
+    linecache.checkcache(file)
+    return "".join(linecache.getlines(file, module_globals))
+
+
+def keep_text(file: str, text: str) -> None:
+    """Remember a text that Python has run."""
+    kept = _kept_texts.get(file, [])
+    if text and kept[:1] != [text]:
+        _kept_texts[file] = [text, *(other for other in kept if other != text)][:_MAX_KEPT_TEXTS]
+
+
+def differs_from_file(function: FunctionType) -> bool:
+    """Return whether a function comes from a module's file that now has other code."""
+    code = unwrap_code(function.__code__)
+    if function.__globals__.get("__file__") != code.co_filename:
+        return False
+    text = read_file(code.co_filename)
+    return bool(text) and not match_source(code, text, hook=_get_import_hook(function.__globals__))
+
+
+def format_reload_hint(module: str) -> str:
+    """Say how to make Python run the present text of a module."""
+    if module == "__main__" or module not in sys.modules:
+        return "run the cell or the script again"
+    return (
+        f"restart Python, or run `import importlib, {module}; importlib.reload({module})` and "
+        "then import or define the class again"
+    )
 
 
 class Carried:
@@ -67,7 +157,7 @@ class Carried:
     ) -> None:
         self._functions = functions
         self.known = known or {}
-        self._app: type | None = None
+        self.app: type | None = None
         self.order = _recover_order(self.known) if order is None else order
         """The order of the attributes before the class was pickled. Empty for the original."""
         self.nearby: list[str] = []
@@ -77,7 +167,7 @@ class Carried:
     def of(cls, app: type, functions: Callable[[], Iterable[FunctionType]]) -> Carried:
         """Capture the source while `app` is being defined: only a caller's frame may have it."""
         carried = cls(functions)
-        carried._app = app
+        carried.app = app
         methods = (member for member in vars(app).values() if isinstance(member, FunctionType))
         if any(member.__code__.co_filename.startswith("<") for member in methods):
             definition = re.compile(rf"\bclass\s+{app.__name__}\b")
@@ -88,8 +178,8 @@ class Carried:
         by_text: dict[Text, list[CodeType]] = {}
         for function in self._functions():
             code = function.__code__
-            if text := text_of(code, function.__globals__):
-                by_text.setdefault((code.co_filename, text), []).append(code)
+            if source := find_source(code, function.__globals__):
+                by_text.setdefault((code.co_filename, source.text), []).append(code)
         sources = dict(self.known)
         for (file, text), code_objects in by_text.items():
             excerpt = _excerpt(
@@ -97,8 +187,8 @@ class Carried:
             )
             sources |= dict.fromkeys(map(_key, code_objects), (file, excerpt))
         order = dict(self.order)
-        if self._app is not None:
-            order = {base.__name__: list(own) for base, own in list_definitions(self._app)}
+        if self.app is not None:
+            order = {base.__name__: list(own) for base, own in list_definitions(self.app)}
         return Carried, (tuple, sources, order)
 
 
@@ -119,40 +209,40 @@ def _recover_order(known: Mapping[CodeKey, Text]) -> Order:
     texts = dict.fromkeys(known.values())
     if any(file.startswith("<source ") for file, _ in texts):
         return {}  # it may be the copy of a copy, whose simulation numbered its coins by name
-    try:
-        return read_order(_parse_quietly(text) for _, text in texts)
-    except SyntaxError:  # an excerpt can cut a statement that shares a line with an import
-        return {}
+    return read_order(parse_text(text) for _, text in texts)
 
 
 def restore_source(function: FunctionType, app: type) -> None:
-    """Put the source of one of an app's functions into `linecache`, if it can be found."""
+    """Make the file name and the lines of an app's function refer to its source, if it has one."""
     code = function.__code__
-    has_real_file = not code.co_filename.startswith("<")
-    if has_real_file and code.co_filename not in linecache.cache:
-        text_of(code, function.__globals__)
     # Python 3.13 gives all texts of the prompt and of `-c` the names that generated code has.
-    if code.co_filename in linecache.cache and code.co_filename not in {"<string>", "<stdin>"}:
+    is_shared_name = code.co_filename in {"<string>", "<stdin>"}
+    if not is_shared_name and (source := find_source(code, function.__globals__)):
+        relocate(function, source)
         return
     carried: list[Carried] = [
         vars(base)[SOURCE_ATTRIBUTE] for base in app.__mro__ if SOURCE_ATTRIBUTE in vars(base)
     ]
-    source = next(
-        (carrier.known[_key(code)] for carrier in carried if _key(code) in carrier.known), None
-    )
-    if source is None and not has_real_file:  # a worker may have a cell's file name, and no file
-        texts = (
-            *(text for carrier in carried for text in carrier.nearby),
-            *_iter_interactive_sources(code),
-        )
-        source = next(
-            ((code.co_filename, text) for text in texts if _is_source_of(text, code)), None
-        )
-    if source is not None:
-        name, text = source
-        file = f"<source {hashlib.sha256(text.encode()).hexdigest()[:12]}>/{PurePath(name).name}"
-        linecache.cache[file] = len(text), None, [f"{line}\n" for line in text.split("\n")], file
-        function.__code__ = _replace_filename(code, file)
+    texts = [carrier.known[_key(code)] for carrier in carried if _key(code) in carrier.known]
+    if code.co_filename.startswith("<"):
+        nearby = (text for carrier in carried for text in carrier.nearby)
+        texts += [(code.co_filename, text) for text in (*nearby, *_iter_interactive_sources(code))]
+    for name, text in texts:
+        if match_source(unwrap_code(code), text):
+            digest = hashlib.sha256(text.encode()).hexdigest()[:12]
+            file = f"<source {digest}>/{PurePath(name).name}"
+            lines = [f"{line}\n" for line in text.split("\n")]
+            linecache.cache[file] = len(text), None, lines, file
+            function.__code__ = _replace_filename(code, file)
+            relocate(function, find_source(function.__code__))
+            return
+
+
+def relocate(function: FunctionType, source: Source | None) -> None:
+    """Give a function the lines of its source, by which errors and checks find its statements."""
+    code = source.relocated if source else None
+    if code is not None and code.co_freevars == function.__code__.co_freevars:
+        function.__code__ = code
 
 
 def _key(code: CodeType) -> CodeKey:
@@ -163,21 +253,17 @@ def _replace_filename(value: Any, file: str) -> Any:
     if isinstance(value, CodeType):
         constants = tuple(_replace_filename(constant, file) for constant in value.co_consts)
         return value.replace(co_filename=file, co_consts=constants)
-    if is_dataclass(value) and not isinstance(value, type):  # the guard of a function's prints
-        return replace(value, original=_replace_filename(vars(value)["original"], file))
+    if isinstance(value, Rewritten):
+        return replace(value, original=_replace_filename(value.original, file))
     return value
 
 
 @lru_cache(64)
 def _excerpt(text: str, lines: frozenset[int]) -> str:
     """Keep the imports, and the statements at these lines. The others may hold secrets."""
-    try:
-        body = _parse_quietly(text).body
-    except (SyntaxError, ValueError):
-        return ""
     kept_lines: set[int] = set()
-    for node in body:
-        first = min(part.lineno for part in (node, *getattr(node, "decorator_list", ())))
+    for node in parse_text(text).body:
+        first = get_first_line(node)
         span = range(first, (node.end_lineno or first) + 1)
         if isinstance(node, ast.Import | ast.ImportFrom) or not lines.isdisjoint(span):
             kept_lines.update(span)
@@ -205,76 +291,3 @@ def _iter_interactive_sources(code: CodeType) -> Iterator[str]:
         for cell in reversed(shell.history_manager.input_hist_raw):
             if cell.lstrip().startswith("%%") and code.co_name in cell:
                 yield shell.transform_cell(cell.lstrip().partition("\n")[2])
-
-
-@lru_cache(256)
-def _is_source_of(text: str, code: CodeType) -> bool:
-    """Return whether this source compiles to this function, at its line."""
-    with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):
-        module_code = compile_module(ast.parse(text), code)
-        candidates = (
-            c for c in iter_code_objects(module_code) if c.co_firstlineno == code.co_firstlineno
-        )
-        return any(
-            normalize_bytecode(candidate) == normalize_bytecode(code) for candidate in candidates
-        )
-    return False
-
-
-def _parse_quietly(text: str) -> ast.Module:
-    with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
-        return ast.parse(text)
-
-
-def parse_module(text: str, code: CodeType) -> ast.Module:
-    """Parse a function's file. In a notebook of marimo, the result is the cell as marimo runs it.
-
-    Raises `SyntaxError` or `ValueError`.
-    """
-    module = _parse_quietly(text)
-    if "marimo" not in sys.modules:
-        return module
-    for cell in module.body:
-        if (
-            isinstance(cell, ast.FunctionDef)
-            and cell.lineno < code.co_firstlineno <= (cell.end_lineno or 0)
-            and any(
-                ast.unparse(decorator).startswith("app.cell") for decorator in cell.decorator_list
-            )
-        ):
-            module = ast.Module([n for n in cell.body if not isinstance(n, ast.Return)], [])
-    names = (n for c in iter_code_objects(code) for n in (c.co_name, *c.co_names, *c.co_varnames))
-    renamed = {match[1]: match[0] for match in map(_PRIVATE_IN_MARIMO.fullmatch, names) if match}
-    for node in ast.walk(module):
-        if isinstance(node, ast.Name):
-            node.id = renamed.get(node.id, node.id)
-        elif isinstance(node, ast.FunctionDef):
-            node.name = renamed.get(node.name, node.name)
-    return module
-
-
-def compile_module(module: ast.Module, like: CodeType) -> CodeType:
-    """Compile a module with the file name and the flags of one of its functions."""
-    flags = like.co_flags & __future__.annotations.compiler_flag | ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
-    module_code: CodeType = compile(module, like.co_filename, "exec", flags, dont_inherit=True)
-    return module_code
-
-
-def normalize_bytecode(code: CodeType) -> list[object]:
-    """Return a function's comparable bytecode, without line numbers or strings' white space."""
-
-    def normalize_constant(value: object) -> object:
-        if isinstance(value, CodeType | str):  # `%autoreload` indents a docstring anew
-            return value.split() if isinstance(value, str) else None
-        return type(value), value
-
-    return [
-        (
-            c.co_code,
-            c.co_names,
-            c.co_varnames,
-            c.co_freevars,
-            list(map(normalize_constant, c.co_consts)),
-        )
-        for c in iter_code_objects(code)
-    ]

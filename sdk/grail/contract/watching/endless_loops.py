@@ -25,10 +25,10 @@ from grail.contract.debug.recompile import (
     bind_hook_target,
     build_hook_call,
     copy_locations,
-    read_file_source,
     recompile_function,
 )
 from grail.contract.reflection import debuggers
+from grail.contract.reflection.source_text import text_of
 from grail.errors import TooLarge
 from grail.runtime.code_origin import (
     OURS,
@@ -145,9 +145,7 @@ def install_loop_timeouts(copies: Iterable[FunctionType]) -> None:
     for function in copies:
         if find_unbounded_loops([function]):
             code = function.__code__
-            function.__code__ = _recompile_with_timeouts(
-                code, code.co_filename, read_file_source(code)
-            )
+            function.__code__ = _recompile_with_timeouts(code, code.co_filename, text_of(code))
 
 
 class _Counter(printing.Guard):

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import ast
 import inspect
-import linecache
 import re
 from contextlib import suppress
 
@@ -16,6 +15,7 @@ from grail.contract.held import Held
 from grail.contract.language import int_hints
 from grail.contract.language.public_names import format_python_error, type_name
 from grail.contract.language.running import NeedsValue
+from grail.contract.reflection.source_text import read_line
 from grail.contract.values import Number
 from grail.display.user_input import nearest
 from grail.errors import InvalidInput
@@ -134,7 +134,7 @@ def _suggest_replace_call(file: str, line: int) -> str:
         return f"write `{record} = {record}._replace({field_name}={ast.unparse(value)})`{suffix}"
 
     with suppress(SyntaxError):
-        match ast.parse(linecache.getline(file, line).strip()).body:
+        match ast.parse(read_line(file, line)).body:
             case [ast.Assign([ast.Attribute(record_node, field_name)], value)]:
                 return format_hint(record_node, field_name, value)
             case [ast.AugAssign(ast.Attribute(record_node, field_name) as target, op, operand)]:

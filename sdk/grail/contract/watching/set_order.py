@@ -20,12 +20,13 @@ from typing import Any
 
 from grail.contract import source
 from grail.contract.debug import printing
-from grail.contract.debug.recompile import build_hook_call, read_file_source, recompile_function
+from grail.contract.debug.recompile import build_hook_call, recompile_function
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
 from grail.contract.layout import Layout
 from grail.contract.reflection import traced_code
 from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.source_text import Rewritten, text_of
 from grail.contract.values import Id
 from grail.errors import GrailError, InvalidInput
 from grail.zk import location
@@ -213,7 +214,7 @@ class _SetOrderRewriter(ast.NodeTransformer):
 
 def _compile_with_sorted_sets(code: CodeType) -> CodeType:
     """Return a function's code with sets in order. Released versions needed its source for that."""
-    new_code = _recompile_from_source(code, code.co_filename, read_file_source(code))
+    new_code = _recompile_from_source(code, code.co_filename, text_of(code))
     if new_code is None and Correction.SAME_EVERYWHERE.applies:
         # The library may not know a new Python yet; `check_set_order` then warns.
         with suppress(Exception):
@@ -241,17 +242,15 @@ def _recompile_from_source(code: CodeType, _file: str, text: str) -> CodeType | 
     )
 
 
-@dataclasses.dataclass(frozen=True, eq=False)
-class _OriginalCode:
+class _OriginalCode(Rewritten):
     """Holds a function's original code, as a constant of its code with sorted sets."""
-
-    code: CodeType
 
 
 def get_unsorted_code(code: CodeType) -> CodeType:
     """Return a function's code as it was before its sets were put in order."""
     return next(
-        (constant.code for constant in code.co_consts if isinstance(constant, _OriginalCode)), code
+        (constant.original for constant in code.co_consts if isinstance(constant, _OriginalCode)),
+        code,
     )
 
 

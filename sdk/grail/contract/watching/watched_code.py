@@ -37,6 +37,7 @@ from grail.contract.parameters import parameters
 from grail.contract.plain.numbers import PlainNumber
 from grail.contract.reflection import debuggers
 from grail.contract.reflection.instructions import summarize_bytecode, summarize_own_bytecode
+from grail.contract.reflection.source_match import parse_text
 from grail.contract.reflection.source_text import text_of
 from grail.contract.signed.parameter import MessageType, Signed
 from grail.contract.values import Condition, Id, Number, Text
@@ -168,7 +169,7 @@ def patch_type_builtin(layout: Layout, doubts: Sequence[Doubt]) -> AbstractConte
 def _check_helper_without_source(helper: FunctionType) -> Iterator[Doubt]:
     """Yield a warning if a helper has no source, and may test a type or be nondeterministic."""
     code = helper.__code__
-    if not text_of(code, helper.__globals__) and (
+    if source.parse_function(helper) is None and (
         {*_INTROSPECTION_NAMES, "isinstance"}.intersection(summarize_bytecode(code).names)
         or {"IS_OP", "MATCH_CLASS"}.intersection(summarize_bytecode(code).opnames)
         or any(map(is_nondeterministic, source.iter_referenced_values(helper)))
@@ -446,10 +447,7 @@ def _is_trusted_value(value: object) -> bool:
 @lru_cache(maxsize=32)
 def _index_candidate_nodes(text: str) -> dict[int, list[tuple[ast.AST, ast.AST]]]:
     """Return by line the nodes to inspect, each with its function. Messages are left out."""
-    try:
-        tree = ast.parse(text)
-    except SyntaxError:
-        return {}
+    tree = parse_text(text)
     skipped_nodes = {part for node in ast.walk(tree) for part in syntax.iter_message_nodes(node)}
     functions = (child for child in ast.walk(tree) if isinstance(child, source.FunctionNode))
     enclosing_functions = {node: function for function in functions for node in ast.walk(function)}

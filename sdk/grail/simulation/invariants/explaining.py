@@ -10,11 +10,13 @@ import ast
 import inspect
 import traceback
 from contextlib import redirect_stdout, suppress
+from copy import deepcopy
 from io import StringIO
 from pathlib import PurePath
 from types import FunctionType
 from typing import Any
 
+from grail.contract import source
 from grail.contract.audit.evaluation.evaluator import InvariantEvaluator
 from grail.contract.audit.invariant import call_invariant
 from grail.contract.audit.views import to_builtin_value
@@ -103,18 +105,13 @@ def _record_fields(function: FunctionType, step: SimulatedStep, recorder: _Recor
 
 def _compile_recording_copy(function: FunctionType, recorder: _Recorder) -> Any:
     """Return a copy of a function that reports to `recorder`. Raises `OSError` without source."""
-    lines, first_line = inspect.getsourcelines(function)
-    # Dedenting would change multi-line strings, so a method is parsed as the body of an `if`.
-    header = "if True:\n" if lines[0][0].isspace() else "\n"
-    module = ast.increment_lineno(ast.parse(header + "".join(lines)), first_line - 2)
-    definitions = [node for node in ast.walk(module) if isinstance(node, ast.FunctionDef)]
-    if not definitions or definitions[0].name != function.__code__.co_name:
-        raise OSError("the source is not that of the function")
-    definition = definitions[0]
+    definition = deepcopy(source.parse_function(function))
+    if not isinstance(definition, ast.FunctionDef):
+        raise OSError("the function has no source")
     definition.decorator_list = []
     definition.args.defaults = []
     definition.args.kw_defaults = [None] * len(definition.args.kwonlyargs)
-    module.body = [_Instrumenter().visit(definition)]
+    module = ast.Module([_Instrumenter().visit(definition)], [])
     namespace = {**function.__globals__, **inspect.getclosurevars(function).nonlocals}
     namespace["@operand"] = recorder.record_operand
     namespace["@return"] = recorder.record_return

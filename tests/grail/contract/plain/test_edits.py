@@ -109,7 +109,8 @@ def test_an_edit_that_was_saved_but_not_imported_before_the_pickle_is_seen(writt
     app = written()
     file = Path(sys.modules["till"].__file__)
     file.write_text(SOURCE.replace(*EDITS["a number"]) + "\n", encoding="utf-8")
-    raw = pickled(app)
+    with pytest.warns(UserWarning, match="reload"):
+        raw = pickled(app)
     written(*EDITS["a number"])
     assert count_of_warnings(raw) == 1
 

@@ -9,9 +9,9 @@ from functools import lru_cache
 from types import CodeType
 
 from grail.contract import source
-from grail.contract.debug.recompile import is_rewritten_by_pytest
 from grail.contract.reflection.instructions import can_return_value, has_assert
-from grail.contract.reflection.source_text import text_of
+from grail.contract.reflection.source_match import is_rewritten_by_pytest
+from grail.contract.reflection.source_text import find_source
 
 
 def has_only_asserts(invariant: Callable[..., object]) -> bool:
@@ -23,8 +23,8 @@ def has_only_asserts(invariant: Callable[..., object]) -> bool:
 @lru_cache(256)
 def _has_only_asserts(code: CodeType, _file: str) -> bool:
     # The source may be missing, and the bytecode lacks dead code and `assert True`. So read both.
-    tree = source.parse_function_at(text_of(code), code.co_firstlineno - 1)
-    nodes = list(ast.walk(tree)) if tree and getattr(tree, "name", "") == code.co_name else []
+    verified = find_source(code)
+    nodes = list(ast.walk(verified.tree)) if verified else []
     results = [node.value for node in nodes if isinstance(node, ast.Return) and node.value]
     if any(ast.unparse(result) != "None" for result in results):
         return False

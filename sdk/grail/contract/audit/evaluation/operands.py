@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import linecache
 import re
 from collections.abc import Callable, Collection, KeysView, Mapping, ValuesView
 from collections.abc import Set as AbstractSet
@@ -21,6 +20,7 @@ from grail.contract.audit.view_values import decode_view_value
 from grail.contract.audit.views import View, is_changed_coin, is_required_field
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection.bytecode_hooks import HookSite, Operation
+from grail.contract.reflection.source_text import read_line
 from grail.contract.values import NOBODY, Owner, Token
 
 _KEY_METHODS = frozenset({"get", "has", "count", "index"})
@@ -277,7 +277,7 @@ class OperandChecker:
         if type(value) is bool:
             return
         # A variable may hold a method or None, and `if conditions:` may ask whether there are any.
-        is_asserted = re.match(r"\s*assert\b(?! not\b)", linecache.getline(*site.line))
+        is_asserted = re.match(r"\s*assert\b(?! not\b)", read_line(*site.line))
         is_method = site.attribute and isinstance(value, MethodType)
         if is_asserted or is_method or isinstance(value, GeneratorType):
             self._check_condition(site, value)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import inspect
-import warnings
 from collections.abc import Iterator
 from functools import lru_cache
 from types import FunctionType
@@ -17,6 +16,7 @@ from grail.contract.held import Pooled, attributes_of, is_invariant
 from grail.contract.language.doubts import Doubt
 from grail.contract.layout import Layout
 from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.source_match import get_first_line, parse_text
 from grail.contract.reflection.source_text import text_of
 
 
@@ -96,7 +96,7 @@ def _find_redefined(method: FunctionType) -> Iterator[Doubt]:
         has_mark = any(mark.rpartition(".")[2] == "invariant" for mark in marks)
         if has_mark or (marks and is_invariant(method)):  # the decorator may have an alias
             yield Doubt(
-                (file, _find_first_line(earlier)),
+                (file, get_first_line(earlier)),
                 f"{earlier.name} is not checked: line {line} defines this name again",
                 "rename one of them",
             )
@@ -105,20 +105,11 @@ def _find_redefined(method: FunctionType) -> Iterator[Doubt]:
 @lru_cache(8)
 def _index_redefinitions(text: str) -> dict[int, list[ast.FunctionDef]]:
     """Return the earlier methods of the same name and class, by the first line of a method."""
-    try:
-        with warnings.catch_warnings(action="ignore"):  # Python has shown them at the import
-            tree = ast.parse(text)
-    except (SyntaxError, ValueError):
-        return {}
     index = {}
-    for node in ast.walk(tree):
+    for node in ast.walk(parse_text(text)):
         if isinstance(node, ast.ClassDef):
             methods = [each for each in node.body if isinstance(each, ast.FunctionDef)]
             for position, method in enumerate(methods):
                 earlier = [each for each in methods[:position] if each.name == method.name]
-                index[_find_first_line(method)] = earlier
+                index[get_first_line(method)] = earlier
     return index
-
-
-def _find_first_line(method: ast.FunctionDef) -> int:
-    return method.decorator_list[0].lineno if method.decorator_list else method.lineno

@@ -1,0 +1,160 @@
+"""Warns if the class that Python runs is not the class that its files show.
+
+The compiler judges the running code. That is older than the files after an edit without a reload,
+and a mix of versions after `%autoreload`, which does not repeat all that an import does.
+"""
+
+from __future__ import annotations
+
+import ast
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import is_dataclass
+from enum import Enum
+from pathlib import PurePath
+from types import FunctionType, ModuleType
+
+from grail.calls import user_warnings
+from grail.contract import source
+from grail.contract.declarations.app_code import AppCode
+from grail.contract.held import Pooled, collect_app_code, get_app_fields, refresh_class_caches
+from grail.contract.plain.constants import is_plain_data, make_comparable_copy
+from grail.contract.reflection import module_runs, source_text, statements
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.module_runs import ModuleRun
+from grail.contract.reflection.source_match import is_module_source
+from grail.contract.reflection.statements import Statement
+from grail.errors import InvalidInput
+from grail.zk import location
+
+Difference = tuple[str, str]
+"""What differs from the files, and the module to reload."""
+
+
+def warn_if_source_differs(app: type[Pooled], app_code: AppCode | None = None) -> None:
+    """Warn of the first difference between the files and a class, its callees or its children.
+
+    Give the `app_code` if you have just collected it.
+    """
+    apps = [app]
+    for each in apps:
+        with suppress(InvalidInput):  # the compiler reports it, with the class's other errors
+            refresh_class_caches(each)
+            code = app_code if app_code and each is app else collect_app_code(each)
+            for problem, module in _iter_differences(code):
+                hint = source_text.format_reload_hint(module)
+                message = f"{each.__name__} may not do what its source says: {problem}"
+                user_warnings.warn(UserWarning(f"{message}. Hint: {hint}"))
+                return
+            others = dict.fromkeys([*get_app_fields(each).values(), *code.other_apps])
+            apps += [other for other in others if other not in apps and issubclass(other, Pooled)]
+
+
+def _iter_differences(code: AppCode) -> Iterator[Difference]:
+    bases = dict.fromkeys(base for class_ in code.classes for base in class_.__mro__)
+    for base in bases:
+        newest = module_runs.get_newest_class(base)
+        if newest is not base and _describe_fixed_parts(base) != _describe_fixed_parts(newest):
+            yield "%autoreload cannot update its bases, decorators or enums", base.__module__
+    definitions = filter(None, map(module_runs.get_definition, code.app.__mro__))
+    for run in dict.fromkeys(run for run, _ in definitions):
+        file = PurePath(run.file).name
+        is_script = ("__main__", run.file) in run.used_texts  # `%run` leaves no module behind
+        if is_script and source_text.read_file(run.file) not in {"", run.text}:
+            yield f"{file} was edited after it was run", run.name
+        if run.code and run.text and not is_module_source(run.code, run.text):
+            yield f"Python has loaded an old {file} from __pycache__; save the file again", run.name
+        yield from _compare_modules(run, code)
+    for function in filter(source_text.differs_from_file, code.functions):
+        name = function.__code__.co_name
+        file = PurePath(function.__code__.co_filename).name
+        problem = f"Python runs another {name} than {file} has, from memory or from __pycache__"
+        yield problem, function.__globals__.get("__name__", "")
+
+
+def _compare_modules(run: ModuleRun, code: AppCode) -> Iterator[Difference]:
+    """Compare the files with the texts that they had when `run` created a class."""
+    modules = {name: sys.modules[name] for name in run.inputs}
+    runs = {name: module_runs.find_module_run(module) for name, module in modules.items()}
+    loaded = {name: module_runs.read_loaded_text(module) for name, module in modules.items()}
+    # A deleted file contradicts nothing.
+    saved = {name: source_text.read_file(runs[name].file) or loaded[name] for name in modules}
+    readers = list((runs | {run.name: run}).values())
+    if all(saved.get(name, text) == text for each in readers for name, text in each.inputs.items()):
+        return
+    if run.name in runs and run.spec is not runs[run.name].spec and run.text != saved[run.name]:
+        yield f"the class is from before the last reload of {run.name}", run.name
+    texts = {run.name: run.text} | loaded
+    known = [each for text in texts.values() for each in statements.list_statements(text)]
+    roots = [name for each in code.functions for name in summarize_bytecode(each.__code__).names]
+    used = statements.find_used_names([*roots, *code.app.__qualname__.split(".")], known)
+    for name in modules:
+        edits = statements.list_edited(loaded[name], saved[name])
+        edits += statements.list_edited(saved[name], loaded[name])
+        is_used = any(used.intersection(edit.path[:1] or edit.names) for edit in edits)
+        if loaded[name] != saved[name] and (is_used or name == run.name):
+            yield f"{PurePath(runs[name].file).name} was edited after it was imported", name
+    for reader in readers:
+        edits = []
+        for name, old_text in reader.inputs.items():
+            for edit in statements.list_edited(old_text, loaded.get(name, old_text)):
+                edits.append(edit)
+                if edit.names & used and not _is_applied(edit, modules[name]):
+                    place = location.place(runs[name].file, edit.node.lineno)
+                    yield f"the edit at {place} was not reloaded", name
+        own = statements.list_statements(texts.get(reader.name, "")) if edits else []
+        yield from _find_old_values(reader, [s for s in own if s.names & used], edits, known)
+
+
+def _find_old_values(
+    reader: ModuleRun,
+    own: Sequence[Statement],
+    edits: Sequence[Statement],
+    known: Sequence[Statement],
+) -> Iterator[Difference]:
+    """Find the reader's `own` statements that have read a name before it was edited."""
+    # A name that the reader's module has only just got had no old value.
+    old = (each for text in reader.inputs.values() for each in statements.list_statements(text))
+    edited_names = {name for edit in edits for name in edit.names}
+    edited_names &= {name for each in old for name in each.names}
+    for statement in own:
+        for name in sorted(statements.find_inputs(statement, known) & edited_names):
+            place = location.place(reader.file, statement.node.lineno)
+            yield f"a reload has changed {name}, but {place} still has the old value", reader.name
+
+
+def _is_applied(edit: Statement, module: ModuleType) -> bool:
+    """Return False for an edited statement that has not taken effect in its reloaded module."""
+    owner: object = module
+    for class_name in edit.path:
+        owner = getattr(owner, class_name, None)
+    has_run = statements.list_statements(module_runs.find_module_run(module).text)
+    match edit.node:
+        case ast.ClassDef(name) if edit not in has_run:  # IPython ignores an edited header
+            return not any(old.path == edit.path and name in old.names for old in has_run)
+        case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), value=value):
+            if is_dataclass(owner) or hasattr(owner, "_fields"):  # its constructor has the defaults
+                return edit in has_run
+            actual = getattr(owner, name, None)
+            if isinstance(value, ast.Constant) and type(actual) is type(value.value):
+                return bool(actual == value.value)
+    return True
+
+
+def _describe_fixed_parts(value: object) -> object:
+    """Return the parts of a class that `%autoreload` cannot copy from its new version."""
+    if isinstance(value, type) and issubclass(value, Enum):
+        return [(member.name, member.value) for member in value]
+    if isinstance(value, type):
+        members = {
+            name: _describe_fixed_parts(member)
+            for name, member in vars(value).items()
+            if not name.startswith("__")
+            and getattr(member, "__qualname__", "").startswith(f"{value.__qualname__}.")
+        }
+        return [base.__qualname__ for base in value.__mro__], members
+    if not isinstance(value, FunctionType):
+        return None
+    cells = (source.resolve_name(value, name) for name in value.__code__.co_freevars)
+    return [make_comparable_copy(cell) for cell in cells if is_plain_data(cell)]

@@ -1,0 +1,113 @@
+"""Lists the statements of a module with the names that they use, to tell what an edit affects.
+
+Names are compared without their scopes, so an answer may have too many statements.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache
+
+from grail.contract.reflection.source_match import parse_text
+
+
+@dataclass(frozen=True)
+class Statement:
+    """A statement of a module or of a class. For a class itself, this is its header."""
+
+    path: tuple[str, ...]
+    """The classes around it."""
+    text: str
+    node: ast.stmt = field(compare=False)
+
+    @property
+    def names(self) -> set[str]:
+        """The names that it defines, or whose values it changes."""
+        match self.node:
+            case ast.FunctionDef("__init__" | "__post_init__"):
+                return set(self.path[-1:])
+            case ast.FunctionDef(name) | ast.ClassDef(name):
+                return {name}
+            case ast.Import(aliases) | ast.ImportFrom(names=aliases):
+                return {alias.asname or alias.name for alias in aliases}
+            case ast.Expr(ast.Call(ast.Attribute(ast.Name(name)))):  # `FEES.append(30)`
+                return {name}
+        nodes = ast.walk(self.node)
+        targets = (node for node in nodes if isinstance(getattr(node, "ctx", None), ast.Store))
+        return {name for target in targets for name in _list_names(ast.walk(target))}
+
+
+@lru_cache(32)
+def list_statements(text: str) -> list[Statement]:
+    """Return the statements of a module and of its classes."""
+    return list(_iter_statements(parse_text(text).body, ()))
+
+
+def _iter_statements(body: Sequence[ast.stmt], path: tuple[str, ...]) -> Iterator[Statement]:
+    for node in body:
+        if isinstance(node, ast.ClassDef):
+            header = map(ast.unparse, (*node.decorator_list, *node.bases, *node.keywords))
+            yield Statement(path, f"class {node.name}({', '.join(header)})", node)
+            yield from _iter_statements(node.body, (*path, node.name))
+        else:
+            yield Statement(path, ast.unparse(node), node)
+
+
+def list_edited(old_text: str, new_text: str) -> list[Statement]:
+    """Return the statements of the new text that the old text lacks."""
+    if old_text == new_text:
+        return []
+    old = set(list_statements(old_text))
+    return [statement for statement in list_statements(new_text) if statement not in old]
+
+
+def find_used_names(names: Iterable[str], statements: Sequence[Statement]) -> set[str]:
+    """Return these names, and all names that their definitions use, directly or not."""
+    return _follow_names(set(names), statements, ast.walk)
+
+
+def find_inputs(statement: Statement, statements: Sequence[Statement]) -> set[str]:
+    """Return the names that a statement reads at import time, also through functions."""
+    functions = [each for each in statements if isinstance(each.node, ast.FunctionDef)]
+
+    def walk_body(function: ast.AST) -> Iterator[ast.AST]:
+        for child in ast.iter_child_nodes(function):
+            yield from _walk_evaluated(child)
+
+    names = _list_names(_walk_evaluated(statement.node))
+    if isinstance(statement.node, ast.ImportFrom):  # `%autoreload` updates functions in place
+        return names.difference(*(function.names for function in functions))
+    return _follow_names(names, functions, walk_body)
+
+
+def _follow_names(
+    names: set[str], statements: Sequence[Statement], walk: Callable[[ast.AST], Iterable[ast.AST]]
+) -> set[str]:
+    pending = list(statements)
+    while reached := [each for each in pending if each.names & names]:
+        pending = [each for each in pending if not each.names & names]
+        names = names.union(*(_list_names(walk(each.node)) for each in reached))
+    return names
+
+
+def _walk_evaluated(node: ast.AST) -> Iterator[ast.AST]:
+    """Walk a statement, without the bodies of functions and classes and the targets it assigns."""
+    is_definition = isinstance(node, ast.FunctionDef | ast.ClassDef)
+    if not is_definition and not isinstance(getattr(node, "ctx", None), ast.Store):
+        yield node
+    for child in ast.iter_child_nodes(node):
+        if not (is_definition and isinstance(child, ast.stmt)):
+            yield from _walk_evaluated(child)
+
+
+def _list_names(nodes: Iterable[ast.AST]) -> set[str]:
+    names = set()
+    for node in nodes:
+        match node:
+            case ast.Name(name) | ast.Attribute(attr=name) | ast.alias(name):
+                names.add(name)
+            case ast.FunctionDef(name) | ast.ClassDef(name):
+                names.add(name)
+    return names

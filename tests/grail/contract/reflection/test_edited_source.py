@@ -1,0 +1,282 @@
+"""The tools judge the code that Python runs, and warn if the files say something else."""
+
+import ast
+import gc
+import importlib
+import os
+import pickle
+import py_compile
+import runpy
+import sys
+from importlib.machinery import SourceFileLoader
+from types import SimpleNamespace
+
+import cloudpickle
+import pytest
+from edited_app import EDITS, save
+from IPython.extensions.autoreload import AutoreloadMagics
+
+import grail
+from grail.client.apps.old_handles import DeployedClass
+from grail.contract import source, syntax
+from grail.contract.audit.rules import find_rules
+from grail.contract.checks.edited_source import warn_if_source_differs
+from grail.contract.pooled_compiler import describe, trace_rules
+from grail.contract.reflection.source_text import read_line
+from grail.errors import InvalidInput, Unsatisfied
+
+MODULES = "tap_library", "tap"
+PARTIAL_UPDATES = {
+    "input of a constant",
+    "imported constant",
+    "base",
+    "decorator",
+    "decorated action",
+    "record default",
+}
+
+
+def forget_modules():
+    for name in MODULES:
+        sys.modules.pop(name, None)
+
+
+@pytest.fixture
+def load(tmp_path, monkeypatch):
+    def load(*edits, module="tap"):
+        forget_modules()
+        save(tmp_path, edits)
+        monkeypatch.syspath_prepend(tmp_path)
+        return getattr(importlib.import_module(module), "Tap", None)
+
+    yield load
+    forget_modules()
+
+
+@pytest.fixture(scope="module")
+def magics():
+    gc.freeze()  # each reload searches all objects
+    yield AutoreloadMagics(shell=None)
+    gc.unfreeze()
+
+
+@pytest.fixture
+def autoreload(load, magics, tmp_path, monkeypatch):
+    """Import the app. The result saves edits, reloads, and returns the class as first imported."""
+    app = load()
+    shell = SimpleNamespace(magics_manager=SimpleNamespace(registry={"AutoreloadMagics": magics}))
+    monkeypatch.setattr("IPython.get_ipython", lambda: shell)
+    reloader = magics._reloader
+    reloader.enabled = True
+    reloader.check_all = False
+    reloader.old_objects.clear()
+    for name in MODULES:
+        reloader.mark_module_reloadable(name)
+        reloader.deduper_reloader.source_by_modname.pop(name, None)
+    reloader.check(do_reload=False)
+
+    def edit(*edits):
+        save(tmp_path, edits)
+        reloader.check()
+        return app
+
+    return edit
+
+
+def expect_warning(module="tap"):
+    return pytest.warns(UserWarning, match=rf"reload\({module}\)")
+
+
+def trace_or_reject(app):
+    try:
+        return trace_rules(app)
+    except InvalidInput as error:
+        return str(error)
+
+
+@pytest.mark.parametrize("edit", sorted(EDITS.keys() - {"library lines"}))
+def test_an_edit_without_a_reload_warns_until_the_hint_is_followed(load, tmp_path, edit):
+    app = load()
+    save(tmp_path, [edit])
+    with expect_warning(EDITS[edit][0]):
+        warn_if_source_differs(app)
+    *_, module = (importlib.reload(sys.modules[name]) for name in MODULES)
+    warn_if_source_differs(module.Tap)
+
+
+@pytest.mark.parametrize("mistake", ["identity test", "identity test in a record"])
+def test_a_correction_without_a_reload_loses_no_rule(load, tmp_path, mistake):
+    app = load(mistake)
+    save(tmp_path)
+    with expect_warning(EDITS[mistake][0]), pytest.raises(InvalidInput, match="identity"):
+        describe(app)
+
+
+def test_a_correct_class_keeps_its_rules_and_lines_if_its_file_changes(load, tmp_path):
+    expected = trace_rules(load())
+    app = load("print")
+    save(tmp_path, ["lines above", "identity test", "library lines"])
+    assert trace_rules(app) == expected
+    rule = next(rule for rule in find_rules(app) if "'paused'" in rule.text)
+    assert read_line(rule.file, rule.line) == 'tx.require(not self.paused, "paused")'
+
+
+def test_a_deleted_file_is_no_edit(load, tmp_path):
+    expected = trace_rules(load())
+    app = load("print")
+    (tmp_path / "tap.py").unlink()
+    warn_if_source_differs(app)
+    assert trace_rules(app) == expected
+
+
+def test_an_edit_of_code_that_the_app_does_not_use_is_silent(load, tmp_path, recwarn):
+    app = load()
+    with (tmp_path / "tap_library.py").open("a") as file:
+        file.write("def plot(): ...\n")
+    warn_if_source_differs(app)
+    assert not recwarn
+
+
+@pytest.mark.parametrize(
+    "tool",
+    [
+        describe,
+        lambda app: grail.simulate().wallet("alice").deploy(app),
+    ],
+)
+def test_each_tool_warns_of_a_class_from_before_a_reload(load, tmp_path, tool):
+    app = load()
+    save(tmp_path, ["class constant"])
+    importlib.reload(sys.modules["tap"])
+    with pytest.raises(UserWarning, match=r"reload\(tap\)"):
+        tool(app)
+
+
+def test_a_helper_whose_text_is_lost_raises_only_if_a_rule_may_be_lost(load, tmp_path):
+    load("identity test in a record", module="tap_library")
+    save(tmp_path)
+    with pytest.raises(InvalidInput) as rejected:
+        trace_rules(importlib.import_module("tap").Tap)
+    assert "reload(tap_library)" in rejected.value.hint
+    load("helper", module="tap_library")
+    save(tmp_path)
+    app = importlib.import_module("tap").Tap
+    with expect_warning("tap_library"):
+        warn_if_source_differs(app)
+    assert trace_rules(app) == trace_rules(load("helper"))
+
+
+def test_a_helper_whose_lines_moved_before_the_class_was_created_is_watched(load, tmp_path):
+    load("identity test in a record", module="tap_library")
+    save(tmp_path, ["identity test in a record", "library lines"])
+    with pytest.raises(InvalidInput, match=r"tap_library\.py:31: .*identity"):
+        trace_rules(importlib.import_module("tap").Tap)
+
+
+def test_a_module_of_the_same_name_in_another_folder_is_no_edit(load, tmp_path, recwarn):
+    first = load()
+    forget_modules()
+    (folder := tmp_path / "other").mkdir()
+    save(folder, ["constant", "imported constant"])
+    sys.path.insert(0, str(folder))
+    importlib.import_module("tap")
+    warn_if_source_differs(first)
+    assert not recwarn
+
+
+def test_an_edit_of_a_script_that_has_run_warns(load, tmp_path):
+    load()
+    app = runpy.run_path(str(tmp_path / "tap.py"), run_name="__main__")["Tap"]
+    save(tmp_path, ["constant"])
+    with pytest.warns(UserWarning, match=r"tap\.py"):
+        warn_if_source_differs(app)
+
+
+def test_an_outdated_pyc_file_warns(load, tmp_path):
+    save(tmp_path)
+    file = tmp_path / "tap.py"
+    py_compile.compile(file, invalidation_mode=py_compile.PycInvalidationMode.TIMESTAMP)
+    saved_at = file.stat().st_mtime
+    save(tmp_path, ["constant"])
+    os.utime(file, (saved_at, saved_at))
+    with pytest.warns(UserWarning, match="__pycache__"):
+        warn_if_source_differs(load("constant"))
+
+
+def test_code_that_an_import_hook_has_changed_has_its_source(tmp_path):
+    class Instrumenter(SourceFileLoader):
+        def source_to_code(self, data, path):
+            return compile(data.replace(b"return 1", b"return 2"), path, "exec")
+
+    (file := tmp_path / "hooked.py").write_text("def f(): return 1")
+    namespace = {"__loader__": Instrumenter("hooked", str(file))}
+    exec(namespace["__loader__"].source_to_code(file.read_bytes(), str(file)), namespace)
+    assert ast.unparse(source.parse_function(namespace["f"]).body) == "return 1"
+
+
+def test_a_pickled_class_carries_the_text_that_it_runs(load, tmp_path):
+    app = load("identity test")
+    save(tmp_path, ["lines above"])
+    del sys.modules["tap"]  # so the class is pickled by value
+    copy = pickle.loads(cloudpickle.dumps(app))
+    with pytest.raises(InvalidInput, match=r"tap\.py:22: "):
+        syntax.check_app(copy)
+
+
+@pytest.mark.parametrize("edit", sorted(EDITS.keys() - PARTIAL_UPDATES))
+def test_autoreload_gives_the_rules_or_the_error_of_a_fresh_import(autoreload, load, edit):
+    app = autoreload(edit)
+    warn_if_source_differs(app)
+    assert trace_or_reject(app) == trace_or_reject(load(edit))
+
+
+@pytest.mark.parametrize("edit", sorted(PARTIAL_UPDATES))
+def test_a_partial_update_by_autoreload_warns(autoreload, edit):
+    with expect_warning(r"\w+"):
+        warn_if_source_differs(autoreload(edit))
+
+
+def test_an_action_that_autoreload_has_added_sees_later_edits(autoreload, load):
+    autoreload("new action")
+    edits = "new action", "constant"
+    assert trace_rules(autoreload(*edits)) == trace_rules(load(*edits))
+
+
+def test_errors_and_the_audit_name_the_lines_of_autoreloaded_methods(autoreload, load):
+    def list_lines(app):
+        alice = grail.simulate(invariants=True).wallet("alice")
+        tap = alice.deploy(app)
+        with pytest.raises(Unsatisfied) as rejected:
+            alice.use(tap.take(0))
+        with pytest.raises(AssertionError) as broken:
+            alice.use(tap.take(1))
+        rules = [(rule.line, rule.text) for rule in find_rules(app)]
+        return rejected.value.line, broken.value.line, rules
+
+    edits = "lines above", "message", "invariant"
+    assert list_lines(autoreload(*edits)) == list_lines(load(*edits))
+
+
+@pytest.mark.parametrize("edit", ["constant", "helper", "property", "lines above"])
+def test_a_handle_is_outdated_once_its_rules_are_edited(autoreload, edit):
+    deployed = DeployedClass(autoreload())
+    warn_if_source_differs(autoreload(edit))
+    assert bool(deployed.change()) == (edit != "lines above")
+
+
+def test_an_app_that_was_deployed_without_its_rule_still_opens(load, monkeypatch):
+    app = load("identity test")
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        with monkeypatch.context() as release:  # which checked another text
+            release.setattr(syntax, "check_app", lambda _: [])
+            release.setattr("grail.contract.traced_app.TracedApp.watch_methods", lambda _: None)
+            release.setattr(
+                "grail.contract.pooled_compiler._Compilation.compare_with_python", lambda *_: None
+            )
+            net.wallet("alice").deploy(app, name="TAP")
+        with pytest.warns(UserWarning, match=r"tap\.py:22: "):
+            tap = net.app("TAP", app)
+        net.wallet("alice").use(tap.give(1))
+        assert tap.state.total == 903
+        with pytest.raises(InvalidInput):
+            net.app("TAP", load())
