@@ -55,6 +55,8 @@ class NetworkOptions:
     automine: bool = False
     simulate: bool | None = None
     """Whether the test needs a simulation or a chain. None leaves it to `--grail-network`."""
+    mint: bool = False
+    """Whether `net.mint` runs on a chain. Its blocks could fail a test that counts on heights."""
 
 
 class OnLocal:
@@ -90,6 +92,7 @@ class OnLocal:
                 automine=self._options.automine,
             )
         with self._base_connection.undo(), self._base_connection.connect() as net:
+            net.allows_mint = self._options.mint
             yield net
 
     def logs(self) -> str:
@@ -164,6 +167,7 @@ class OnDevnet:
             session.automine = True
             portal.hooks.automine = True
         with DevnetConnection(session, portal, shown=False, funds=FUNDS) as net:
+            net.allows_mint = self._options.mint
             yield net
 
     @staticmethod

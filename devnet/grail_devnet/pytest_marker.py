@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from grail_devnet.networks_for_tests import NetworkOptions
 
 NAME = "grail_network"
-HELP = f"{NAME}(operators, quorum, automine, simulate): the options of `net` and `module_net`"
-ARGUMENT_TYPES = {"operators": int, "quorum": int, "automine": bool, "simulate": bool}
+HELP = f"{NAME}(operators, quorum, automine, simulate, mint): the options of `net` and `module_net`"
+ARGUMENT_TYPES = {"operators": int, "quorum": int, "automine": bool, "simulate": bool, "mint": bool}
 
 OPERATOR_NAME = re.compile(r"operator-(\d{1,9})")
 
@@ -34,7 +34,11 @@ def read_options(node: pytest.Item | pytest.Collector) -> NetworkOptions:
     except GrailError as exc:
         _reject_marker(str(exc))
     return NetworkOptions(
-        operators, quorum, arguments.get("automine", False), arguments.get("simulate")
+        operators,
+        quorum,
+        arguments.get("automine", False),
+        arguments.get("simulate"),
+        mint=arguments.get("mint", False),
     )
 
 

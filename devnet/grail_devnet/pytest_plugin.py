@@ -14,6 +14,7 @@
 
 `@pytest.mark.grail_network(operators=4, quorum=3, automine=True)` sets a test's own options.
 With `simulate=True` the test always runs in a simulation, and with `simulate=False` never.
+With `mint=True`, `net.mint` of zkBTC also runs on a chain.
 
 `module_net` is such a network for all tests of a module, for a set-up that they share. A test that
 makes a call which its network does not have is skipped, with the reason.
@@ -259,7 +260,8 @@ def _report_simulation_only_tests(terminalreporter: pytest.TerminalReporter) -> 
         noun = "test" if count == 1 else "tests"
         terminalreporter.write_line(
             f"{count} {noun} did not run: net.mint and net.set need a simulation. Add "
-            "@pytest.mark.grail_network(simulate=True), or run pytest --grail-network=simulate.",
+            "@pytest.mark.grail_network(simulate=True), or run pytest --grail-network=simulate. "
+            "To mint zkBTC on a chain, add mint=True instead.",
             yellow=True,
         )
 

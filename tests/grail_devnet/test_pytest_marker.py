@@ -99,6 +99,15 @@ def test_a_marker_runs_cheats_in_a_simulation_and_an_unmarked_test_is_reported(p
         def test_unmarked(net):
             net.mint(net.zkbtc, 500, "alice")
 
+        def test_second_connection(net):
+            with net.connect() as second:
+                second.mint(net.zkbtc, 500, "alice")
+
+        @pytest.mark.grail_network(mint=True)
+        def test_opted_in(net):
+            net.mint(net.zkbtc, 500, net.wallet("alice"))
+            assert net.receipts[-1].txid
+
         @pytest.mark.grail_network(simulate=True)
         def test_marked(net):
             alice = net.wallet("alice")
@@ -110,8 +119,8 @@ def test_a_marker_runs_cheats_in_a_simulation_and_an_unmarked_test_is_reported(p
             net.reorg(1)
     """)
     result = run_tests(pytester, "quick")
-    result.assert_outcomes(passed=1, skipped=1, failed=1)
-    result.stdout.fnmatch_lines(["1 test *simulate=True*", "FAILED *test_no_network_can_run_it*"])
+    result.assert_outcomes(passed=2, skipped=2, failed=1)
+    result.stdout.fnmatch_lines(["2 tests *simulate=True*", "FAILED *test_no_network_can_run_it*"])
 
 
 def test_a_marker_keeps_a_test_out_of_a_simulation(pytester):

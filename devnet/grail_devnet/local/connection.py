@@ -65,6 +65,7 @@ class LocalConnection(Connection):
         check_history(history)
         connection = LocalConnection(self.network, history, self.funds)
         connection._saved = self._saved
+        connection.allows_mint = self.allows_mint
         connection.session.automine = self.session.automine
         return connection
 

@@ -87,10 +87,12 @@ def make_unsupported_call_error(kind: str, call: str) -> NotOnThisNetwork:
     )
 
 
-def _make_simulation_only_error(call: str) -> NotOnThisNetwork:
+def make_simulation_only_error(call: str, advice: str = "") -> NotOnThisNetwork:
+    """The error for a cheat. `advice` says what a chain can do instead."""
+    hint = "use grail.simulate(), or pytest --grail-network=simulate"
     error = NotOnThisNetwork(
         f"net.{call} works only in a simulation, and this network has a chain",
-        hint="use grail.simulate(), or pytest --grail-network=simulate",
+        hint=f"{advice}. Or {hint}" if advice else hint,
     )
     error.name = call  # as on any AttributeError; pytest's summary reads it
     return error
@@ -173,17 +175,6 @@ class NetworkControl(StaysHere):
         """
         raise self._make_unsupported_error("corrupt")
 
-    def mint(self, token: object, units: int, to: object) -> None:  # noqa: ARG002
-        """In a simulation: create units of any token, or `grail.SATS`, for a wallet or an app.
-
-        No block passes. The token's supply grows too: zkBTC's vault, or the counter of the app that
-        mints the token. Raises `InvalidInput`.
-
-        Example:
-            sim.mint(sim.zkbtc, 1_000_000, alice)
-        """
-        raise _make_simulation_only_error("mint")
-
     def set(self, target: object, /, **values: object) -> None:  # noqa: ARG002
         """In a simulation: set fields and map entries of an app, or fields of a guarded coin.
 
@@ -193,7 +184,7 @@ class NetworkControl(StaysHere):
         Example:
             sim.set(market, fee=5)
         """
-        raise _make_simulation_only_error("set")
+        raise make_simulation_only_error("set")
 
     def trace(self, which: object = None) -> Trace:
         """Show what a call did: its lines, fields, entries of maps, payments and events.

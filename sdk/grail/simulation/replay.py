@@ -15,16 +15,18 @@ from io import StringIO
 from typing import Any
 
 from grail.connection.connection import Connection
+from grail.connection.minting import can_mint
 from grail.contract.call import DEPLOY
 from grail.display import Cell, Renderable, amount
 from grail.display.progress import showing
 from grail.errors import (
     InvalidInput,
 )
+from grail.simulation.cheats.replayed_mints import collect_mints
 from grail.simulation.compiling import find_deploy_error, is_edited, is_replaced
 from grail.simulation.log import Row
 from grail.simulation.replayer import Replayer, TwinReplayer
-from grail.simulation.world import CHEAT, Deployed, World
+from grail.simulation.world import ZKBTC, Deployed, World
 
 
 @dataclass(frozen=True, repr=False)
@@ -68,24 +70,14 @@ def replay_history(
             f"got {type(net).__name__}, expected a real network",
             hint="write sim.replay(grail.local(automine=True))",
         )
-    if world.directory.fork is not None:
-        raise InvalidInput(
-            "a fork cannot be replayed, since it lacks its network's history: nothing was sent",
-            hint="make the same calls on the network",
-        )
-    if world.directory.scripts:
-        raise InvalidInput(
-            "this simulation, or a copy of it, has used sim.wallet(address), which no network can "
-            "repeat: nothing was sent",
-            hint="replay a simulation whose wallets all have names",
-        )
+    _check_history_complete(world)
     steps = [*_iter_first_steps(world, max_calls)]
-    for step in steps:
-        if step[0] == CHEAT:
-            raise InvalidInput(
-                f"the history has a {step[1]}, which no network can repeat: nothing was sent",
-                hint="replay a simulation that reaches this state by calls",
-            )
+    if ZKBTC.fe in collect_mints(steps) and not can_mint(net):
+        raise InvalidInput(
+            "the history has a sim.mint of zkBTC, which this network cannot repeat: "
+            "nothing was sent",
+            hint="replay it on grail.local(), or on your own devnet",
+        )
     deployed = [world.apps[step[1]].app for step in steps if step[0] == DEPLOY]
     left_out = {app.key for app in deployed if _is_left_out(world, app)}
     replayer = Replayer(world, net, left_out)
@@ -104,6 +96,35 @@ def replay_history(
     return Replay(
         replayer.receipts, [world.app_name(app) for app in deployed if app.key in left_out]
     )
+
+
+def _check_history_complete(world: World) -> None:
+    if world.directory.fork is not None:
+        raise InvalidInput(
+            "a fork cannot be replayed, since it lacks its network's history: nothing was sent",
+            hint="make the same calls on the network",
+        )
+    if world.directory.scripts:
+        raise InvalidInput(
+            "this simulation, or a copy of it, has used sim.wallet(address), which no network can "
+            "repeat: nothing was sent",
+            hint="replay a simulation whose wallets all have names",
+        )
+
+
+def format_page_hint(world: World, funds: int | None) -> str:
+    """Say how to get a simulation into the web UI. `funds` is None for the default."""
+    options = f"automine={world.automine}" + ("" if funds is None else f", funds={funds:_}")
+    start = f"net = grail.local({options})"
+    try:
+        _check_history_complete(world)
+        collect_mints(world.steps)
+    except InvalidInput:
+        return (
+            "no network can replay this simulation. Start one, and make the calls there:\n"
+            f"{start}\nnet.page()"
+        )
+    return f"replay it on a local network:\n{start}\nsim.replay(net)\nnet.page()"
 
 
 def _is_left_out(world: World, app: Deployed) -> bool:

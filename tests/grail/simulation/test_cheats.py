@@ -213,13 +213,11 @@ def test_a_copy_rejects_the_handles_of_its_original(sim, store):
         sim.copy().mint("USD", 1, store)
 
 
-def test_a_chain_has_no_cheats_and_replays_none(sim, chain):
-    with pytest.raises(NotOnThisNetwork):
-        chain.mint(chain.zkbtc, 5, "bob")
+def test_a_chain_sets_no_field_and_replays_no_mint_of_shares(sim, chain):
     with pytest.raises(NotOnThisNetwork):
         chain.set("STORE", fee=1)
     height = chain.height
-    sim.mint("USD", 1, "bob")
+    sim.mint("STORE", 1, "bob")
     with pytest.raises(InvalidInput, match=r"sim\.mint"):
         sim.replay(chain)
     assert chain.height == height

@@ -1,1 +1,1 @@
-"""`sim.mint` and `sim.set`: changes that no transaction could make. A replay rejects them."""
+"""`sim.mint` and `sim.set`: changes that no transaction could make."""
