@@ -35,7 +35,13 @@ from grail.contract.bytes32.halves import join_field_pieces
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
 from grail.contract.maps.journal import Column
 from grail.display import Cell, Renderable, Table, amount, text_of
-from grail.display.amounts import Denomination, get_denominations
+from grail.display.amounts import (
+    Denomination,
+    Denominations,
+    format_held,
+    get_denominations,
+    get_display_denominations,
+)
 from grail.display.frames import frame, rows_to_columns
 from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
@@ -148,7 +154,7 @@ class CoinView(Renderable):
         rows: list[Sequence[Cell]] = [
             (name, format_field_value(self.fields[name])) for name in names
         ]
-        tokens = get_denominations(self.holds)
+        tokens = get_display_denominations(self.holds)
         holdings = [amount(units, tokens.of(token)) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
 
@@ -482,9 +488,9 @@ def units_told(held: Gets) -> str:
     return ", ".join(amount(units, tokens.of(token)) for token, units in held.items())
 
 
-def format_flows(gets: Gets, sign: Literal[-1, 1]) -> str:
+def format_flows(gets: Gets, sign: Literal[-1, 1], tokens: Denominations | None = None) -> str:
     """Format what a sender pays (-1), or receives (1), as one line."""
-    tokens = get_denominations(gets)
+    tokens = tokens or get_display_denominations(gets)
     return ", ".join(amount(abs(n), tokens.of(token)) for token, n in gets.items() if n * sign > 0)
 
 
@@ -500,7 +506,7 @@ def coin_told(coin: CoinView) -> str:
 
 def flow_rows(gets: Gets) -> list[Sequence[Cell]]:
     """What a sender receives and pays, with a row for each token."""
-    tokens = get_denominations(gets)
+    tokens = get_display_denominations(gets)
     return [
         ("gets" if n > 0 else "pays", amount(abs(n), tokens.of(token))) for token, n in gets.items()
     ]
@@ -521,15 +527,23 @@ def list_held_tokens(coins: Iterable[CoinView]) -> list[Denomination]:
     return list(dict.fromkeys(tokens))
 
 
+def list_displayed_tokens(coins: Iterable[CoinView]) -> list[Denomination]:
+    """As `list_held_tokens`, for a display: see `Denominations.for_display`."""
+    tokens = list_held_tokens(coins)
+    decimals = {token.name: token.decimals for token in tokens if token.decimals}
+    displayed = Denominations(decimals).for_display(decimals)
+    return [displayed.of(token.name) for token in tokens]
+
+
 def diff_main_utxo(before: CoinView | None, after: CoinView) -> dict[str, tuple[str, str]]:
     """The old and the new text of each field and holding that differs, apart from maps.
 
     Without `before`, these are all of them, except `last_block` and the SDK's unused counters.
     """
-    tokens = list_held_tokens([before, after] if before else [after])
+    tokens = list_displayed_tokens([before, after] if before else [after])
 
     def collect_values(coin: CoinView) -> dict[str, Any]:
-        holdings = {f"holds {t.name}": t.format_number(coin.holds.get(t.name, 0)) for t in tokens}
+        holdings = {f"holds {t.name}": format_held(coin.holds.get(t.name, 0), t) for t in tokens}
         return {**coin.fields, **holdings}
 
     new = collect_values(after)

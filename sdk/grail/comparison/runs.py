@@ -11,7 +11,7 @@ from grail import browser
 from grail.comparison import plots
 from grail.comparison.backtest import MEASURES, Columns
 from grail.comparison.estimates import Estimate, estimate_mean
-from grail.comparison.results import format_rejection_lines
+from grail.comparison.results import format_rejection_lines, scale_measures
 from grail.display import Cell, Html, Table, pandas
 from grail.display.amounts import NO_DECIMALS, Denominations, PriceScale
 from grail.display.user_input import as_given, nearest
@@ -82,14 +82,15 @@ class Comparisons(Table):
         values = (run[measure][index] for run in self.measured[exchange])
         return [math.nan if value is None else value for value in values]
 
-    def to_frame(self) -> Any:
-        """A DataFrame with the last step of each exchange and run. It needs pandas."""
+    def to_frame(self, *, whole_tokens: bool = False) -> Any:
+        """A DataFrame with the last step of each exchange and run, in units or `whole_tokens`."""
         pd = pandas()
         frames = []
         for name, runs in self.measured.items():
             last = {key: self._collect_run_values(name, key) for key in MEASURES}
             frames.append(pd.DataFrame({"exchange": name, "run": range(len(runs)), **last}))
-        return pd.concat(frames, ignore_index=True)
+        table = pd.concat(frames, ignore_index=True)
+        return scale_measures(table, self.denominations, self.tokens) if whole_tokens else table
 
     def plot(self) -> Any:
         """Plot the means with their intervals as bands, and return matplotlib's axes."""

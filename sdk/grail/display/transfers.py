@@ -121,6 +121,7 @@ def draw_transfers(
     An arrow's width is proportional to its amount, and each token has its own scale. `get_url`
     returns the URL that a party's name links to.
     """
+    denominations = denominations.for_display(transfer.token for transfer in transfers)
     major = [transfer for transfer in transfers if not transfer.minor]
     visible = [
         *major[:MAX_TRANSFERS],

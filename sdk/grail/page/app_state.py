@@ -13,23 +13,24 @@ from grail.client.app_coins import (
     CoinView,
     build_record_columns,
     format_units_note,
-    list_held_tokens,
+    list_displayed_tokens,
 )
 from grail.client.app_history import AppEvent
 from grail.client.maps.views import MapView, Record, format_nested_key
 from grail.display import Cell, Html, Id, html_table, tag, text_of
+from grail.display.amounts import get_display_denominations
 from grail.page.api.apps import iter_map_entries
 from grail.page.api.formatting import (
     format_amounts,
     format_app_value,
     format_change_rows,
-    format_holdings,
     format_inline,
     format_named_values,
     is_map,
 )
 from grail.page.chart import ChartPoint, render_chart
 from grail.page.names import abbreviate_id
+from grail.wallet.named_values import Gets
 from grail.web.site import PageRequest, facts, link, section, whole
 
 Steps = Sequence[tuple[CoinView | None, AppEvent]]
@@ -42,6 +43,11 @@ VISIBLE_ROWS = 10
 
 MAX_ROWS = 200
 """Maximum number of an app's coins of one kind, or of a map's entries, that are shown."""
+
+
+def format_displayed_holdings(holds: Gets) -> str:
+    """As `format_holdings`, for a page: see `Denominations.for_display`."""
+    return format_amounts(holds, get_display_denominations(holds))
 
 
 def render_state_section(state: CoinView, coins: Sequence[CoinView], app_id: str) -> Html:
@@ -80,11 +86,11 @@ def _format_state_rows(
                 (name, text)
             )
     if note := format_units_note(state, *coins):
-        rows.append(("units", note))
+        rows.append(("", tag("small", note)))
     holdings_by_kind: dict[str, Counter[str]] = {}
     for coin in coins:
         holdings_by_kind.setdefault(coin.what, Counter()).update(coin.holds)
-    parts = [format_holdings(state.holds)] if state.holds else []
+    parts = [format_displayed_holdings(state.holds)] if state.holds else []
     parts += [
         f"{format_amounts(units, state.holds.denominations)} in {kind} coins"
         for kind, units in holdings_by_kind.items()
@@ -106,7 +112,7 @@ def render_coin_sections(coins: Sequence[CoinView]) -> Iterator[Html]:
         has_holdings = any(coin.holds for coin in coins_of_kind)
         rows = [
             [_to_table_cell(coin.fields.get(name)) for name in names]
-            + [format_holdings(coin.holds)] * has_holdings
+            + [format_displayed_holdings(coin.holds)] * has_holdings
             for coin in coins_of_kind[:MAX_ROWS]
         ]
         head = ["number" if name == "serial" else name for name in names] + ["holds"] * has_holdings
@@ -157,7 +163,8 @@ def render_history_section(steps: Steps) -> Html:
     """Who did what, and which fields changed. The newest action comes first."""
     rows = []
     for before, step in reversed(steps):
-        changes = format_change_rows(before, step.state, step)
+        tokens = get_display_denominations(step.state.holds)
+        changes = format_change_rows(before, step.state, step, tokens)
         lines = (
             tag("div", tag("span", name, class_="name"), " ", tag("span", text, class_="change"))
             for name, text in changes
@@ -234,7 +241,7 @@ def render_chart_section(
         series[name] = [
             (height, cell) for height, cell in zip(heights, cells, strict=True) if type(cell) is int
         ]
-    for token in list_held_tokens(past_state for _, past_state in steps):
+    for token in list_displayed_tokens(past_state for _, past_state in steps):
         series[f"holds {abbreviate_id(token.name)}"] = [
             (height, Fraction(past_state.holds.get(token.name, 0), token.scale))
             for height, past_state in steps

@@ -15,6 +15,7 @@ from grail.client.find_app import find_app
 from grail.client.rosters import books
 from grail.contract.abi.composites import ForeignCoinType
 from grail.display import Html, html_table, inside, tag
+from grail.display.amounts import amount_cell
 from grail.errors import GrailError
 from grail.page import app_forms, app_state
 from grail.page.api.apps import Coin as ApiCoin
@@ -65,12 +66,13 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
         holdings = _format_coin_totals(session, _list_guarded_coins(session, contract))
         pair = " and ".join(map(abbreviate_id, pools.get(contract, ())))
         kind_label = f"exchange of {pair}" if pair else KIND_LABELS.get(kind, kind)
-        rows.append((kind == "token", name, kind_label, holdings, supply))
+        issued = supply and amount_cell(supply, session.labels.denomination(contract.token))
+        rows.append((kind == "token", name, kind_label, holdings, issued))
     table_rows = [
         (link(abbreviate_id(name), "apps", name), kind, holdings, supply or "")
         for _, name, kind, holdings, supply in sorted(rows)
     ]
-    head = ("name", "type", "holdings", "units issued")
+    head = ("name", "type", "holdings", "issued")
     return PageResponse(
         "Apps", [section("apps", app_state.render_responsive_table(head, table_rows))]
     )
@@ -87,7 +89,7 @@ def _format_coin_totals(session: Session, coins: Iterable[Coin]) -> str:
     for coin in coins:
         tokens = {token: n for token, n in named(coin.charms, session.labels).items() if n}
         total.update(tokens if coin.charms else {"sats": coin.sats})
-    return format_holdings(Gets(sorted(total.items()), session.labels))
+    return app_state.format_displayed_holdings(Gets(sorted(total.items()), session.labels))
 
 
 async def render_app_page(request: PageRequest) -> PageResponse:
@@ -129,12 +131,15 @@ def _render_holders(session: Session, contract: Contract) -> Iterator[Html]:
         owner = outputs.part(coin.outpoint, coin.output, coin.charms).whose
         total[owner] += units(coin.charms, contract.token)
     if total:
+        token = session.labels.denomination(contract.token)
         rows = [
-            (_render_owner_link(session, holder), n) for holder, n in total.most_common(MAX_HOLDERS)
+            (_render_owner_link(session, holder), amount_cell(n, token))
+            for holder, n in total.most_common(MAX_HOLDERS)
         ]
         overflow_note = f"{len(total) - MAX_HOLDERS:,} more" if len(total) > MAX_HOLDERS else ""
         title = f"Holders of {abbreviate_id(format_app_name(session, contract))}"
-        yield section("holders", html_table(("holder", "units"), rows), overflow_note, title=title)
+        head = ("holder", abbreviate_id(token.name) if token.decimals else "units")
+        yield section("holders", html_table(head, rows), overflow_note, title=title)
 
 
 def _render_owner_link(session: Session, owner: str) -> str:

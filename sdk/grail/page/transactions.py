@@ -10,7 +10,7 @@ from grail.client.maps.views import has_result_decimals
 from grail.client.tracing.from_chain import list_actions_in_tx
 from grail.contract.call import DEPLOY
 from grail.display import Html, amount, html_table, tag
-from grail.display.amounts import UNITS_NOTE
+from grail.display.amounts import UNITS_NOTE, get_display_denominations
 from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
@@ -53,7 +53,7 @@ def render_tx_card(session: Session, tx: Tx) -> Html:
     )
     headline = link(summarize_transaction(session, tx, flow), "transactions", str(tx.txid))
     actions = "".join(f"{action}, " for action in _format_app_actions(session, tx, flow))
-    diagram = flow.draw(_make_link_resolver(session)) if flow else ""
+    diagram = flow.for_display().draw(_make_link_resolver(session)) if flow else ""
     head = tag("h3", headline, " ", tag("small", actions, block_link))
     return tag("article", head, diagram, id=f"tx-{tx.txid}")
 
@@ -64,6 +64,7 @@ def summarize_transaction(session: Session, tx: Tx, flow: Flow | None) -> str:
         return f"{amount(sum(output.sats for output in tx.outputs))} to the miner of a block"
     if flow is None:
         return "unknown inputs"
+    flow = flow.for_display()
     if calls := _describe_calls(session, tx):
         heading = f"{format_senders(flow)} {' and '.join(calls)}"
         return f"{heading}: {flow.happened}" if flow.happened else heading
@@ -158,7 +159,9 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         ("rules", format_verdict(ledger.verdict(txid))),
     )
     diagram = (
-        flow.draw(_make_link_resolver(session)) if flow else tag("p", "Its inputs are unknown.")
+        flow.for_display().draw(_make_link_resolver(session))
+        if flow
+        else tag("p", "Its inputs are unknown.")
     )
     return PageResponse(
         summarize_transaction(session, tx, flow),
@@ -167,19 +170,28 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
             section("about", summary),
             *[app_section async for app_section in _render_effects(session, tx)],
             *render_signers_section(session, str(txid)),
-            section("coins", _render_inputs_and_outputs(session, flow), title="Coins"),
+            section(
+                "coins",
+                _render_inputs_and_outputs(session, flow and flow.for_display()),
+                title="Coins",
+            ),
         ],
     )
 
 
 async def _render_effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
     """A section for each app that acts: the changed fields, the writes to maps, and the events."""
+    has_note = False
     for index, (contract, action) in enumerate(list_actions_in_tx(session, tx)):
         if effects := await read_action_effects(session, contract, tx):
-            rows = formatting.format_change_rows(effects.before, effects.after, effects.published)
+            tokens = get_display_denominations(effects.after.holds)
+            rows = formatting.format_change_rows(
+                effects.before, effects.after, effects.published, tokens
+            )
             if rows := rows + formatting.format_event_rows(effects.published):
-                if has_result_decimals(effects.published):
-                    rows.append(("units", UNITS_NOTE))
+                if not has_note and has_result_decimals(effects.published):
+                    rows.append(("", tag("small", UNITS_NOTE)))
+                    has_note = True
                 title = f"What {action} did in {abbreviate_id(format_app_name(session, contract))}"
                 yield section(f"effects-{index}", facts(*rows), title=title)
 

@@ -114,6 +114,18 @@ class Flow:
             decimals.update(get_denominations(part.charms).decimals)
         return Denominations(decimals)
 
+    def for_display(self) -> Flow:
+        """Return the flow as people see it: see `Denominations.for_display`."""
+        if not self.denominations.decimals:
+            return self
+        tokens = self.denominations.with_btc()
+
+        def convert(part: Part) -> Part:
+            return replace(part, charms=attach_denominations(part.charms, tokens))
+
+        spent = tuple(map(convert, self.spent))
+        return replace(self, spent=spent, made=tuple(map(convert, self.made)))
+
     @property
     def happened(self) -> str:
         """One line about who paid and who got what. Empty if nothing changes hands.

@@ -82,17 +82,18 @@ class Receipt(Renderable, Immutable):
         }
 
     def _title(self) -> str:
-        return f"{self.what}: {self.told}" if self.told else self.what
+        summary = self.flow.for_display().happened if self.flow else self.told
+        return f"{self.what}: {summary}" if summary else self.what
 
     def _picture(self) -> Html:
         if self.flow is None:
             return Html("")
         plain = not any(part.charms for part in (*self.flow.spent, *self.flow.made))
-        return self.flow.draw(absent=self.absent, unfolded=plain)
+        return self.flow.for_display().draw(absent=self.absent, unfolded=plain)
 
     def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         if self.flow:
-            return self.flow.rows()
+            return self.flow.for_display().rows()
         return [("signed by", f"{self.signers} operators")] if self.signers else []
 
     def _rows(self) -> Sequence[Sequence[Cell]]:

@@ -18,7 +18,7 @@ from grail.client.async_app import Preview
 from grail.client.exchanges.sizes import format_large_trade_warning
 from grail.client.leaf_values import flatten_inputs, replace_input_leaves
 from grail.client.maps.views import Event, FieldChanges
-from grail.client.together.receipts import flow_told
+from grail.client.together.receipts import summarize_gets
 from grail.client.trade_limits import (
     Quoted,
     Written,
@@ -132,7 +132,7 @@ class SimulatedTransaction(Simulated, Receipt):
     @cached_property
     def told(self) -> str:
         """A one-line summary of who paid and who got what."""
-        return f"the sender {flow_told(self.gets)}"
+        return summarize_gets(self.gets)
 
     def _title(self) -> str:
         return f"{self.what}, simulated"

@@ -12,7 +12,7 @@ from grail.client.maps.views import MapView, Published, Record, SetView, get_ent
 from grail.contract.bytes32.halves import HexBytes
 from grail.contract.maps.hashes import Digest
 from grail.display import Id, amount, text_of
-from grail.display.amounts import Denominations, get_denominations
+from grail.display.amounts import Denominations, format_held, get_denominations
 from grail.errors import escaped
 from grail.markup import is_enum_member
 from grail.page.names import ID, abbreviate_id, abbreviate_token
@@ -97,7 +97,10 @@ def iter_field_changes(before: CoinView | None, after: CoinView) -> Iterator[tup
 
 
 def format_change_rows(
-    before: CoinView | None, after: CoinView, published: Published
+    before: CoinView | None,
+    after: CoinView,
+    published: Published,
+    tokens: Denominations | None = None,
 ) -> list[tuple[str, str]]:
     """The fields and the entries of maps that an action changes, as names and texts."""
     rows = []
@@ -106,8 +109,8 @@ def format_change_rows(
             "units issued" if name == "shares" else " ".join(map(abbreviate_id, name.split(" ")))
         )
         if name.startswith("holds "):
-            token = after.holds.denominations.of(name.removeprefix("holds "))
-            text = f"{token.format_number(old)} {ARROW} {token.format_number(new)}"
+            token = (tokens or after.holds.denominations).of(name.removeprefix("holds "))
+            text = f"{format_held(old, token)} {ARROW} {format_held(new, token)}"
             rows.append((f"app {label}", text))
             continue
         for path, old_part, new_part in iter_changed_parts(label, old, new):
