@@ -136,6 +136,9 @@ def _is_applied(edit: Statement, module: ModuleType) -> bool:
         case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), value=value):
             if is_dataclass(owner) or hasattr(owner, "_fields"):  # its constructor has the defaults
                 return edit in has_run
+            reads = {node.id for node in ast.walk(value or ast.Pass()) if type(node) is ast.Name}
+            if reads & vars(module).keys():
+                return edit in has_run  # IPython patches no computed value
             actual = getattr(owner, name, None)
             if isinstance(value, ast.Constant) and type(actual) is type(value.value):
                 return bool(actual == value.value)

@@ -61,7 +61,7 @@ def _list_functions(values: list[Any], module: str) -> list[FunctionType]:
         elif isinstance(value, FunctionType | staticmethod | classmethod):
             values.append(getattr(value, "__wrapped__", None))
         elif type(value) in (list, tuple, dict):
-            values += value.values() if isinstance(value, dict) else value
+            values += filter(callable, value.values() if isinstance(value, dict) else value)
     return [value for value in seen.values() if isinstance(value, FunctionType)]
 
 

@@ -228,13 +228,14 @@ def restore_source(function: FunctionType, app: type) -> None:
         nearby = (text for carrier in carried for text in carrier.nearby)
         texts += [(code.co_filename, text) for text in (*nearby, *_iter_interactive_sources(code))]
     for name, text in texts:
-        if match_source(unwrap_code(code), text):
+        source = match_source(unwrap_code(code), text)
+        # A string with the function at another line is not what `exec` got.
+        if source and get_first_line(source.tree) == code.co_firstlineno:
             digest = hashlib.sha256(text.encode()).hexdigest()[:12]
             file = f"<source {digest}>/{PurePath(name).name}"
             lines = [f"{line}\n" for line in text.split("\n")]
             linecache.cache[file] = len(text), None, lines, file
             function.__code__ = _replace_filename(code, file)
-            relocate(function, find_source(function.__code__))
             return
 
 

@@ -24,6 +24,7 @@ from grail.contract.checks.edited_source import warn_if_source_differs
 from grail.contract.pooled_compiler import describe, trace_rules
 from grail.contract.reflection.source_text import read_line
 from grail.errors import InvalidInput, Unsatisfied
+from grail.verification.trees import read_function_source
 
 MODULES = "tap_library", "tap"
 PARTIAL_UPDATES = {
@@ -234,6 +235,21 @@ def test_autoreload_gives_the_rules_or_the_error_of_a_fresh_import(autoreload, l
 def test_a_partial_update_by_autoreload_warns(autoreload, edit):
     with expect_warning(r"\w+"):
         warn_if_source_differs(autoreload(edit))
+
+
+@pytest.mark.parametrize("edit", ["constant", "computed constant", "helper"])
+def test_an_edit_from_before_autoreload_was_loaded_warns(autoreload, magics, tmp_path, edit):
+    save(tmp_path, [edit])
+    magics._reloader.check(do_reload=False)
+    with expect_warning(EDITS[edit][0]):
+        warn_if_source_differs(autoreload(edit))
+
+
+def test_verify_reads_an_autoreloaded_invariant(autoreload):
+    app = autoreload("invariant", "lines above")
+    tree = read_function_source(app.is_small, app).tree
+    assert ast.unparse(tree.body) == "return self.total < 10"
+    assert tree.lineno == app.is_small.__code__.co_firstlineno + 1
 
 
 def test_an_action_that_autoreload_has_added_sees_later_edits(autoreload, load):
