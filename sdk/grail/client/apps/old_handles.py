@@ -84,7 +84,7 @@ def _snapshot_attributes(app: type) -> dict[tuple[type, str], object]:
     attributes: dict[tuple[type, str], object] = {}
     for base in app.__mro__[:-1]:
         for name, value in vars(base).items():
-            if hasattr(value, "__code__"):
+            if hasattr(value, "__code__") and name != "__annotate_func__":  # of Python 3.14
                 attributes[base, name] = _summarize(value), value.__doc__
             elif not name.startswith("__") and (
                 isinstance(value, int | str) or is_plain_data(value)
