@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from textwrap import indent
 from typing import Any
 
-from grail.contract.audit.wording import Reworded, drop_display_texts, get_display_text
+from grail.contract.audit.wording import PlainTexts, Reworded, get_display_text
 from grail.display import Cell, Html, Renderable, html_table, tag
 from grail.verification.program import Counterexample, Story
 
@@ -31,7 +31,7 @@ ASSUMES = (
 
 
 @dataclass(frozen=True, repr=False)
-class Verdict(Renderable):
+class Verdict(PlainTexts, Renderable):
     """What `grail.verify` has found for one invariant. It is true only if that is proved."""
 
     name: str
@@ -46,6 +46,7 @@ class Verdict(Renderable):
     note: str = ""
     _state_texts: tuple[str, ...] = field(default=(), compare=False)
     """The values of `state` as an author would write them, such as `Stage.OPEN`."""
+    _display_texts: tuple[tuple[str, str], ...] = field(default=(), compare=False)
 
     @property
     def counterexample(self) -> Counterexample | None:
@@ -59,11 +60,11 @@ class Verdict(Renderable):
         """Yield the lines that say why it is not proved."""
         steps: dict[str, list[str]] = {}
         for action, reason in () if self.story else self.actions.items():
-            steps.setdefault(get_display_text(reason), []).append(action or NO_ACTION)
+            steps.setdefault(self._reword(reason), []).append(action or NO_ACTION)
         for reason, names in steps.items():
             if reason != PROVED:
                 yield reason if len(steps) == 1 else f"{', '.join(names)}: {reason}"
-        yield from filter(None, [get_display_text(self.note)])
+        yield from filter(None, [self._reword(self.note)])
         texts = dict(zip(self.state, self._state_texts, strict=False))
         for name, number in self.state.items():
             yield f"  {name} = {texts.get(name, format(number, '_'))}"
@@ -88,10 +89,10 @@ class Verdict(Renderable):
         """Return plain values that can be written as JSON."""
         return {
             "verdict": self.verdict,
-            "actions": drop_display_texts(dict(self.actions)),
+            "actions": dict(self.actions),
             "story": self.story and str(self.story),
             "state": dict(self.state) or None,
-            "note": str(self.note) or None,
+            "note": self.note or None,
         }
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from grail.contract.audit import collecting, losses
+from grail.contract.audit.locked_funds import Lock
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import UNTRUSTED_KEY, ZOE, NamedId, get_owner_name
 from grail.contract.audit.other_apps import CallWithoutPayments
@@ -109,6 +110,17 @@ def format_loss(chain: AuditChain, loss: losses.Loss) -> tuple[str, ...]:
         return *lines, f"{last.step.sender} can repeat {last.step.action}, which pays each time"
     gain = _format_flow(chain, _DISPLAYED, last.result.state.net_flows[ZOE])
     return *lines, f"zoe, a new user, {gain} for nothing"
+
+
+def format_lock(chain: AuditChain, lock: Lock) -> tuple[str, ...]:
+    """Return the steps that lock funds, and then a line that sums them up."""
+    moves = [move for move in lock.moves if move.step.action or move.step.blocks]
+    lines = (format_step(chain, move.step, move.result) for move in moves)
+    action = moves[-1].step.action or "a wait"
+    funds = _DISPLAYED.format_amount(lock.units, chain.units[lock.token])
+    if lock.is_reserve:
+        return *lines, f"{action} burns all shares, but leaves {funds} behind"
+    return *lines, f"after {action}, the audit found no way to withdraw {funds}"
 
 
 def format_step(chain: AuditChain, step: StepInput, result: StepResult) -> str:

@@ -14,7 +14,13 @@ from typing import NamedTuple
 from grail.contract.audit.boundaries import find_rejection
 from grail.contract.audit.invariant import has_worth_method
 from grail.contract.audit.named_values import ZOE
-from grail.contract.audit.redemptions import count_shares, generate_redemptions, redeem_shares
+from grail.contract.audit.redemptions import (
+    count_shares,
+    generate_redemptions,
+    list_single_token_redemptions,
+    read_stated_reserves,
+    redeem_shares,
+)
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     AuditState,
@@ -23,6 +29,7 @@ from grail.contract.audit.steps import (
     StepResult,
     is_gain,
 )
+from grail.contract.language.settings import get_locked_shares
 
 
 @dataclass(frozen=True)
@@ -48,6 +55,11 @@ class FlaggedStep:
     def owners(self) -> Sequence[int]:
         """The owners that the main UTXO named before this step."""
         return self.chain.list_owners(self.node.state.pool)
+
+    @property
+    def states(self) -> list[AuditState]:
+        """The states before and after the step, at the height that the app saw in it."""
+        return [s.at(s.height - self.step.late) for s in (self.node.state, self.result.state)]
 
     @property
     def has_own_coin(self) -> bool:
@@ -168,6 +180,21 @@ def _is_reward_token(flagged: FlaggedStep) -> bool:
     )
 
 
+def _keeps_stated_reserves(flagged: FlaggedStep) -> bool:
+    """Measure shares by `Trades(reserves=)`, as the invariant measures them by the holdings."""
+    chain = flagged.chain
+    if has_worth_method(chain.app) or not flagged.is_entitled():
+        return False
+    states = flagged.states
+    before, after = (read_stated_reserves(chain, state) for state in states)
+    if before is None or after is None:
+        return False
+    locked = get_locked_shares(chain.app) or 0
+    old, new = (count_shares(chain, state) + locked for state in states)
+    gains = [has * old - had * new for had, has in zip(before, after, strict=True)]
+    return max(gains) > 0 or not any(gains)  # a swap lowers one reserve
+
+
 def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
     """Measure shares by what the app pays for them, which leaves out fees and escrowed funds.
 
@@ -176,7 +203,7 @@ def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
     chain = flagged.chain
     if has_worth_method(chain.app) or not flagged.is_entitled():
         return False
-    states = flagged.node.state, flagged.result.state
+    states = flagged.states
     supplies = [count_shares(chain, state) for state in states]
     for call in generate_redemptions(chain):
         before, after = (redeem_shares(chain, state, call, min(supplies)) for state in states)
@@ -184,14 +211,36 @@ def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
             keeps_value = all(map(int.__le__, before, after))
             return keeps_value and _spares_locked_shares(chain, states[1], total)
     # A payout of 0 fails a redemption, so a fee from a nearly empty reserve cannot be measured.
-    all_shares = max(supplies) + getattr(chain.app, "locked_shares", 0)
+    all_shares = max(supplies) + (get_locked_shares(chain.app) or 0)
     is_dust = any(0 < held * min(supplies) < 2 * all_shares for held in states[0].pool.holds)
     return is_dust and _may_mint_to_owner(flagged)
 
 
+def _keeps_single_token_value(flagged: FlaggedStep) -> bool:
+    """Measure shares that are redeemed in one token at a time, and therefore only in parts."""
+    chain = flagged.chain
+    calls = list_single_token_redemptions(chain)
+    if not calls or has_worth_method(chain.app) or not flagged.is_entitled():
+        return False
+    before, after = flagged.states
+    supply = count_shares(chain, after)
+    backed_shares: dict[int, int] = {}
+    for call in calls:
+        part = min(supply, count_shares(chain, before))
+        while part and not (new := redeem_shares(chain, after, call, part)):
+            part //= 4
+        if part:
+            if any(map(int.__gt__, redeem_shares(chain, before, call, part), new)):
+                return False
+            token = 1 + new.index(max(new))
+            backed_shares[token] = after.pool.holds[token] * part // max(new)
+    # At these prices, the holdings must pay for all shares. Each token may round one away.
+    return sum(backed_shares.values()) + len(calls) >= supply
+
+
 def _spares_locked_shares(chain: AuditChain, state: AuditState, payout: Sequence[int]) -> bool:
     """Return whether the payout for all users' shares leaves the part of `locked_shares`."""
-    locked = getattr(chain.app, "locked_shares", 0)
+    locked = get_locked_shares(chain.app) or 0
     supply = count_shares(chain, state)
     # ERC-4626 adds one virtual unit to the assets.
     return not locked or all(
@@ -231,5 +280,15 @@ EXEMPTIONS = (
         "shares_keep_their_worth",
         "fees and escrowed funds that do not lower what shares are redeemed for",
         _keeps_redemption_value,
+    ),
+    Exemption(
+        "shares_keep_their_worth",
+        "funds outside the reserves that Trades states",
+        _keeps_stated_reserves,
+    ),
+    Exemption(
+        "shares_keep_their_worth",
+        "the exact value of shares that are redeemed in one token: return it from a method worth()",
+        _keeps_single_token_value,
     ),
 )

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from grail.contract.audit import collecting, losses, thief
+from grail.contract.audit import collecting, locked_funds, losses, thief
 from grail.contract.audit.invariant import NO_LOCK, has_worth_method
 from grail.contract.audit.wording import Reworded, fill_template
+from grail.contract.declarations.invariants import has_invariant
 from grail.contract.held import Pooled, is_invariant
 
 _WORTH = Reworded(
@@ -32,10 +33,16 @@ _INTENTS = {
     thief.INVARIANT_NAME: "callers may gain by moving this price",
     collecting.INVARIANT_NAME: "newcomers may share a waiting payment",
     NO_LOCK: "no real amounts can be so large",
+    locked_funds.INVARIANT_NAME: "these funds should stay, or the audit missed their way out",
     losses.UNPAID: "a trade may be free",
     losses.PROFIT: "the app gives something away, as a faucet or a keeper's reward does",
     losses.REPEAT: "a user may take this payout any number of times",
 }
+
+
+def has_own_invariants(app: type[Pooled]) -> bool:
+    """Return whether a class has an invariant that does more than override a built-in one."""
+    return any(has_invariant(app, name) for name in dir(app) if name not in _INTENTS)
 
 
 def list_intent_hints(app: type[Pooled], name: str) -> tuple[str, ...]:

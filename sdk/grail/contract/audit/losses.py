@@ -64,6 +64,14 @@ class Loss(NamedTuple):
         paying = [move for move in self.moves if move.step.sender is ZOE and max(move.gets) > 0]
         return list(dict.fromkeys(move.step.action for move in (*paying, self.moves[-1])))
 
+    def suggest_fix(self) -> str:
+        """Name the usual causes if zoe pays nothing at all, else return ""."""
+        hers = [move for move in self.moves if move.step.sender is ZOE]
+        if not hers or any(min(move.gets[1:]) < 0 for move in hers):
+            return ""
+        actions = " or ".join(dict.fromkeys(move.step.action for move in hers))
+        return f"zoe pays nothing. Look for a missing tx.pay_in or tx.require in {actions}."
+
 
 class LossFinder:
     """Continues from the states of a finished search, on the app's chain or on a mutant's."""

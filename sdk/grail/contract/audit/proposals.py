@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
-from typing import NamedTuple
 
+from grail.contract.audit.books import Books, ObservedCall, format_field
 from grail.contract.audit.simulation import AuditChain
-from grail.contract.audit.steps import AuditState, SearchNode, StepInput
-from grail.contract.held import is_invariant, several_of
+from grail.contract.audit.steps import SearchNode, StepInput
 from grail.contract.values import Number, Token, Wide
 
 SAMPLE = 100
-"""The calls of each action that are looked at."""
+"""The calls of each action that are looked at. An equality is tested on all calls."""
 
 BACKED = '''\
 @grail.invariant
@@ -47,60 +46,53 @@ def a_round_trip_gains_nothing(self, step):
 '''
 
 
-class _ObservedCall(NamedTuple):
-    action: str
-    before: AuditState
-    after: AuditState
-    gets: Sequence[int]
-    pays_only_owners: bool
-
-    def growth(self, place: int) -> int:
-        return self.after.pool.holds[place] - self.before.pool.holds[place]
-
-
 def propose_invariants(
     chain: AuditChain, accepted: Mapping[str, Sequence[tuple[SearchNode, StepInput]]]
 ) -> list[str]:
     """Return the code of each invariant that fits the app. It need not hold."""
-    if any(is_invariant(getattr(chain.app, name, None)) for name in dir(chain.app)):
-        return []
-    calls = []
-    for action in (name for name in chain.plain.methods if name in accepted):
-        for node, step in accepted[action][:SAMPLE]:
-            result = chain.execute(step, node.state)
-            gets = result.gets.get(step.sender or 0, chain.zero_amounts)
-            payees = {user for user, amounts in result.gets.items() if max(amounts) > 0}
-            pays_only_owners = payees.issubset(chain.list_owners(node.state.pool))
-            calls.append(_ObservedCall(action, node.state, result.state, gets, pays_only_owners))
+    observed = {
+        action: [_observe_call(chain, node, step) for node, step in accepted[action]]
+        for action in (*chain.plain.methods, "")
+        if accepted.get(action)
+    }
+    calls = [call for action in observed if action for call in observed[action][:SAMPLE]]
     tokens = _format_token_names(chain)
+    deployed = [node.list_states()[0] for name in observed for node, _ in accepted[name][:SAMPLE]]
+    books = Books(chain, tokens, list(dict.fromkeys(deployed)), observed)
+    backings = {place: equality for place in tokens if (equality := books.find_backing(place))}
+    # Where no equality holds, an inequality may.
+    unbalanced = {
+        p: token for p, token in tokens.items() if p not in backings or backings[p].breaking
+    }
     gains = [call for call in calls if max(call.gets) > 0]
     only_trades = bool(gains) and all(
         _is_often_true([min(call.gets) < 0 for call in gains if call.action == name])
         for name in {call.action for call in gains}
     )
     return [
-        *_propose_backing(chain, tokens, calls),
+        *(books.propose_backing(place, equality) for place, equality in backings.items()),
+        *books.propose_totals(),
+        *books.propose_share_price(),
+        *_propose_backing(chain, unbalanced, calls),
         *_propose_constant_product(tokens, calls),
         *[ROUND_TRIP] * only_trades,
     ]
 
 
+def _observe_call(chain: AuditChain, node: SearchNode, step: StepInput) -> ObservedCall:
+    result = chain.execute(step, node.state)
+    payees = {user for user, amounts in result.gets.items() if max(amounts) > 0}
+    return ObservedCall(step, node.state, result, payees <= {*chain.list_owners(node.state.pool)})
+
+
 def _format_token_names(chain: AuditChain) -> dict[int, str]:
     """Return how an invariant names each of the pool's tokens, by its place in `Coin.holds`."""
-    lists = several_of(chain.app).items()
-    items = {
-        item: f"{name}[{index}]"
-        for name, list_field in lists
-        for index, item in enumerate(list_field.names)
-    }
     fields = [name for name, type_ in chain.types[0].items() if type_ is Token]
-    return {index: f"self.{items.get(n, n)}" for index, n in enumerate(fields, 1)} | {
-        -1: "grail.SATS"
-    }
+    return {index: format_field(chain, n) for index, n in enumerate(fields, 1)} | {-1: "grail.SATS"}
 
 
 def _propose_backing(
-    chain: AuditChain, tokens: Mapping[int, str], calls: Sequence[_ObservedCall]
+    chain: AuditChain, tokens: Mapping[int, str], calls: Sequence[ObservedCall]
 ) -> Iterator[str]:
     """A map fits if its sum has often grown by just what a call has paid in."""
     for index, app_map in enumerate(chain.plain.maps):
@@ -123,7 +115,7 @@ def _propose_backing(
 
 
 def _find_sweeps(
-    calls: Sequence[_ObservedCall], sums: Sequence[Sequence[int]], place: int
+    calls: Sequence[ObservedCall], sums: Sequence[Sequence[int]], place: int
 ) -> list[str]:
     """Return the actions that pay only owners, if one of them takes funds that a map still lists.
 
@@ -145,7 +137,7 @@ def _format_list(actions: list[str]) -> str:
 
 
 def _propose_constant_product(
-    tokens: Mapping[int, str], calls: Sequence[_ObservedCall]
+    tokens: Mapping[int, str], calls: Sequence[ObservedCall]
 ) -> Iterator[str]:
     """Two tokens fit if even the trades that double a reserve often keep their product."""
     for x, y in combinations(tokens, 2):

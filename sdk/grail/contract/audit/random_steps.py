@@ -13,10 +13,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import count
 from random import Random
-from types import FunctionType
 from typing import Any, cast
 
 from grail.contract import source
+from grail.contract.audit.constants import find_constants, read_outer_variable
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.leaves import NUMBER_TYPES, build_stored, clamp_to_type, get_leaf_name
 from grail.contract.audit.messages import MessageArgument
@@ -71,7 +71,6 @@ from grail.contract.maps.hashes import Hash, Note
 from grail.contract.maps.journal import Numbers
 from grail.contract.plain.coins import Coin
 from grail.contract.price import Price
-from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.secret import Secret
 from grail.contract.signed.keys import PublicKey
 from grail.contract.signed.parameter import MessageType
@@ -147,7 +146,7 @@ class StepGenerator:
         }
         self.successes: Counter[str] = Counter()
         """How often the app has allowed each action."""
-        self.constants = sorted(set(_find_constants(chain.app)))
+        self.constants = sorted(set(find_constants(chain.app)))
         self.deadline_names, self.duration_names = _find_time_names(chain.app)
         self.indexes = _find_index_names(chain)
         app_texts = list(map(NamedText, sorted(set(_find_strings(chain.app)))))
@@ -283,7 +282,7 @@ class StepGenerator:
         view = build_map_view(app_map, content, self.chain.decode_value)
         return InitialEntries(content, repr(view if isinstance(view, dict) else sorted(view)))
 
-    def _index_map_numbers(self, state: AuditState | None) -> Mapping[type, list[int]]:
+    def index_map_numbers(self, state: AuditState | None) -> Mapping[type, list[int]]:
         """Return the parts of all keys and values in the app's maps, by their types."""
         if state is None or not state.maps:
             return {}
@@ -387,7 +386,7 @@ class StepGenerator:
         numbers = [
             n for coin in (state.pool, *state.coins) for n in self.chain.flatten_fields(coin)
         ]
-        numbers += self._index_map_numbers(state).get(Number, ())
+        numbers += self.index_map_numbers(state).get(Number, ())
         ahead = [n - state.height for n in numbers if 0 < n - state.height <= WAITS[-1]]
         blocks = self.random.choice(ahead if ahead and self.random.random() < 0.5 else WAITS)
         if ahead:
@@ -474,7 +473,7 @@ class StepGenerator:
         if isinstance(type_, type) and issubclass(type_, AppId):
             return self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
         if type_ is Hash:  # often a hash that the app has stored
-            stored_hashes = self._index_map_numbers(state).get(Hash, ())
+            stored_hashes = self.index_map_numbers(state).get(Hash, ())
             n = self.random.choice((*HASHES, *stored_hashes, *stored_hashes))
             return next(
                 (candidate for candidate in HASHES if candidate == n),
@@ -530,7 +529,7 @@ class StepGenerator:
     ) -> MessageArgument:
         """Return a message that was used before, or a new one, which a stranger may have signed."""
         random = self.random
-        in_maps = self._index_map_numbers(state)
+        in_maps = self.index_map_numbers(state)
         earlier = (
             [message for message in state.messages if message.shape == message_type.shape]
             if state
@@ -567,7 +566,7 @@ class StepGenerator:
 
     def _choose_bytes32(self, state: AuditState | None, taken: Sequence[Coin]) -> NamedId:
         """Return 32 bytes: often a value that the app has stored, or a preimage of one."""
-        stored_values = list(self._index_map_numbers(state).get(Bytes32, ()))
+        stored_values = list(self.index_map_numbers(state).get(Bytes32, ()))
         for coin in () if state is None else (state.pool, *taken):
             types = self.chain.leaf_types[coin.kind].values()
             stored_values += [
@@ -639,7 +638,7 @@ class StepGenerator:
         """Return an amount: a round number, or a number near one that the app uses."""
         random = self.random
         chance = self.random.random()
-        in_maps = self._index_map_numbers(state)
+        in_maps = self.index_map_numbers(state)
         keys = in_maps.get(Number)
         if keys and random.random() < 0.25:  # only the very key finds its entry
             return random.choice(keys)
@@ -677,33 +676,6 @@ def _is_price(type_: object) -> bool:
     return isinstance(type_, type) and issubclass(type_, Price)
 
 
-def _read_outer_variable(function: FunctionType, name: str) -> Any:
-    """Return the value of a variable outside a function. A local variable has none."""
-    is_outside = name in (
-        *summarize_bytecode(function.__code__).globals,
-        *function.__code__.co_freevars,
-    )
-    return source.resolve_name(function, name) if is_outside else None
-
-
-def _find_constants(app: type[Pooled]) -> Iterator[int]:
-    """Yield the integers in the app's code, and the values of the constants that it uses."""
-    for function in collect_app_code(app).functions:
-        tree = source.parse_function(function)
-        for node in () if tree is None else ast.walk(tree):
-            match node:
-                case ast.Constant(value=value):
-                    pass
-                case ast.Name(id=name):
-                    value = _read_outer_variable(function, name)
-                case ast.Attribute(attr=name):
-                    value = getattr(app, name, None)
-                case _:
-                    continue
-            if type(value) is int and 0 <= value <= MAX_AMOUNT:
-                yield value
-
-
 def _find_strings(app: type[Pooled]) -> Iterator[str]:
     """Yield the texts that the app compares with, and those in the constants that it uses."""
     for function in collect_app_code(app).functions:
@@ -714,7 +686,7 @@ def _find_strings(app: type[Pooled]) -> Iterator[str]:
                 case ast.Compare() | ast.MatchValue() | ast.Tuple() | ast.List():
                     values += [n.value for n in ast.walk(node) if isinstance(n, ast.Constant)]
                 case ast.Name(id=name):
-                    values.append(_read_outer_variable(function, name))
+                    values.append(read_outer_variable(function, name))
                 case ast.Attribute(attr=name):
                     values.append(getattr(app, name, None))
         for value in values:

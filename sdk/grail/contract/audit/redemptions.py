@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from inspect import signature
+from operator import attrgetter
+from types import SimpleNamespace
+from typing import Any
 
 from grail.contract.audit.invariant import has_worth_method
 from grail.contract.audit.leaves import NUMBER_TYPES
@@ -18,8 +22,11 @@ from grail.contract.audit.steps import (
     Value,
     is_gain,
 )
+from grail.contract.audit.views import get_state_view
+from grail.contract.description_checks.sales import find_declared_trades
 from grail.contract.held import actions_of
-from grail.contract.values import Owner
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.values import Owner, Token
 
 
 def count_shares(chain: AuditChain, state: AuditState) -> int:
@@ -27,7 +34,9 @@ def count_shares(chain: AuditChain, state: AuditState) -> int:
     return state.pool.fields[chain.names[0].index("shares")]
 
 
-def generate_redemptions(chain: AuditChain) -> Iterator[tuple[StepInput, str]]:
+def generate_redemptions(
+    chain: AuditChain, token: int | None = None
+) -> Iterator[tuple[StepInput, str]]:
     """Yield each call that may redeem shares, with the parameter for their number."""
     for action in actions_of(chain.app):
         types = chain.types_of(action)
@@ -35,9 +44,23 @@ def generate_redemptions(chain: AuditChain) -> Iterator[tuple[StepInput, str]]:
         # The other parameters are usually minimum amounts and a receiver.
         arguments: dict[str, Value] = dict.fromkeys(numbers, 0)
         arguments |= {name: ZOE for name, type_ in types.items() if type_ is Owner}
+        arguments |= {name: token for name, type_ in types.items() if token and type_ is Token}
         if len(arguments) == len(types):
             for name in numbers:
                 yield StepInput(ZOE, action, arguments), name
+
+
+def list_single_token_redemptions(chain: AuditChain) -> list[tuple[StepInput, str]]:
+    """Return the calls that may redeem shares for each token, if all of them take a token."""
+
+    def can_burn(action: str) -> bool:
+        functions = chain.layout.code.find_called_functions(action)
+        return any("burn" in summarize_bytecode(each.__code__).names for each in functions)
+
+    if any(can_burn(step.action) for step, _ in generate_redemptions(chain)):
+        return []
+    calls = (call for token in chain.tokens for call in generate_redemptions(chain, token))
+    return [(step, parameter) for step, parameter in calls if can_burn(step.action)]
 
 
 def redeem_shares(
@@ -52,6 +75,31 @@ def redeem_shares(
         if shares and minted == -shares and is_gain(payout):
             return payout
     return ()
+
+
+def read_stated_reserves(chain: AuditChain, state: AuditState) -> list[int] | None:
+    """Return `Coin.holds` with the amounts of `Trades(reserves=)`, if the app holds these."""
+    trades = find_declared_trades(chain.app)
+    if trades is None or trades.reserves is None:
+        return None
+    view = get_state_view(chain, chain.get_visible_state(state))
+
+    def read_members(names: str | Iterable[str]) -> Iterator[Any]:
+        for name in [names] if isinstance(names, str) else names:
+            value = attrgetter(name)(view)
+            if callable(value):
+                takes_tx = "tx" in signature(getattr(chain.app, name)).parameters
+                value = value(SimpleNamespace(height=state.height)) if takes_tx else value()
+            yield from value if isinstance(value, list | tuple) else [value]
+
+    reserves = list(state.pool.holds)
+    try:
+        tokens = read_members(dict.fromkeys((trades.first, trades.second)))
+        for token, units in zip(tokens, read_members(trades.reserves), strict=True):
+            reserves[chain.get_token_index(token)] = int(units)
+    except Exception:  # noqa: BLE001 -- the author's method may raise anything
+        return None
+    return reserves if all(map(int.__le__, reserves, state.pool.holds)) else None
 
 
 def explain_share_loss(

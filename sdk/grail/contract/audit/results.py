@@ -5,13 +5,13 @@ Released names say "promise" for an invariant, and "story" for a counterexample.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import asdict, dataclass, field
 from textwrap import fill, indent
 from typing import Any
 
 from grail.contract.audit.rules import Rule
-from grail.contract.audit.wording import drop_display_texts, get_display_text
+from grail.contract.audit.wording import PlainTexts, ReportPart
 from grail.display import Cell, Html, Renderable, html_table, tag, text_table
 from grail.errors import escaped
 
@@ -25,12 +25,17 @@ INDENT = "    "
 
 RULES_HEADING = "Each rule was removed in turn, with these results:"
 
+_UNPAID = "trades_are_paid_for"
+
+_THEFT_CHECKS = (_UNPAID, "owners_keep_the_pool", "shares_keep_their_worth")
+"""The built-in invariants that a loss may break too."""
+
 Section = tuple[str, str]
 """A heading and its preformatted text."""
 
 
 @dataclass(frozen=True)
-class BrokenPromise:
+class BrokenPromise(ReportPart):
     """A broken invariant's name, description and counterexample. See `Audit`."""
 
     name: str
@@ -46,7 +51,7 @@ class BrokenPromise:
     actions: tuple[str, ...] = ()
     """The actions in which the invariant breaks, if the check names any."""
     cause: str = ""
-    """Where else to look for the bug, if the last call may be correct."""
+    """Where to look for the bug, if the calls suggest a place."""
 
     @property
     def counterexample(self) -> tuple[str, ...]:
@@ -55,7 +60,7 @@ class BrokenPromise:
 
 
 @dataclass(frozen=True)
-class Finding:
+class Finding(ReportPart):
     """A rule, what happens without it, and the steps that then break an invariant."""
 
     rule: Rule
@@ -75,7 +80,7 @@ class Finding:
 
 
 @dataclass(frozen=True)
-class RedundantRule:
+class RedundantRule(ReportPart):
     """The place and the text of a rule that had no effect in the audit, and why."""
 
     file: str
@@ -85,7 +90,7 @@ class RedundantRule:
 
 
 @dataclass(frozen=True, repr=False)
-class Audit(Renderable):
+class Audit(PlainTexts, Renderable):
     """Whether an app keeps its invariants, and whether they need each of its rules.
 
     As a condition, it is false if an invariant is broken, or if a strict audit found a possible
@@ -133,6 +138,11 @@ class Audit(Renderable):
     """Whether the test of each rule was skipped."""
     strict: bool = False
     """Whether a possible loss fails the audit."""
+    locks: tuple[BrokenPromise, ...] = ()
+    """Call sequences after which the audit found no way to withdraw funds. They never fail it."""
+    has_invariants: bool | None = None
+    """Whether the class has invariants, apart from overrides. Earlier releases did not store it."""
+    _display_texts: tuple[tuple[str, str], ...] = field(default=(), compare=False)
 
     def __bool__(self) -> bool:
         return not (self.broken or (self.strict and self.losses))
@@ -168,42 +178,92 @@ class Audit(Renderable):
 
     def _title(self) -> str:
         summary, *reasons = self._summarize()
+        if self.locks and (self.losses or self.broken):
+            summary += "; it also MAY LOCK FUNDS"
         warnings = (f"warning: {each}" for each in self.warnings)
         notes = (f"note: {each}" for each in self.skipped)
-        return "\n".join((f"{self.verdict}: {summary}", *reasons, *warnings, *notes))
+        return "\n".join((f"{self._qualify_verdict()}: {summary}", *reasons, *warnings, *notes))
+
+    def _qualify_verdict(self) -> str:
+        if self.verdict == "FAIL" and not self.broken:
+            return "FAIL (incomplete)" if self.locks else "FAIL (incomplete, no bug found)"
+        if self.verdict == "PASS" and self.has_invariants is False:
+            return "PASS (built-in checks only)"
+        return self.verdict
 
     def _summarize(self) -> Iterator[str]:
-        """Yield the reason for the verdict, and then what else keeps the audit from passing."""
+        """Yield the reason for the verdict, and then what the author should add."""
         if self.losses:
             yield f"in {self.app}, {self.losses[0].story[-1]}"
         if self.broken:
-            yield f"{self.app} breaks an invariant: {get_display_text(self.broken)}"
+            yield f"{self.app} breaks an invariant: {self._reword(self.broken)}"
             return
-        outcome = f"in {self.transactions:,} transactions, no invariant is broken"
+        lacks_books = self.passed and self.has_invariants is False
         if self.losses:
             if self.passed:
                 yield "This may be intended, so it fails only with strict=True or --strict"
-        elif self.passed:
-            yield f"{self.app} shows no loss; {outcome}"
-        else:
-            yield f"{self.app} is not fully tested; {outcome}"
-        for reason in self.unused:
-            yield get_display_text(reason)
+        elif self.locks:
+            yield f"{self.app} MAY LOCK FUNDS: {self.locks[0].story[-1]}"
+        elif not lacks_books:
+            yield f"in {self.transactions:,} transactions of {self.app}, no invariant is broken"
+        if lacks_books:
+            yield f"{self.app} has no invariants, so its accounting is not checked"
+            yield "Add an @invariant that what it holds equals what it owes"
+        yield from map(self._reword, self.unused)
+        if unreached := [name for name, accepted, _ in self.actions if not accepted]:
+            yield (
+                f"To reach {', '.join(unreached)}, add realistic arguments with deploy= or "
+                "--deploy, or search longer with effort=3 or --effort 3"
+            )
         if self.unnoticed:
             lines = ", ".join(dict.fromkeys(f"line {each.rule.line}" for each in self.unnoticed))
-            yield f"no invariant covers {lines}"
+            yield f"no invariant covers {lines}: add an @invariant that fails without the rule"
+
+    def _group_alarms(self) -> list[list[BrokenPromise]]:
+        """Group the built-in checks that flag a loss in the same action, to print it once."""
+        groups: list[list[BrokenPromise]] = []
+        others = []
+        broken = (self._first_broken, *self.all_broken[1:]) if self.broken else ()
+        for alarm in (*self.losses, *broken):
+            is_loss = alarm in self.losses
+            is_theft = is_loss or (alarm.hints and alarm.name in _THEFT_CHECKS)
+            related = [group for group in groups if {*group[0].actions} & {*alarm.actions}]
+            if is_theft and related:
+                related[0].append(alarm)
+            elif is_loss:
+                groups.append([alarm])
+            else:
+                others.append([alarm])
+        return [*groups, *others]
+
+    def _describe_alarms(self, alarms: Sequence[BrokenPromise]) -> str:
+        """Return one counterexample, and how to override the checks that flag it."""
+        main = next((each for each in alarms if each not in self.losses), alarms[0])
+        doubt = [f"not confirmed: {main.doubt}"] if main.doubt else []
+        # The class itself says that a trade has a price, so do not offer to silence every check.
+        overridden = [each for each in alarms if each.name == _UNPAID] or alarms
+        first, *others = sorted(overridden, key=lambda each: each is not main)
+        parts = (
+            "\n".join((*map(self._reword, main.story), *doubt)),
+            _wrap_lines(dict.fromkeys(each.cause for each in alarms if each.cause)),
+            _wrap_lines(map(self._reword, first.hints)),
+            first.declaration,
+            *(each.declaration for each in others),
+        )
+        return "\n\n".join(part.rstrip() for part in parts if part)
 
     def _describe_problems(self) -> Iterator[Section]:
-        for loss in self.losses:
-            yield f"Possible loss ({loss.name}):", _describe_alarm(loss)
-        if self.broken:
-            first = self._first_broken
-            yield f"Counterexample ({first.name or first.says}):", _describe_alarm(first)
-        for each in self.all_broken[1:]:
-            yield (
-                f"It also breaks {each.name}: {get_display_text(each.says)}",
-                _describe_alarm(each),
-            )
+        for alarms in self._group_alarms():
+            names = ", ".join(each.name or each.says for each in alarms)
+            if alarms[-1] in self.losses:
+                heading = f"Possible loss ({names}):"
+            elif self._first_broken in alarms:
+                heading = f"Counterexample ({names}):"
+            else:
+                heading = f"It also breaks {names}: {self._reword(alarms[-1].says)}"
+            yield heading, self._describe_alarms(alarms)
+        for lock in self.locks:
+            yield f"Possible lock ({lock.name}):", self._describe_alarms([lock])
         if self.unnoticed:
             yield (
                 (
@@ -218,6 +278,9 @@ class Audit(Renderable):
         return [each.theft for each in (self._first_broken, *self.all_broken[1:]) if each.theft]
 
     def _describe_scope(self) -> Iterator[Section]:
+        if self.proposals:
+            title = "These invariants are guesses from the calls. Paste those that should hold:"
+            yield title, "\n".join(self.proposals).rstrip()
         for heading, rules in (
             (
                 "Not reached, so not tested. Pass valid arguments with deploy= or --deploy:",
@@ -233,19 +296,13 @@ class Audit(Renderable):
         if self.left_out:
             calls = "\n".join(f"{name}.audit()" for name in self.left_out)
             yield "The actions of the apps that it deploys are left out. Audit them too:", calls
-        if self.proposals:
-            title = (
-                f"{self.app} has no invariants. "
-                "These are guesses from its calls, so paste only those that should hold:"
-            )
-            yield title, "\n".join(self.proposals).rstrip()
 
     def __str__(self) -> str:
         parts = (
             self._title(),
             *map(_format_section, self._describe_problems()),
             *self._list_programs(),
-            _format_findings([each for each in self.findings if each.noticed]),
+            _format_findings([each for each in self.findings if each.noticed], self._reword),
             *map(_format_section, self._describe_scope()),
             text_table(("action", "accepted", "rejected"), self.actions) if self.actions else "",
         )
@@ -256,7 +313,7 @@ class Audit(Renderable):
             [
                 str(each.rule.line),
                 each.rule.text,
-                *map(get_display_text, (each.without, each.breaks)),
+                *map(self._reword, (each.without, each.breaks)),
             ]
             for each in self.findings
             if each.noticed
@@ -282,6 +339,7 @@ class Audit(Renderable):
             "declaration": self._first_broken.declaration,
             "cause": self._first_broken.cause,
             "also_broken": list(map(_convert_alarm, self.all_broken[1:])),
+            "locks": list(map(_convert_alarm, self.locks)),
             "not_reached": [asdict(each) for each in self.not_reached],
             "checked": list(self.checked),
             "not_checked": list(self.not_checked),
@@ -291,7 +349,7 @@ class Audit(Renderable):
             "redundant": [asdict(each) for each in self.redundant],
             "skipped": list(self.skipped),
         }
-        data = {
+        return {
             "app": self.app,
             "passed": self.passed,
             "verdict": self.verdict,
@@ -317,14 +375,6 @@ class Audit(Renderable):
             ],
             **{name: items for name, items in more.items() if items},
         }
-        return dict(drop_display_texts(data))
-
-
-def _describe_alarm(alarm: BrokenPromise) -> str:
-    doubt = [f"not confirmed: {alarm.doubt}"] if alarm.doubt else []
-    steps = "\n".join((*map(get_display_text, alarm.story), *doubt))
-    parts = steps, _wrap_lines([alarm.cause]), _wrap_lines(alarm.hints), alarm.declaration
-    return "\n\n".join(part.rstrip() for part in parts if part)
 
 
 def _convert_alarm(alarm: BrokenPromise) -> dict[str, Any]:
@@ -341,7 +391,7 @@ def _wrap_lines(lines: Iterable[str]) -> str:
 
 def _wrap_text(text: str, first: str, later: str) -> str:
     return fill(
-        get_display_text(text),
+        text,
         WIDTH,
         initial_indent=first,
         subsequent_indent=later,
@@ -361,7 +411,7 @@ def _render_sections(sections: Iterable[Section]) -> Iterator[Html]:
         yield tag("pre", text)
 
 
-def _format_findings(findings: Sequence[Finding]) -> str:
+def _format_findings(findings: Sequence[Finding], reword: Callable[[str], str]) -> str:
     """Return the table of rules. An invariant stands below its rule: a column is too wide."""
     if not findings:
         return ""
@@ -369,9 +419,7 @@ def _format_findings(findings: Sequence[Finding]) -> str:
     lines = [RULES_HEADING, f"line  {'rule':{width}}  without it"]
     for each in findings:
         start = f"{each.rule.line:<4}  {each.rule.text:{width}}  "
-        lines.append(_wrap_text(each.without, start, " " * len(start)))
+        lines.append(_wrap_text(reword(each.without), start, " " * len(start)))
         if each.breaks:
-            lines.append(
-                _wrap_text(f"breaks: {get_display_text(each.breaks)}", 2 * INDENT, 3 * INDENT)
-            )
+            lines.append(_wrap_text(f"breaks: {reword(each.breaks)}", 2 * INDENT, 3 * INDENT))
     return "\n".join(lines)

@@ -56,6 +56,10 @@ class Rule:
     mutations: tuple[Mutation, ...] = field(default=(), repr=False)
     """The change to the source for each item of `without`."""
 
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out the code, which `pickle` rejects. Only a running audit needs it."""
+        return vars(self) | {"without": (), "mutations": ()}
+
     @property
     def place(self) -> str:
         """File and line, as in errors."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from grail.contract.audit import collecting, losses, thief
+from grail.contract.audit import collecting, locked_funds, losses, thief
 from grail.contract.audit.exemptions import EXEMPTIONS
 from grail.contract.audit.invariant import NO_LOCK
 from grail.contract.audit.new_user import CALLS
@@ -17,10 +17,10 @@ from grail.contract.signed.parameter import MessageType
 from grail.contract.values import Owner
 
 
-def describe_checks(chain: AuditChain) -> tuple[str, ...]:
+def describe_checks(search: Search) -> tuple[str, ...]:
     """Return the lines that name the invariants which were checked."""
-    own = _list_own_invariants(chain)
-    built_in = [name for name in _list_applicable_checks(chain) if name not in own]
+    own = _list_own_invariants(search.chain)
+    built_in = [name for name in _list_applicable_checks(search) if name not in own]
     return (
         f"your invariants: {', '.join(own) or 'none'}",
         f"built in: {', '.join(built_in) or 'none'}",
@@ -33,10 +33,17 @@ def describe_gaps(search: Search, *, has_tested_rules: bool) -> Iterator[str]:
     reason = "beyond what your invariants say" if own else "since the class has no invariants"
     yield f"prices, fees, permissions and whether users can get their money back, {reason}"
     yield f"gains that need several users, more than {CALLS} calls, or a deposit for several blocks"
-    yield "losses from which no new user gains, such as locked funds or a refund to the wrong user"
+    if locked_funds.can_search_for_locks(search):
+        yield "losses from which no new user gains, such as a refund to the wrong user"
+        yield "locks of small amounts, or of a token whose initial stock cannot leave"
+    else:
+        yield (
+            "losses from which no new user gains, "
+            "such as locked funds or a refund to the wrong user"
+        )
     if skipped := losses.list_skipped_actions(search.generator):
         yield f"gains from actions that take secrets, messages or orders: {', '.join(skipped)}"
-    if overridden := [name for name in _list_applicable_checks(search.chain) if name in own]:
+    if overridden := [name for name in _list_applicable_checks(search) if name in own]:
         yield f"built-in invariants that the class overrides: {', '.join(overridden)}"
     yield from (each.description for each in EXEMPTIONS if each in search.checker.used_exemptions)
     if repeated := _list_repeated_classes(search.chain):
@@ -63,8 +70,9 @@ def _list_own_invariants(chain: AuditChain) -> list[str]:
     return [name for name in dir(chain.app) if has_invariant(chain.app, name)]
 
 
-def _list_applicable_checks(chain: AuditChain) -> list[str]:
+def _list_applicable_checks(search: Search) -> list[str]:
     """Leave out the built-in checks that hold trivially, such as those of owners if it has none."""
+    chain = search.chain
     has_owner, *coins_have_owner = (Owner in types.values() for types in chain.leaf_types)
     uses = chain.layout.code.uses
     has_shares = uses("mint", "mint_share", "buy_shares")
@@ -84,5 +92,6 @@ def _list_applicable_checks(chain: AuditChain) -> list[str]:
         thief.INVARIANT_NAME: len(chain.tokens) > 1,
         collecting.INVARIANT_NAME: uses("collect"),
         NO_LOCK: True,
+        locked_funds.INVARIANT_NAME: locked_funds.can_search_for_locks(search),
     }
     return [name for name, is_applicable in applies.items() if is_applicable]

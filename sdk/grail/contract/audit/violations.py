@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -35,8 +35,10 @@ class Violation:
 class InvariantChecker:
     """Checks steps on the chain of an app, or on that of a mutant, which lacks a rule."""
 
-    def __init__(self, chain: AuditChain) -> None:
+    def __init__(self, chain: AuditChain, fixed_paths: Collection[str] = ()) -> None:
+        """Shrinking keeps the deploy arguments in `fixed_paths`."""
         self.chain = chain
+        self._fixed_paths = fixed_paths
         self.invariants = list_invariants(chain.app)
         self._exemptions = [e for e in EXEMPTIONS if not has_invariant(chain.app, e.invariant)]
         self.used_exemptions: set[Exemption] = set()
@@ -174,6 +176,8 @@ class InvariantChecker:
             count //= 2
         for index, step in enumerate(best.steps):
             for path in flatten_arguments(chain, step):
+                if index == 0 and path in self._fixed_paths:
+                    continue
                 if index < len(best.steps):  # a rounder number may break the invariant sooner
                     best = self._round_argument(chain, best, index, path)
         return best

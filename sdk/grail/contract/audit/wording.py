@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from copy import copy
 from typing import Any, Self
 
 
 class Reworded(str):
-    """A string as attributes and JSON have it. Only a display shows `displayed` in its place."""
+    """A released text with its `displayed` form, on its way to a report. Old pickles have it."""
 
     __slots__ = ("displayed",)
 
@@ -33,10 +34,41 @@ def fill_template(template: str, *parts: str) -> Reworded:
     return Reworded(template.format(*parts), displayed)
 
 
-def drop_display_texts(data: Any) -> Any:
-    """Return JSON data with plain strings, since serializers such as PyYAML reject a subclass."""
-    if isinstance(data, dict):
-        return {key: drop_display_texts(value) for key, value in data.items()}
-    if isinstance(data, list):
-        return list(map(drop_display_texts, data))
-    return str(data) if isinstance(data, Reworded) else data
+class ReportPart:
+    """Base of a record inside a report, whose texts `PlainTexts` converts too."""
+
+
+class PlainTexts:
+    """Base of a report dataclass whose fields have plain strings: PyYAML rejects a subclass."""
+
+    _display_texts: tuple[tuple[str, str], ...]
+
+    def __post_init__(self) -> None:
+        texts = dict(self._display_texts)
+        values = _extract_display_texts(vars(self), texts)
+        vars(self).update(values, _display_texts=tuple(texts.items()))
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        self.__post_init__()
+
+    def _reword(self, text: str) -> str:
+        """Return the words that people read for one of the report's texts."""
+        return next((shown for released, shown in self._display_texts if released == text), text)
+
+
+def _extract_display_texts(value: Any, texts: dict[str, str]) -> Any:
+    """Return a value with plain strings, and add their displayed forms to `texts`."""
+    if isinstance(value, Reworded):
+        if value != value.displayed:
+            texts[str(value)] = value.displayed
+        return str(value)
+    if type(value) is tuple:
+        return tuple(_extract_display_texts(item, texts) for item in value)
+    if type(value) is dict:
+        return {key: _extract_display_texts(item, texts) for key, item in value.items()}
+    if isinstance(value, ReportPart):
+        part = copy(value)
+        vars(part).update(_extract_display_texts(vars(value), texts))
+        return part
+    return value

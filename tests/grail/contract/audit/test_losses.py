@@ -3,6 +3,8 @@
 import json
 import re
 import textwrap
+import tomllib
+from pathlib import Path
 
 import pytest
 from proved_apps import module_of
@@ -193,7 +195,7 @@ SALE = """
 fee: U64
 weights: tuple[U64, U64]
 def start(self, tx):
-    tx.require(self.weights[0] >= 10**16)
+    tx.require(self.weights[0] >= int("1" + "0" * 16))
     assert self.fee <= 1_000
 @action
 def pay(self, tx, amount: U64):
@@ -225,7 +227,7 @@ def test_an_exchange_without_invariants_passes(monkeypatch):
     monkeypatch.setattr(search, "GAMES", 25)
     audit = run_audit(EXCHANGE, quick=False, strict=True)
     assert audit.passed, audit
-    assert str(audit).startswith("PASS")
+    assert str(audit).startswith("PASS (built-in checks only)")
     assert len(audit.findings) == 5
     assert max(map(len, str(audit).splitlines())) <= 120
 
@@ -235,6 +237,9 @@ def test_an_unpaid_trade_fails_and_shows_the_loss_first():
     assert (bool(audit), audit.promise, audit.verdict) == (False, UNPAID, "FAIL")
     for text in (str(audit), audit._repr_html_()):
         assert text.index(PROFIT) < text.index(UNPAID)
+        assert text.count("calls deploy") == 1
+        assert f"def {PROFIT}" not in text
+        assert "tx.pay_in" in text
 
 
 @pytest.mark.parametrize("strict", [False, True])
@@ -381,3 +386,121 @@ def test_an_invalid_deploy_argument_is_named(deploy):
     [name] = deploy
     with pytest.raises(InvalidInput, match=name):
         run_audit(EXCHANGE + ADMIN, deploy=deploy)
+
+
+@pytest.mark.parametrize("condition", ["not step.action", "False"])
+def test_a_counterexample_keeps_the_given_deploy_arguments(condition):
+    body = f"{TAP}@invariant\ndef fails(self, step):\n    return {condition}\n"
+    assert "stock=23,456" in run_audit(body, deploy={"stock": 23_456}).counterexample[0]
+
+
+@pytest.mark.parametrize("limit", ["777_777 * self.USD", "3**25", "(1 << 40) + 5"])
+def test_a_bug_at_a_computed_limit_is_found(limit):
+    body = DEPOSITS.replace("+= amount", f"+= amount + (1 if amount == {limit} else 0)")
+    books = run_audit(DEPOSITS).proposals[0]
+    assert run_audit(f"USD = 10**6{body}{books}", effort=6).broken
+
+
+PAR = """
+tokens: list[Token] = [...] * 2
+admin: Owner
+pooled: list[U64] = [0, 0]
+@action
+def add(self, tx, token: Token, amount: U64):
+    self.pooled[self.tokens.index(token)] += amount
+    tx.pay_in(token, amount)
+    tx.mint(amount)
+@action
+def remove(self, tx, token: Token, shares: U64):
+    self.pooled[self.tokens.index(token)] -= shares
+    tx.burn(shares)
+    tx.pay_out(token, shares)
+@action
+def swap(self, tx, sold: Token, bought: Token, amount: U64):
+    self.pooled[self.tokens.index(sold)] += amount
+    self.pooled[self.tokens.index(bought)] -= amount
+    tx.pay_in(sold, amount + 1_000)
+    tx.pay_out(bought, amount)
+@action
+def collect(self, tx, token: Token):
+    assert tx.sender == self.admin
+    tx.pay_out(token, self.holds(token) - self.pooled[self.tokens.index(token)])
+def amounts(self):
+    return self.pooled[0], self.pooled[1]
+def _amounts(self, tx):
+    return self.amounts()
+"""
+
+
+@pytest.mark.parametrize("reserves", [None, "pooled", "amounts", "_amounts"])
+def test_fees_beside_the_reserves_are_listed_as_not_checked(reserves):
+    body = f"{PAR}trades = Trades('tokens', 'swap', reserves={reserves!r})\n"
+    audit = run_audit(body)
+    assert audit.passed, audit
+    assert ("Trades" if reserves else "worth()") in " ".join(audit.not_checked)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [(" - self.pooled[self.tokens.index(token)]", ""), ("token, shares)", "token, 2 * shares)")],
+)
+def test_stated_reserves_hide_no_loss_of_the_shareholders(old, new):
+    body = f"{PAR}trades = Trades('tokens', 'swap', reserves='pooled')\n"
+    assert run_audit(body.replace(old, new)).promise == SHARES
+
+
+def test_a_fee_that_accrues_with_time_is_measured_at_the_height_of_the_call():
+    published = Path(__file__).parents[4] / "benchmarks/audit_apps/published"
+    source = tomllib.loads((published / "basket.toml").read_text())["source"]
+    audit = module_of(source).Basket.audit(progress=False, quick=True, effort=3)
+    assert audit.passed, audit
+
+
+def test_a_price_that_buy_moves_and_sell_restores_is_manipulated():
+    body = """
+gold: Token
+usd: Token
+x: U64 = 10**6
+y: U64 = 10**6
+def start(self, tx):
+    tx.pay_in(self.gold, self.x)
+    tx.pay_in(self.usd, 2 * self.y)
+@action
+def buy(self, tx, amount: U64):
+    out = self.x * amount // (self.y + amount)
+    self.x, self.y = self.x - out, self.y + amount
+    tx.pay_in(self.usd, amount)
+    tx.pay_out(self.gold, out)
+@action
+def sell(self, tx, amount: U64):
+    out = self.y * amount // (self.x + amount)
+    self.x, self.y = self.x + amount, self.y - out
+    tx.pay_in(self.gold, amount)
+    tx.pay_out(self.usd, out)
+@action
+def pawn(self, tx, pledge: U64, loan: U64):
+    assert 2 * loan * self.x <= pledge * self.y
+    assert loan <= self.holds(self.usd) - self.y
+    tx.pay_in(self.gold, pledge)
+    tx.pay_out(self.usd, loan)
+"""
+    assert run_audit(body).promise == "no_price_is_manipulated"
+
+
+def test_an_action_follows_a_call_with_which_it_shares_only_a_key(monkeypatch):
+    monkeypatch.setattr(search, "CLIMBS", 0)
+    monkeypatch.setattr(search, "REPEATS", 10)
+    body = """
+disputed: Set[Hash] = Set()
+@action
+def propose(self, tx, a: U64, b: U64, c: U64, price: I64):
+    pass
+@action
+def dispute(self, tx, a: U64, b: U64, c: U64):
+    assert min(a, b, c) > 2_000
+    self.disputed.add(grail.hash(a, b, c))
+@action
+def resolve(self, tx, a: U64, b: U64, c: U64, price: I64):
+    assert grail.hash(a, b, c) in self.disputed
+"""
+    assert not run_audit(body).unused

@@ -106,7 +106,7 @@ def test_each_broken_promise_is_reported_also_one_behind_a_timelock():
     assert (first.name, second.name) == ("at_most_two", "each_runs_once")
     assert (audit.broken, audit.story, audit.proposals) == (first.says, first.story, ())
     assert audit.as_dict()["also_broken"][0]["story"] == [*second.story]
-    assert second.story[-1].displayed in str(audit)
+    assert second.story[-1].partition(", with")[0] in str(audit)
     assert (audit.counterexample, second.counterexample) == (first.story, second.story)
 
 

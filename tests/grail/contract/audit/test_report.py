@@ -10,6 +10,7 @@ import grail
 from grail.contract.audit import mutants, report, search
 from grail.contract.audit.intent_hints import list_intent_hints
 from grail.contract.audit.invariant import BUILT_IN_INVARIANTS
+from grail.contract.audit.wording import Reworded
 from grail.contract.declarations.invariants import skip_if_overridden
 from grail.errors import InvalidInput
 
@@ -40,6 +41,8 @@ def test_an_invalid_effort_is_named(effort):
 def test_unneeded_rules_stand_below_the_verdict():
     audit = written("assert n > 5\nself.a = n", "self.b == 0").audit(progress=False)
     verdict, below, *_ = str(audit).splitlines()
+    assert verdict.startswith("FAIL (incomplete, no bug found)")
+    assert audit.verdict == "FAIL"
     assert verdict.endswith("no invariant is broken")
     assert f"line {audit.unnoticed[0].rule.line}" in below
 
@@ -59,13 +62,29 @@ def test_unneeded_rules_stand_below_the_verdict():
 def test_json_keeps_a_released_phrase_that_is_not_displayed(check, action, invariant, phrase):
     result = check(written(action, invariant), progress=False)
     assert phrase in json.dumps(result.as_dict())
-    assert b"Reworded" not in pickle.dumps(result.as_dict())
+    assert b"Reworded" not in pickle.dumps((result, result.as_dict()))
     assert phrase not in str(result) + result._repr_html_()
 
 
 def test_a_pickled_report_is_displayed_alike():
     audit = written("pass", "self.a == 1").audit(progress=False)
     assert str(pickle.loads(pickle.dumps(audit))) == str(audit)
+
+
+def test_a_report_that_was_pickled_with_two_wordings_gets_plain_strings():
+    old = report.Audit("App", 1, "", (), (), ())
+    vars(old)["broken"] = Reworded("released words", "displayed words")
+    for name in ("locks", "has_invariants", "_display_texts"):
+        del vars(old)[name]
+    audit = pickle.loads(pickle.dumps(old))
+    assert (type(audit.broken), audit.broken, audit.locks) == (str, "released words", ())
+    assert "displayed words" in str(audit)
+
+
+def test_an_action_that_was_never_reached_has_a_remedy():
+    audit = written("assert self.a", "True").audit(progress=False, quick=True)
+    assert str(audit).startswith("FAIL (incomplete, no bug found)")
+    assert "deploy=" in str(audit)
 
 
 def interrupt(*_):
@@ -96,7 +115,7 @@ def test_the_alarm_about_shares_names_worth(other):
     assert audit.promise == "shares_keep_their_worth"
     [hint, *_] = json.loads(json.dumps(audit.as_dict()))["hints"]
     assert "worth()" in hint
-    assert audit.all_broken[0].hints[0].displayed in " ".join(str(audit).split())
+    assert "worth()" in str(audit)
 
 
 def test_worth_ends_the_alarm():

@@ -1,0 +1,75 @@
+"""Finds the numbers in an app's code. Bugs hide behind limits, so the audit tries these often."""
+
+from __future__ import annotations
+
+import ast
+import operator
+from collections.abc import Callable, Iterator
+from types import FunctionType
+from typing import Any
+
+from grail.contract import source
+from grail.contract.held import Pooled, collect_app_code
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.values import MAX_AMOUNT
+
+_OPERATORS: dict[type, Callable[[int, int], int]] = {
+    ast.Add: operator.add,
+    ast.Sub: operator.sub,
+    ast.Mult: operator.mul,
+    ast.FloorDiv: operator.floordiv,
+    ast.Pow: operator.pow,
+    ast.LShift: operator.lshift,
+}
+
+MAX_EXPONENT = 256
+
+
+def find_constants(app: type[Pooled]) -> Iterator[int]:
+    """Yield the app's literals, its named constants, and limits such as `1_000 * USD`."""
+    for function in collect_app_code(app).functions:
+        tree = source.parse_function(function)
+        for node in () if tree is None else ast.walk(tree):
+            for expression in _list_candidates(node):
+                value = _evaluate(expression, app, function)
+                if type(value) is int and 0 <= value <= MAX_AMOUNT:
+                    yield value
+
+
+def _list_candidates(node: ast.AST) -> list[ast.AST]:
+    match node:
+        case ast.Compare():
+            return [node.left, *node.comparators]
+        case ast.Call(func=ast.Name(id="min" | "max")):
+            return [*node.args]
+        case ast.Assign():
+            return [node.value]
+        case ast.BinOp(op=ast.Pow() | ast.LShift()):
+            return []  # inside a formula, `10**18` is a scale and not a limit
+    return [node]
+
+
+def _evaluate(node: ast.AST, app: type[Pooled], function: FunctionType) -> object:
+    """Return the value of a constant expression, or None."""
+    match node:
+        case ast.Constant(value=value):
+            return value
+        case ast.Name(id=name):
+            return read_outer_variable(function, name)
+        case ast.Attribute(attr=name):
+            return getattr(app, name, None)
+        case ast.BinOp(op=op) if type(op) in _OPERATORS:
+            left, right = (_evaluate(side, app, function) for side in (node.left, node.right))
+            if type(left) is int and type(right) is int and right > 0:
+                is_huge = isinstance(op, ast.Pow | ast.LShift) and right > MAX_EXPONENT
+                return None if is_huge else _OPERATORS[type(op)](left, right)
+    return None
+
+
+def read_outer_variable(function: FunctionType, name: str) -> Any:
+    """Return the value of a variable outside a function. A local variable has none."""
+    is_outside = name in (
+        *summarize_bytecode(function.__code__).globals,
+        *function.__code__.co_freevars,
+    )
+    return source.resolve_name(function, name) if is_outside else None
