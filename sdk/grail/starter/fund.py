@@ -70,20 +70,20 @@ class Fund(grail.PooledApp):
         self.collected = True
 
     # Invariants must hold after every call. The operators do not check them: the audit tries to
-    # break them, and `grail app verify` proves them.
+    # break them, and `grail app verify` proves them. The first one matters most: keep one like it.
+
+    @invariant
+    def contributions_are_backed(self, step: Step) -> bool:
+        """What the app holds equals what it owes: all contributions, until they are collected."""
+        if self.collected:
+            return self.raised >= self.goal and self.holds(SATS) == 0
+        contributions = step.coins(self.Contribution)
+        return self.holds(SATS) == self.raised and all(coin.sats > 0 for coin in contributions)
 
     @invariant
     def raised_matches_contributions(self, step: Step) -> bool:
         """`raised` is the sum of the contributions that were not refunded."""
         return self.raised == sum(coin.sats for coin in step.coins(self.Contribution))
-
-    @invariant
-    def contributions_are_backed(self, step: Step) -> bool:
-        """The app holds all contributions, unless the goal was met and they were collected."""
-        if self.collected:
-            return self.raised >= self.goal and self.holds(SATS) == 0
-        contributions = step.coins(self.Contribution)
-        return self.holds(SATS) == self.raised and all(coin.sats > 0 for coin in contributions)
 
     @invariant
     def deadline_is_within_a_year(self, _: Step) -> bool:
