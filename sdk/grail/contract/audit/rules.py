@@ -20,6 +20,7 @@ from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import Pooled, actions_of, collect_app_code, maps_of, questions_of
+from grail.contract.reflection.source_text import differs_from_file, format_reload_hint
 from grail.contract.reflection.traced_code import CodeReplacements
 from grail.contract.watching import endless_loops
 from grail.errors import InvalidInput
@@ -150,9 +151,9 @@ def _parse_function(function: FunctionType) -> ast.FunctionDef:
     """
     tree = deepcopy(source.parse_function(function))
     if not isinstance(tree, ast.FunctionDef):
-        raise InvalidInput(
-            f"the source of {function.__qualname__} is not available", hint="save the app in a file"
-        )
+        is_edited = differs_from_file(function)
+        hint = format_reload_hint(function.__module__) if is_edited else "save the app in a file"
+        raise InvalidInput(f"the source of {function.__qualname__} is not available", hint=hint)
     tree.decorator_list = []
     tree.returns = None
     for node in ast.walk(tree.args):

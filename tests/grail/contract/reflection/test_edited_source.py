@@ -142,6 +142,7 @@ def test_an_edit_of_code_that_the_app_does_not_use_is_silent(load, tmp_path, rec
     "tool",
     [
         describe,
+        lambda app: app.audit(),
         lambda app: grail.simulate().wallet("alice").deploy(app),
     ],
 )
