@@ -81,7 +81,7 @@ class Saver(PooledApp):
     def save(self, tx: Call, locker: Lockers.Locker) -> U64:
         assert_type(tx.call(self.lockers.lock(self.lockers.locked, blocks=3)), int)
         tx.call(self.lockers.give(locker, to=locker.owner))
-        tx.call(self.lockers.lock("much"))  # type: ignore[call-overload]
+        tx.call(self.lockers.lock("much"))  # type: ignore[arg-type]
         tx.call(self.pool.swap(self.pool.fee, a_to_b=True))
         tx.call(self.pool.swap(5))  # type: ignore[call-overload]
         tx.call(self.lockers.lokc(1))  # type: ignore[attr-defined]
@@ -98,6 +98,8 @@ def right(net: grail.Connection, alice: grail.Wallet, oracle: grail.Oracle) -> N
     assert_type(app.state.holds["GOLD"], int)
     assert_type(app.left(app.positions[0]), int)
     assert_type(alice.use(app.lock(1_000, blocks=10), slippage=100).fee, int)
+    alice.use(app.lock("1.5 GOLD", blocks=10))
+    alice.use(app.action("lock")(amount="1.5 GOLD"))
     alice.use(app.lock, 1_000, blocks=10)
     alice.use(app.lock, 1_000, once="key")
     alice.use(app.give(app.positions[0], to=alice))
@@ -128,7 +130,7 @@ def wrong(alice: grail.Wallet, app: Lockers) -> None:
     alice.deploy(Stall(goods="GOLD", orakle=1), stock=5)  # type: ignore[call-arg]
     alice.deploy(Lockers, tokne="GOLD")  # type: ignore[type-var]
     alice.use(app.lokc(1))  # type: ignore[attr-defined]
-    alice.use(app.lock("much"))  # type: ignore[call-overload]
+    alice.use(app.lock(1.5))  # type: ignore[call-overload]
     alice.use(app.lock())  # type: ignore[call-overload]
     alice.use(app.lock(1, block=2))  # type: ignore[call-overload]
     alice.use(app.lock, "much")  # type: ignore[call-overload]
@@ -171,7 +173,7 @@ class Vault(PooledApp):
     def save(self, tx: Call, to: Strategy) -> None:
         got = tx.call(self.strategy.deposit(5), pay={self.usd: 5}, get={self.strategy.token: 1})
         assert_type(got, int)
-        tx.call(to.deposit("much"))  # type: ignore[call-overload]
+        tx.call(to.deposit("much"))  # type: ignore[arg-type]
         tx.call(to.redeem(5))  # type: ignore[attr-defined]
         self.strategy = to
 

@@ -25,7 +25,7 @@ _WALLET_HINTS = {
 }
 
 
-def resolve_alias(name: str, value: T | None, alias: str, alias_value: T | None) -> T | None:
+def resolve_alias(name: str, value: T, alias: str, alias_value: T) -> T:
     """Return the value that was passed under either name. Raises `WrongArguments` for both."""
     if value is None:
         return alias_value

@@ -74,7 +74,7 @@ def split_deploy_keywords(
 class DeployArguments:
     """What a deployer gives an app: the raw `values`, and what they were read as."""
 
-    app: type[PooledApp]
+    app: type
     description: Description
     reader: ArgumentReader
     values: Mapping[str, object]
@@ -84,7 +84,7 @@ class DeployArguments:
     @classmethod
     def from_values(
         cls,
-        app: type[PooledApp],
+        app: type,
         reader: ArgumentReader,
         values: Mapping[str, object],
         options: Mapping[str, Any],

@@ -35,6 +35,9 @@ if TYPE_CHECKING:
     from grail.protocol.charms.app import App, Contract
 
     P = ParamSpec("P")
+    Q = ParamSpec("Q")
+    X = TypeVar("X")
+    Y = TypeVar("Y")
     R = TypeVar("R")
     R_co = TypeVar("R_co", covariant=True)
 
@@ -72,7 +75,32 @@ if TYPE_CHECKING:
         @overload
         def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> TypedActionCall[R_co]: ...
         @overload
-        def __call__(self, tx: Call, /, *args: P.args, **kwargs: P.kwargs) -> R_co: ...
+        def __call__(self, tx: Call, /, *args: P.args, **kwargs: P.kwargs) -> R_co: ...  # type: ignore[overload-overlap]
+        # Types cannot map each `int` of `P` to `int | str`, so these allow an amount such as
+        # "1.5 USD" among the first three arguments. `tx.call` rejects their result.
+        @overload
+        def __call__(
+            self: Action[Concatenate[int, Q], Any], first: str, /, *args: Q.args, **kwargs: Q.kwargs
+        ) -> ActionCall: ...
+        @overload
+        def __call__(
+            self: Action[Concatenate[X, int, Q], Any],
+            first: X | str,
+            second: str,
+            /,
+            *args: Q.args,
+            **kwargs: Q.kwargs,
+        ) -> ActionCall: ...
+        @overload
+        def __call__(
+            self: Action[Concatenate[X, Y, int, Q], Any],
+            first: X | str,
+            second: Y | str,
+            third: str,
+            /,
+            *args: Q.args,
+            **kwargs: Q.kwargs,
+        ) -> ActionCall: ...
         def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
             """The action with its arguments, for `wallet.use`."""
 

@@ -291,7 +291,13 @@ def test_an_oracle_signs_the_price_of_a_whole_token(net):
     app, oracle, eth = net.app("POOL"), grail.Oracle(), net.token("ETH")
     assert oracle.sign(app, "2000.5 USD", of=eth) == oracle.sign(app, 200_050_000, of=eth)
     assert oracle.sign(app, "65000 USD per BTC").value == 65_000 * 10**6
-    for text, of in ("2000 USD", None), ("2 USD per BTC", eth), ("2.000001 USD per ETH", None):
+    for text, of in (
+        ("2 USD/ETH", None),
+        ("2 USD", "ETH"),
+        ("2000 USD", None),
+        ("2 USD per BTC", eth),
+        ("2.000001 USD per ETH", None),
+    ):
         with pytest.raises(InvalidInput):
             oracle.sign(app, text, of=of)
 
