@@ -366,9 +366,13 @@ class Number(Immutable):
     __rtruediv__ = __truediv__
 
     def __index__(self) -> NoReturn:  # noqa: PLE0305 -- always raises
+        constant_hint = ""
+        if self._to_python() is not self:
+            constant_hint = "convert a constant outside the class, as in K = int(isqrt(n))"
         raise_needs_value(
             "range(), an index or int() needs a number that is known when the app is compiled",
-            powers.suggest_isqrt()
+            constant_hint
+            or powers.suggest_isqrt()
             or "loop over a fixed number of steps, and use where() in each. To change a list at "
             "such a position, write items.pop(n) or items.insert(n, item)",
         )

@@ -84,6 +84,8 @@ def alice(monkeypatch):
 
 
 SECOND_READS = [
+    f"self._f(tx)\nself.y = self._f(tx)---def _f(self, tx):\n self.x = i = self.x + {READ}\n return i",
+    f"self._f(tx)\nself.y += self._f(tx)---def _f(self, tx):\n b = {READ} #!\n self.x += b\n return b",
     f"if {READ} > 0:\n self.x += {READ} #!",
     f"self.y += {READ} #!---def before(self, tx): super()._accrue(tx)",
     "if self._elapsed(tx) > 0:\n self.x += self._elapsed(tx) #!",
@@ -116,6 +118,8 @@ SKIPPED_READS = [
     f"if self.x: self.y = 1\nif n: self.x += {READ}",
 ]
 COUNTS_PER_USER = [
+    f"i = self.x + {READ}\nself.x = U64(min(i, 99)) - n\nreturn self.book[tx.sender] * i---{MAP}",
+    f"gain = self.x * {READ}\nself.x += gain\nself.book[tx.sender] += gain #!---{MAP}",
     f"rate = 3 * {READ}\nself.book[tx.sender] += rate #!---{MAP}",
     f"owed = self.book.get(tx.sender, 0)\nreturn mul_div(owed, {READ}, 9) #!---{MAP}",
     f"pass---{LOAN}return loan.debt * {READ} #!",
@@ -141,6 +145,10 @@ WRONG_ROUNDINGS = [
     "tx.pay_in(SATS, self.cost(n))---def cost(self, n: U64): return n // 7 #!",
 ]
 OTHER_ROUNDINGS = [
+    "assert n % 7 == 0\nq = n // 7\ntx.pay_in(SATS, q)\nself.x += q * 7",
+    "assert n % 7 != 0\nq = n // 7 #!\ntx.pay_in(SATS, q)\nself.x += q * 7",
+    "q, rest = divmod(n, 7)\nif rest: raise ValueError\ntx.pay_in(SATS, q)",
+    "q = self.price * n * (n + 1) // 2\nassert q < 99\ntx.pay_in(SATS, q)",
     "q, self.x = divmod(n, 7)\ntx.pay_in(SATS, q) #!",
     "q, self.x = divmod(n, 7)\ntx.pay_in(SATS, U64(q))",
     "q = n // 7\ntx.pay_in(SATS, q)\nassert q < 9\nself.x += q + n % 7",
@@ -159,6 +167,10 @@ OTHERS = [
     "assert ~(n in (1, 2)) #!",
     "is_listed = n not in (1, 2)\nassert ~is_listed #!",
     "if self.Eq: tx.pay_in(SATS, self.Add // 3)---Eq: bool = False\nAdd: U64 = 0",
+    "assert ~any(n == k for k in (1, 2)) #!",
+    "assert ~((n, self.x) == (1, 2)) #!",
+    "assert ~((n in (1, 2)) | (n in (4, 5))) #!",
+    "assert ~((n in (1, 2)) | (n > 4))",
     "assert ~(n > 2)\nself.x &= ~n",
 ]
 

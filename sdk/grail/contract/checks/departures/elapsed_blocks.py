@@ -27,19 +27,32 @@ def _list_reads(path: SourcePath) -> list[Operation]:
     return [op for op in attributes if op.name == "blocks_since_last"]
 
 
-def _is_running_total(value: Operation) -> bool:
-    """Return whether a value replaces a field from which it is computed, as an index does."""
-    fields = {use.operands[0].key for use in value.uses if use.opcode is Opcode.STORE}
-    return bool(fields) and any(op.key in fields for op in collect_inputs(value))
+def _list_running_totals(value: Operation) -> list[Operation]:
+    """Return the stores in which a value replaces a field that it is computed from: an index."""
+    inputs = {op.key for op in collect_inputs(value)}
+    return [
+        store
+        for store in collect_reachable(value, lambda op: op.uses)
+        if store.opcode is Opcode.STORE
+        and store.operands[0].key in inputs
+        and _is_only_source(value, store)
+    ]
+
+
+def _is_only_source(value: Operation, store: Operation) -> bool:
+    """Return False for an increment, to which the store adds the field's old value."""
+    field, new_value = store.operands
+    others = collect_reachable(new_value, lambda op: [] if op is value else op.inputs)
+    return all(op.key != field.key for op in others)
 
 
 def _collect_derived(read: Operation) -> set[Operation]:
     """Return what is computed from a count. A running total is right however often it grows."""
 
     def list_uses(value: Operation) -> list[Operation]:
-        if _is_running_total(value):
-            return [use for use in value.uses if use.opcode is Opcode.STORE][:1]
-        return [] if value.opcode is Opcode.COMPARISON else value.uses
+        if value.opcode in (Opcode.COMPARISON, Opcode.STORE):
+            return []
+        return _list_running_totals(value) or value.uses
 
     return collect_reachable(read, list_uses)
 
@@ -80,6 +93,11 @@ def _is_repeated_accrual(first: Operation, second: Operation) -> bool:
     second_invocation, second_node = _find_reader(second)
     if first_node is not second_node or first_invocation is second_invocation:
         return False
+    result = second_invocation.result
+    if result and result in _collect_derived(second) and not _list_running_totals(result):
+        helper_call = second_invocation.call_nodes
+        if any(use.invocation.call_nodes[: len(helper_call)] != helper_call for use in result.uses):
+            return False  # the caller uses the count too
     targets = _collect_targets(first)
     return all(targets.get(node, keys) == keys for node, keys in _collect_targets(second).items())
 

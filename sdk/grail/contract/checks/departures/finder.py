@@ -136,10 +136,24 @@ def _find_overbooked_deposits(path: SourcePath) -> Iterator[Doubt]:
                 )
 
 
+def _is_python_bool(test: Operation) -> bool:
+    if test.operator in {"Eq", "NotEq"}:
+        return any(
+            side.opcode is Opcode.COLLECTION or isinstance(side.constant, tuple | list)
+            for side in test.operands
+        )
+    if test.operator in {"BitAnd", "BitOr", "BitXor"}:
+        return all(map(_is_python_bool, test.operands))
+    return (
+        test.operator in {"In", "NotIn", "Is", "IsNot", "Not"}
+        or (test.is_call("any", "all", "bool", "isinstance") and test.receiver is None)
+        or type(test.constant) is bool
+    )
+
+
 def _find_inverted_bools(path: SourcePath) -> Iterator[Doubt]:
     for op in (op for op in path.operations if op.operator == "Invert"):
-        [test] = op.operands
-        if test.operator in {"In", "NotIn", "Is", "IsNot", "Not"} or type(test.constant) is bool:
+        if _is_python_bool(op.operands[0]):
             assert isinstance(op.node, ast.UnaryOp)
             yield Doubt(
                 op.line,

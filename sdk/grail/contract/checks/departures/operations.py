@@ -111,6 +111,8 @@ class SourcePath:
     operations: list[Operation] = field(default_factory=list)
     sides: dict[BranchSite, bool] = field(default_factory=dict)
     branches: dict[BranchSite, Operation] = field(default_factory=dict)
+    zeros: list[Operation] = field(default_factory=list)
+    """The values that a rule or a branch has shown to be 0."""
 
 
 def collect_reachable(

@@ -6,6 +6,7 @@ import ast
 import math
 from collections import Counter
 from collections.abc import Collection, Iterator
+from itertools import permutations
 from types import FunctionType
 
 from grail.contract import source
@@ -33,6 +34,8 @@ def find_rounding_mistakes(
         quotient = payment.get_argument(1, "amount")
         if not quotient or not _is_quotient(quotient) or not _is_unsigned(quotient, signed_names):
             continue
+        if _is_exact(quotient, path):
+            continue
         if quotient.uses[0] is payment:
             problem = _explain_rounding_up(quotient, path, views)
         else:
@@ -48,6 +51,19 @@ def _is_quotient(value: Operation) -> bool:
             flag.constant is not False for flag in value.keywords.values()
         )
     return value.operator == "FloorDiv" and value.operands[1].constant != 1
+
+
+def _is_exact(quotient: Operation, path: SourcePath) -> bool:
+    """Recognize `n * (n + 1) // 2`, and a division whose remainder is 0 on this path."""
+    dividend = quotient.operands[0]
+    if quotient.operands[-1].constant == 2:
+        factors = collect_reachable(dividend, lambda op: op.inputs if op.operator == "Mult" else [])
+        if any(
+            _sum_terms(*pair) == Counter({_CONSTANT_TERM: 1}) for pair in permutations(factors, 2)
+        ):
+            return True
+    keys = [operand.key for operand in quotient.operands]
+    return any(op.operator == "Mod" and [a.key for a in op.operands] == keys for op in path.zeros)
 
 
 def _is_from_divmod(quotient: Operation) -> bool:

@@ -310,6 +310,10 @@ class _PathWalker:
             self._known_tests[fact] = side != is_negated
         if tests_constant and self._known_tests[fact]:
             self._known_constants[keys[0]] = keys[1]
+            if type(constant := test.operands[1].constant) is int and constant == 0:
+                self.path.zeros.append(test.operands[0])
+        elif not self._known_tests[fact] and test.opcode is Opcode.ARITHMETIC:
+            self.path.zeros.append(test)
         return self._known_tests[fact] != is_negated
 
     # ---- expressions
