@@ -128,11 +128,16 @@ _save_times = itertools.count(int(time.time()), 2)
 
 
 def save(folder: Path, edits: Iterable[str] = ()) -> None:
-    """Write the app with these edits. An unchanged file keeps its time."""
+    """Write the app with these edits."""
     texts = {"tap_library": LIBRARY, "tap": APP}
     for module, old, new in (EDITS[name] for name in edits):
         assert old in texts[module]
         texts[module] = texts[module].replace(old, new)
+    save_modules(folder, texts)
+
+
+def save_modules(folder: Path, texts: dict[str, str]) -> None:
+    """Write modules by their names. An unchanged file keeps its time."""
     for module, text in texts.items():
         file = folder / f"{module}.py"
         if not file.exists() or file.read_text("utf-8") != text:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import is_dataclass
 from enum import Enum
@@ -66,11 +66,22 @@ def _iter_differences(code: AppCode) -> Iterator[Difference]:
         if run.code and run.text and not is_module_source(run.code, run.text):
             yield f"Python has loaded an old {file} from __pycache__; save the file again", run.name
         yield from _compare_modules(run, code)
+        yield from _find_deleted_globals(run, code)
     for function in filter(source_text.differs_from_file, code.functions):
         name = function.__code__.co_name
         file = PurePath(function.__code__.co_filename).name
         problem = f"Python runs another {name} than {file} has, from memory or from __pycache__"
         yield problem, function.__globals__.get("__name__", "")
+
+
+def _find_deleted_globals(run: ModuleRun, code: AppCode) -> Iterator[Difference]:
+    for module in (sys.modules[name] for name in run.inputs):
+        deleted = module_runs.find_module_run(module).deleted_names & vars(module).keys()
+        for function in code.functions if deleted else ():
+            names = deleted.intersection(summarize_bytecode(function.__code__).globals)
+            if names and function.__globals__ is vars(module):
+                problem = f"{function.__name__} uses {min(names)}, which its file no longer defines"
+                yield f"{problem}; correct that first", module.__name__
 
 
 def _compare_modules(run: ModuleRun, code: AppCode) -> Iterator[Difference]:
@@ -95,33 +106,34 @@ def _compare_modules(run: ModuleRun, code: AppCode) -> Iterator[Difference]:
         is_used = any(used.intersection(edit.path[:1] or edit.names) for edit in edits)
         if loaded[name] != saved[name] and (is_used or name == run.name):
             yield f"{PurePath(runs[name].file).name} was edited after it was imported", name
+    used_statements = [each for each in known if each.names & used]
     for reader in readers:
-        edits = []
+        edited_names = {}
         for name, old_text in reader.inputs.items():
-            for edit in statements.list_edited(old_text, loaded.get(name, old_text)):
-                edits.append(edit)
+            new_text = loaded.get(name, old_text)
+            for edit in statements.list_edited(old_text, new_text):
                 if edit.names & used and not _is_applied(edit, modules[name]):
                     place = location.place(runs[name].file, edit.node.lineno)
                     yield f"the edit at {place} was not reloaded", name
-        own = statements.list_statements(texts.get(reader.name, "")) if edits else []
-        yield from _find_old_values(reader, [s for s in own if s.names & used], edits, known)
+            if replaced := statements.list_edited(new_text, old_text):
+                edited_names[name] = {each for old in replaced for each in old.names}
+        for statement in (
+            statements.list_statements(texts.get(reader.name, "")) if edited_names else ()
+        ):
+            if statement.names & used and (
+                name := _find_edited_input(statement, edited_names, used_statements)
+            ):
+                place = location.place(reader.file, statement.node.lineno)
+                yield f"a reload has changed {name}, but {place} has used the old one", reader.name
 
 
-def _find_old_values(
-    reader: ModuleRun,
-    own: Sequence[Statement],
-    edits: Sequence[Statement],
-    known: Sequence[Statement],
-) -> Iterator[Difference]:
-    """Find the reader's `own` statements that have read a name before it was edited."""
-    # A name that the reader's module has only just got had no old value.
-    old = (each for text in reader.inputs.values() for each in statements.list_statements(text))
-    edited_names = {name for edit in edits for name in edit.names}
-    edited_names &= {name for each in old for name in each.names}
-    for statement in own:
-        for name in sorted(statements.find_inputs(statement, known) & edited_names):
-            place = location.place(reader.file, statement.node.lineno)
-            yield f"a reload has changed {name}, but {place} still has the old value", reader.name
+def _find_edited_input(
+    statement: Statement, edited_names: Mapping[str, set[str]], known: Sequence[Statement]
+) -> str:
+    """Return a name that a statement has read before its edit. `edited_names` is by module."""
+    origin = statement.node.module if isinstance(statement.node, ast.ImportFrom) else ""
+    edited = (names for module, names in edited_names.items() if module.endswith(origin or ""))
+    return min(statements.find_inputs(statement, known) & set().union(*edited), default="")
 
 
 def _is_applied(edit: Statement, module: ModuleType) -> bool:

@@ -166,7 +166,7 @@ def list_operations(code: CodeType, *, positions: bool = True) -> list[object]:
             constant = code.co_consts[step.arg]
             is_code = isinstance(constant, CodeType)
             value = list_operations(constant, positions=positions) if is_code else constant
-            operand = type(constant), value
+            operand = type(constant), repr(value) if isinstance(value, float) else value  # a NaN
         elif step.opcode in dis.hasjrel:
             operand = bisect_left(offsets, operand)
         name = step.opname.replace("LOAD_METHOD", "LOAD_ATTR").replace("_BORROW", "")

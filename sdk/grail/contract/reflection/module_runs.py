@@ -18,10 +18,11 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from grail.contract.reflection.source_text import SOURCE_ATTRIBUTE, keep_text, read_file
+from grail.contract.reflection.statements import ANY_NAME, list_globals
 from grail.runtime.code_origin import Origin, find_frame_origin, find_origin
 
 # Parsing each module would slow imports down, and a false match only keeps one more text.
-_IMPORT = re.compile(r"^[ \t]*(?:from|import) +([\w.]+)", re.MULTILINE)
+_IMPORT = re.compile(r"^[ \t]*(?:from|import) +([\w., ]+)", re.MULTILINE)
 _TRACKED = Origin.AUTHOR, Origin.LIBRARY
 
 
@@ -38,6 +39,8 @@ class ModuleRun:
     """The time of the file when this module's first run was recorded."""
     used_texts: dict[tuple[str, str], str] = field(default_factory=dict)
     """The texts that the modules which it uses had then, by their names and files."""
+    deleted_names: set[str] = field(default_factory=set)
+    """The globals that only earlier texts define. `importlib.reload` keeps them."""
     code: CodeType | None = None
     """The code of a module that has defined a class. It may come from an outdated `.pyc` file."""
 
@@ -128,6 +131,10 @@ def _record_run(namespace: dict[str, Any], file: str) -> ModuleRun:
         module = sys.modules[run.name]
         earlier = _module_runs.get(module)
         run.first_modified_at = earlier.first_modified_at if earlier else _read_mtime(file)
+        if earlier and earlier.text == text:
+            run.deleted_names = earlier.deleted_names
+        elif earlier and ANY_NAME not in (defined := list_globals(text)):
+            run.deleted_names = (earlier.deleted_names | list_globals(earlier.text)) - defined
         _module_runs[module] = run  # first, because imports may form a cycle
         run.used_texts[run.name, file] = text
     if find_origin(run.name, file) is not Origin.AUTHOR:
@@ -148,7 +155,7 @@ def _get_tracked_file(name: str) -> str:
 
 
 def _iter_used_modules(namespace: Mapping[str, Any], text: str) -> Iterator[str]:
-    for name in _IMPORT.findall(text):
+    for name in re.findall(r"[\w.]+", " ".join(_IMPORT.findall(text))):
         with suppress(ImportError):
             yield resolve_name(name, namespace.get("__package__"))
     for value in list(namespace.values()):

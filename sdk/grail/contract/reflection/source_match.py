@@ -160,7 +160,8 @@ def _has_instruction_in(code: CodeType, node: Any) -> bool:
 
 def get_first_line(node: ast.stmt | ast.expr) -> int:
     """Return the line at which a node begins, with its decorators."""
-    return min(part.lineno for part in (node, *getattr(node, "decorator_list", ())))
+    decorators: list[ast.expr] = getattr(node, "decorator_list", [])
+    return decorators[0].lineno if decorators else node.lineno
 
 
 @lru_cache(32)
@@ -190,7 +191,8 @@ def parse_module(text: str, code: CodeType) -> ast.Module:
             )
         ):
             module = ast.Module([n for n in cell.body if not isinstance(n, ast.Return)], [])
-    names = (n for c in iter_code_objects(code) for n in (c.co_name, *c.co_names, *c.co_varnames))
+    names = [n for c in iter_code_objects(code) for n in (c.co_name, *c.co_varnames)]
+    names += summarize_bytecode(code).names
     renamed = {match[1]: match[0] for match in map(_PRIVATE_IN_MARIMO.fullmatch, names) if match}
     for node in ast.walk(module):
         if isinstance(node, ast.Name):

@@ -8,9 +8,12 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import cached_property, lru_cache
 
 from grail.contract.reflection.source_match import parse_text
+
+ANY_NAME = "*"
+"""Stands for what `from config import *` or a call such as `configure(30)` defines."""
 
 
 @dataclass(frozen=True)
@@ -22,7 +25,7 @@ class Statement:
     text: str
     node: ast.stmt = field(compare=False)
 
-    @property
+    @cached_property
     def names(self) -> set[str]:
         """The names that it defines, or whose values it changes."""
         match self.node:
@@ -34,9 +37,15 @@ class Statement:
                 return {alias.asname or alias.name for alias in aliases}
             case ast.Expr(ast.Call(ast.Attribute(ast.Name(name)))):  # `FEES.append(30)`
                 return {name}
-        nodes = ast.walk(self.node)
-        targets = (node for node in nodes if isinstance(getattr(node, "ctx", None), ast.Store))
-        return {name for target in targets for name in _list_names(ast.walk(target))}
+            case ast.Expr(ast.Call(callee)) if ast.unparse(callee) != "print":
+                return {ANY_NAME}
+        names = set[str]()
+        for node in ast.walk(self.node):
+            if isinstance(getattr(node, "ctx", None), ast.Store):
+                names |= _list_names(ast.walk(node))
+            elif isinstance(node, ast.FunctionDef | ast.ClassDef | ast.alias):  # under an `if`
+                names.add(getattr(node, "asname", None) or node.name)
+        return names
 
 
 @lru_cache(32)
@@ -56,16 +65,29 @@ def _iter_statements(body: Sequence[ast.stmt], path: tuple[str, ...]) -> Iterato
 
 
 def list_edited(old_text: str, new_text: str) -> list[Statement]:
-    """Return the statements of the new text that the old text lacks."""
+    """Return the new text's last definition of each name whose definitions have changed."""
     if old_text == new_text:
         return []
-    old = set(list_statements(old_text))
-    return [statement for statement in list_statements(new_text) if statement not in old]
+    old = _group_by_name(old_text)
+    return [group[-1] for key, group in _group_by_name(new_text).items() if group != old.get(key)]
+
+
+def _group_by_name(text: str) -> dict[tuple[str, ...], list[Statement]]:
+    groups: dict[tuple[str, ...], list[Statement]] = {}
+    for statement in list_statements(text):
+        for name in sorted(statement.names):
+            groups.setdefault((*statement.path, name), []).append(statement)
+    return groups
+
+
+def list_globals(text: str) -> set[str]:
+    """Return the names that a module defines."""
+    return {name for each in list_statements(text) if not each.path for name in each.names}
 
 
 def find_used_names(names: Iterable[str], statements: Sequence[Statement]) -> set[str]:
     """Return these names, and all names that their definitions use, directly or not."""
-    return _follow_names(set(names), statements, ast.walk)
+    return _follow_names({ANY_NAME, *names}, statements, ast.walk)
 
 
 def find_inputs(statement: Statement, statements: Sequence[Statement]) -> set[str]:
@@ -77,8 +99,13 @@ def find_inputs(statement: Statement, statements: Sequence[Statement]) -> set[st
             yield from _walk_evaluated(child)
 
     names = _list_names(_walk_evaluated(statement.node))
-    if isinstance(statement.node, ast.ImportFrom):  # `%autoreload` updates functions in place
+    if isinstance(statement.node, ast.ImportFrom):
+        if ANY_NAME in names:
+            names = names.union(*(each.names for each in statements))
+        # `%autoreload` updates functions in place.
         return names.difference(*(function.names for function in functions))
+    if isinstance(statement.node, ast.AugAssign) or names & {"cache", "lru_cache"}:
+        names |= statement.names
     return _follow_names(names, functions, walk_body)
 
 
@@ -109,5 +136,7 @@ def _list_names(nodes: Iterable[ast.AST]) -> set[str]:
             case ast.Name(name) | ast.Attribute(attr=name) | ast.alias(name):
                 names.add(name)
             case ast.FunctionDef(name) | ast.ClassDef(name):
+                names.add(name)
+            case ast.Constant(str(name)) if name.isidentifier():  # for `getattr`, or a quoted type
                 names.add(name)
     return names

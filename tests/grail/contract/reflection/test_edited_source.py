@@ -13,7 +13,7 @@ from types import SimpleNamespace
 
 import cloudpickle
 import pytest
-from edited_app import EDITS, save
+from edited_app import APP, EDITS, save, save_modules
 from IPython.extensions.autoreload import AutoreloadMagics
 
 import grail
@@ -194,6 +194,13 @@ def test_an_edit_of_a_script_that_has_run_warns(load, tmp_path):
         warn_if_source_differs(app)
 
 
+def test_a_deleted_constant_that_survives_a_reload_warns(load, tmp_path):
+    load()
+    save_modules(tmp_path, {"tap": APP.replace("STEP = 1", "INCREMENT = 2")})
+    with pytest.warns(UserWarning, match="STEP"):
+        warn_if_source_differs(importlib.reload(sys.modules["tap"]).Tap)
+
+
 def test_an_outdated_pyc_file_warns(load, tmp_path):
     save(tmp_path)
     file = tmp_path / "tap.py"
@@ -251,6 +258,35 @@ def test_verify_reads_an_autoreloaded_invariant(autoreload):
     tree = read_function_source(app.is_small, app).tree
     assert ast.unparse(tree.body) == "return self.total < 10"
     assert tree.lineno == app.is_small.__code__.co_firstlineno + 1
+
+
+@pytest.mark.parametrize(
+    ("imports", "library", "old", "new"),
+    [
+        ("from tap_library import *", "FEE = 1", "= 1", "= 22"),
+        ("from tap_library import FEE", "FEE = 1\nFEE = 0", "\nFEE = 0", ""),
+        ("", "FEE = 1\nFEE += 5", "= 1", "= 22"),
+        ("", "TEST = 1\nif TEST:\n    def FEE(): return 0", "= 1", "= None"),
+        ("", "from functools import cache\nN = 1\n@cache\ndef FEE(): return N", "= 1", "= 22"),
+        ("", "N = 1\nFEE = []\ndef add(n): FEE.append(n)\nadd(N)", "= 1", "= 22"),
+    ],
+)
+@pytest.mark.usefixtures("autoreload")
+def test_a_value_that_was_read_before_its_edit_warns(
+    magics, tmp_path, *, imports, library, old, new
+):
+    text = f"import grail, tap_library\n{imports}\nclass Tap(grail.PooledApp):\n"
+    text += f"    def fee(self): return {'FEE' if imports else 'tap_library.FEE'}"
+    save_modules(tmp_path, {"tap_library": library, "tap": text})
+    forget_modules()
+    app = importlib.import_module("tap").Tap
+    magics._reloader.deduper_reloader.source_by_modname["tap_library"] = library
+    magics._reloader.check(do_reload=False)
+    warn_if_source_differs(app)
+    save_modules(tmp_path, {"tap_library": library.replace(old, new)})
+    magics._reloader.check()
+    with expect_warning("tap" if imports else "tap_library"):
+        warn_if_source_differs(app)
 
 
 def test_an_action_that_autoreload_has_added_sees_later_edits(autoreload, load):
