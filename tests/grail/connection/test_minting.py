@@ -100,6 +100,15 @@ def test_a_replay_repeats_mints_without_adding_time_between_calls(net):
 
 
 @only_automine
+def test_a_replay_can_be_repeated(net):
+    sim = grail.simulate()
+    sim.mint("zkBTC", 500, sim.wallet("alice"))
+    sim.replay(net)
+    sim.replay(net)
+    assert net.wallet("alice").balance()["zkBTC"] == 1_000
+
+
+@only_automine
 def test_the_hint_for_a_missed_deadline_gives_a_height_that_works(net):
     with net.undo(), pytest.raises(SimulationDiffers) as error:
         simulate_meter(5).replay(net)
