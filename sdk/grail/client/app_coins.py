@@ -148,15 +148,26 @@ class CoinView(Renderable):
         return ("field", "value")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        names = list(self.fields)
+        fields = get_displayed_fields(self)
+        names = list(fields)
         if self.fields.keys() >= INTERNAL_FIELDS:  # the main UTXO: the author's fields come first
             names.sort(key=lambda name: name in INTERNAL_FIELDS)
-        rows: list[Sequence[Cell]] = [
-            (name, format_field_value(self.fields[name])) for name in names
-        ]
+        rows: list[Sequence[Cell]] = [(name, format_field_value(fields[name])) for name in names]
         tokens = get_display_denominations(self.holds)
         holdings = [amount(units, tokens.of(token)) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
+
+
+def get_displayed_fields(coin: CoinView) -> Mapping[str, Any]:
+    """Return a coin's fields, with the SDK's counter of shares in whole tokens."""
+    handle = coin.handle
+    if not isinstance(handle, CoinHandle) or handle.kind or handle.contract is None:
+        return coin.fields
+    decimals = get_denominations(coin.holds).of(str(handle.contract.token)).decimals
+    if not decimals or not coin.fields.get("shares"):
+        return coin.fields
+    token = Denomination(coin.what, decimals)
+    return {**coin.fields, "shares": amount(coin.fields["shares"], token)}
 
 
 def format_units_note(*coins: CoinView) -> str:
@@ -544,7 +555,7 @@ def diff_main_utxo(before: CoinView | None, after: CoinView) -> dict[str, tuple[
 
     def collect_values(coin: CoinView) -> dict[str, Any]:
         holdings = {f"holds {t.name}": format_held(coin.holds.get(t.name, 0), t) for t in tokens}
-        return {**coin.fields, **holdings}
+        return {**get_displayed_fields(coin), **holdings}
 
     new = collect_values(after)
     unused = {"last_block": new.get("last_block"), "shares": 0, "opened": 0}

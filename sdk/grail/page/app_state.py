@@ -13,6 +13,7 @@ from grail.client.app_coins import (
     CoinView,
     build_record_columns,
     format_units_note,
+    get_displayed_fields,
     list_displayed_tokens,
 )
 from grail.client.app_history import AppEvent
@@ -80,7 +81,8 @@ def _format_state_rows(
         if isinstance(text, Id):
             collapsed_rows.append((name, whole(text)))
         elif name == "shares" and value:
-            rows.append(("units issued", f"{text} of its own token"))
+            shares = get_displayed_fields(state)[name]
+            rows.append(("issued", f"{text} of its own token" if shares == value else shares))
         else:
             (collapsed_rows if name in INTERNAL_FIELDS or name.startswith("_") else rows).append(
                 (name, text)

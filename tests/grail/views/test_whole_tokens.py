@@ -21,6 +21,7 @@ class Desk(grail.PooledApp):
     def put(self, tx, amount: U64):
         tx.pay_in(self.usd, amount)
         self.paid[tx.sender] += amount
+        tx.mint(amount)
 
 
 def open_pool(net, name="USD", decimals=6):
@@ -101,6 +102,16 @@ def test_quotes_and_states_make_a_frame(net):
     assert list(pd.DataFrame(quotes).paid) == [10**6, 10**7] * 2
     assert [quote.cost for quote in quotes[2:]] == [quote.cost for quote in quotes[:2]]
     assert list(pd.DataFrame(list(net.app("POOL").history())).action) == ["deploy"]
+
+
+def test_shares_with_decimals_are_counted_in_whole_tokens(net):
+    alice = net.wallet("alice")
+    with net.undo():
+        desk = alice.deploy(Desk, usd="USD", name="LP", decimals=6)
+        alice.use(desk.put(2_500_000))
+        for result in desk.state, desk.history(), desk.preview(alice, desk.put(1)):
+            assert re.search(r"shares\s+2\.50\s+LP", str(result))
+        assert desk.state.as_dict()["shares"] == 2_500_000
 
 
 def test_a_result_names_the_smallest_units_once():
