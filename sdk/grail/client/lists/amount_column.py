@@ -6,14 +6,16 @@ import math
 import re
 import sys
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from decimal import Context, Decimal
 from typing import NamedTuple, NoReturn
 
 from grail.client.lists.amounts import ROUNDING_MODES, Amounts, check_amounts, reject_narrow_floats
 from grail.client.lists.number_formats import DECIMAL_MARKS, split_number
 from grail.client.lists.schema import RowSchema
+from grail.client.lists.sources import UNREADABLE
 from grail.client.maps.views import Read
 from grail.contract.abi.scalars import TOKEN, U64
 from grail.contract.maps.journal import Column
@@ -44,6 +46,7 @@ class _AmountCell(NamedTuple):
     text: AmountText
     values: dict[str, Decimal]
     currency: str
+    has_unit: bool
 
     @property
     def is_ambiguous(self) -> bool:
@@ -57,36 +60,80 @@ class AmountColumn:
         self.field = check_amounts(amounts, schema)
         self._options = amounts
         self._read = read
-        self._unit = str(extract_token(amounts.token) or amounts.token)
+        unit = str(extract_token(amounts.token) or amounts.token)
+        self._one = AmountText.from_text(f"1 {unit}") or AmountText("1", unit)
+        self.notes: list[str] = []
+        self.warnings: list[str] = []
         self._decimal_mark: str | None = amounts.decimal_mark
         self._mark_origin = "decimal_mark="
         self._is_sampling = True
         self._decimals: dict[AmountText, int] = {}
-        # With a misspelled token, no column would look like the amounts.
-        self._count_decimals(AmountText("1", self._unit))
+        try:  # with a misspelled token, no column would look like the amounts
+            self._count_decimals(self._one)
+        except InvalidInput as exc:
+            if self._is_token("zkBTC"):
+                exc.hint = 'give "BTC of zkBTC" or "sats of zkBTC" as the token of grail.Amounts'
+            raise
 
-    def choose_format(self, cells: Iterable[tuple[str, object]]) -> list[str]:
-        """Take the decimal mark from the first cell that allows only one. Returns the notes."""
+    def choose_format(self, cells: Iterable[tuple[str, object]]) -> None:
+        """Decide on the decimal mark and the currency sign, from each row's location and cell."""
         self._is_sampling = False
-        signs = set()
-        for location, cell in cells:
-            if not _is_formatted(cell):
-                continue
-            text, values, currency = self._split_cell(cell)
-            if currency and not currency.isalpha():
-                signs.add(currency)
-            if len(signs) > 1:
-                raise InvalidInput(
-                    f"{location}: got amounts in {' and '.join(sorted(signs))}, expected one token",
-                    hint="convert them, or write each token's name in place of its sign",
+        column = {row: self._split_cell(cell) for row, cell in cells if _is_formatted(cell)}
+        self._check_signs(column)
+        if self._decimal_mark is None:
+            self._infer_decimal_mark(column)
+
+    def _infer_decimal_mark(self, column: Mapping[str, _AmountCell]) -> None:
+        clear = {row: parts for row, parts in column.items() if len(parts.values) == 1}
+        if not clear:
+            return
+        self._mark_origin = origin = next(iter(clear))
+        [mark] = clear[origin].values
+        self._decimal_mark = mark
+        if mark == ",":
+            self.notes.append(f"decimal commas, as in {origin}")
+        separator = "." if mark == "," else ","
+        if any(separator in parts.text.number for parts in clear.values()):
+            return
+        # No row proves that thousands are separated, so one typo could multiply all other rows.
+        for row, parts in column.items():
+            number = parts.text.number
+            is_grouped = parts.is_ambiguous and separator in number and not parts.has_unit
+            if is_grouped and self._count_decimals(self._one):
+                self.warnings.append(
+                    f"{row}: {number} is read as {parts.values[mark]}, because {origin} has "
+                    f'{clear[origin].text.number}. If that is right, add decimal_mark="{mark}"'
                 )
-            if self._decimal_mark is None and len(values) == 1:
-                [mark] = values
-                # A wallet of 0.8.0 shows a million units as "1,000,000 USD".
-                if mark in text.number or AmountText.from_text(pasted(str(cell))) is None:
-                    self._decimal_mark = mark
-                    self._mark_origin = location
-        return [f"decimal commas, as in {self._mark_origin}"] if self._decimal_mark == "," else []
+                return
+
+    def _check_signs(self, column: Mapping[str, _AmountCell]) -> None:
+        """Reject another token's sign: an explorer lists each holding's worth in dollars too."""
+        rows_by_sign: dict[str, str] = {}
+        for row, parts in column.items():
+            if parts.currency and not parts.currency.isalpha() and UNREADABLE not in parts.currency:
+                rows_by_sign.setdefault(parts.currency, row)
+        for sign, row in rows_by_sign.items():
+            name = _CURRENCY_SIGNS.get(sign, sign)
+            if name in (self._one.raw or self._one.unit) or (
+                not self._one.raw and self._is_token(name)
+            ):
+                continue
+            problem = f"{row}: got an amount in {sign}, which is not the sign of the list's token"
+            is_other = any(map(self._is_token, [*_CURRENCY_SIGNS.values(), "zkBTC", "sats", "sat"]))
+            if is_other or len(rows_by_sign) > 1 or self._options.columns is None:
+                raise InvalidInput(
+                    problem,
+                    hint="name the column that counts the token, with columns= in grail.Amounts; "
+                    "or convert the amounts, and delete the signs",
+                )
+            self.warnings.append(f"{problem}. {sign}1 is read as one token")
+
+    def _is_token(self, name: str) -> bool:
+        """Whether the list's unit has this name, also if it was given by its id."""
+        token = Column("", TOKEN.name, "")
+        with suppress(InvalidInput):
+            return self._read("", token, name) == self._read("", token, self._one.unit)
+        return name.lower() == self._one.unit.lower()
 
     def add_unit(self, cell: object) -> AmountText:
         """Attach the unit to any cell, so that no spelling of a number counts as smallest units."""
@@ -97,7 +144,7 @@ class AmountColumn:
         except InvalidInput:
             if self._is_sampling and parts.values and not parts.currency.isalpha():
                 # The search for the delimiter and the header only asks whether this is a number.
-                return AmountText("0", self._unit)
+                return replace(self._one, number="0")
             raise
 
     def iter_rounding_notes(self, cells: Iterable[object]) -> Iterator[str]:
@@ -123,7 +170,8 @@ class AmountColumn:
 
     def _split_cell(self, cell: object) -> _AmountCell:
         written = pasted(str(cell))
-        text = AmountText.from_text(written) or AmountText(written.removeprefix("+"), self._unit)
+        own_text = AmountText.from_text(written)
+        text = own_text or replace(self._one, number=written.removeprefix("+"))
         values = {}
         currency = ""
         # A footnote's mark or a second line would become further digits.
@@ -138,7 +186,7 @@ class AmountColumn:
                     currency = number.currency
         if currency.isalpha():
             text = AmountText(text.number, currency)
-        return _AmountCell(text, values, currency)
+        return _AmountCell(text, values, currency, has_unit=own_text is not None)
 
     def _convert_cell(self, cell: object, parts: _AmountCell) -> AmountText:
         text = parts.text
@@ -146,7 +194,6 @@ class AmountColumn:
         if not parts.values and self._decimal_mark != ",":
             return self._check_text(text, "write a number, such as 1250.75, or delete the row")
         value = self._choose_value(cell, parts)
-        self._check_currency(parts)
         self._check_precision(cell, value, decimals)
         rounded = self._round(value, text)
         number = f"{rounded:f}"
@@ -162,17 +209,13 @@ class AmountColumn:
 
     def _choose_value(self, cell: object, parts: _AmountCell) -> Decimal:
         mark = self._decimal_mark if _is_formatted(cell) else "."
-        if mark is None:
-            # Without other options, `1.234` has a point, and `1,234 units` can have no fraction.
-            has_comma = "," in parts.text.number and self._count_decimals(parts.text) > 0
-            has_options = parts.is_ambiguous and (parts.currency or self._options.rounding)
-            if has_comma or has_options or "." not in parts.values:
-                _reject_number(
-                    parts.text,
-                    'no row shows what separates thousands. Add decimal_mark="." to grail.Amounts '
-                    'if 1,500 is 1500, or "," if it is 1.5; in a shell, @FILE:TOKEN:decimal_mark=.',
-                )
-            mark = "."
+        if _is_formatted(cell) and self._needs_explicit_mark(parts):
+            _reject_number(
+                parts.text,
+                'this number has two meanings. Add decimal_mark="." to grail.Amounts if 1,500 is '
+                '1500, or "," if it is 1.5; in a shell, @FILE:TOKEN:decimal_mark=.',
+            )
+        mark = mark or "."
         if mark not in parts.values:
             _reject_number(
                 parts.text,
@@ -180,23 +223,19 @@ class AmountColumn:
             )
         return parts.values[mark]
 
-    def _check_currency(self, parts: _AmountCell) -> None:
-        """Reject another token's sign: an explorer lists each holding's worth in dollars too."""
-        sign = parts.currency
-        if not sign or sign.isalpha():
-            return
-        name = _CURRENCY_SIGNS.get(sign, "")
-        if name == self._unit or self._options.columns is not None:
-            return
-        token = Column("", TOKEN.name, "")
-        with suppress(InvalidInput):
-            if self._read("", token, name) == self._read("", token, self._unit):
-                return
-        _reject_number(
-            parts.text,
-            f"{sign} may be another currency. If this column counts the list's token, or another "
-            "column does, name it with columns= in grail.Amounts",
-        )
+    def _needs_explicit_mark(self, parts: _AmountCell) -> bool:
+        # Other rows say nothing about a cell with its own unit. It may be copied from a wallet,
+        # and one of 0.8.0 shows a million units as "1,000,000 USD".
+        if self._options.decimal_mark or (self._decimal_mark and not parts.has_unit):
+            return False
+        if self._decimal_mark == ",":
+            return parts.is_ambiguous
+        number = parts.text.number
+        if "," in number and "." not in number and self._count_decimals(parts.text):
+            return True
+        # Without a sign or rounding, `1.234` and `1,234 units` keep the values that 0.9.0 read.
+        is_new_form = bool(parts.currency or self._options.rounding)
+        return self._decimal_mark is None and parts.is_ambiguous and is_new_form
 
     def _check_precision(self, cell: object, value: Decimal, decimals: int) -> None:
         """Reject a number of which another program may have dropped digits that count."""
@@ -206,11 +245,11 @@ class AmountColumn:
                 raise InvalidInput(
                     f"got the float {cell}, which may have been rounded",
                     hint="give the file itself, or read it with dtype=str"
-                    + ("" if self._options.rounding else f". To round it, {_ROUNDING_HINT}"),
+                    + ("" if self._options.rounding else '; or add rounding="nearest"'),
                 )
         elif int(exponent) > 0 and not isinstance(cell, Decimal):
             _reject_number(
-                AmountText(str(cell), self._unit),
+                replace(self._one, number=str(cell)),
                 "a spreadsheet drops digits in this format: save the column as plain numbers",
             )
 

@@ -4,6 +4,7 @@ import csv
 import decimal
 import io
 import re
+import warnings
 from decimal import Decimal
 from fractions import Fraction
 from typing import NamedTuple
@@ -93,7 +94,9 @@ def test_a_column_is_exact_or_asks_for_its_decimal_mark(sim, amounts, format_, d
         with pytest.raises((InvalidInput, UserWarning)):
             read_cells(sim, cells, delimiter)
     else:
-        assert read_cells(sim, cells, delimiter) == amounts
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", ".*decimal_mark=")
+            assert read_cells(sim, cells, delimiter) == amounts
 
 
 @examples
@@ -114,7 +117,7 @@ def test_a_cell_that_the_amount_parser_reads_keeps_its_value(sim, cell):
         except InvalidInput:
             return -1
 
-    actual = attempt(lambda: read_cells(sim, [cell, "0.5"])[0])
+    actual = attempt(lambda: read_cells(sim, [cell, "1,000.5"])[0])
     expected = attempt(lambda: sim.parse_units(f"{cell} USD"))
     assert actual == expected or expected < 0
 
@@ -138,6 +141,11 @@ def test_rounding_reports_the_exact_remainder(sim, capsys):
         (["1.5"], {"token": "GOLD"}, "rounding="),
         (["€5"], {}, "columns="),
         (["$5", "€5"], {"columns": ["name", "amount"]}, "name"),
+        (["€5"], {"columns": ["name", "amount"]}, "convert"),
+        (["0.5", "$6"], {"token": "BTC", "columns": ["name", "amount"]}, "convert"),
+        (["1,000,000 USD", "2.5 USD"], {}, "decimal_mark="),
+        (["1,500 sats", "0,5"], {"token": "BTC", "rounding": "down"}, "decimal_mark="),
+        (["5"], {"token": "zkBTC"}, '"BTC of zkBTC"'),
         (["EUR 5"], {}, "token"),
         (["1.2E+11"], {"rounding": "down"}, "spreadsheet"),
         (["20000000000000"], {}, "fewer decimals"),
@@ -150,10 +158,25 @@ def test_a_doubtful_cell_is_rejected_with_its_remedy(sim, cells, options, remedy
     assert remedy in error.value.hint
 
 
+def test_a_reading_that_no_row_proves_gets_a_warning(sim):
+    for cells in ["1.125", "1,5"], ["1,125", "1.5"]:
+        with pytest.warns(UserWarning, match="1125"):
+            read_cells(sim, cells)
+    with pytest.warns(UserWarning, match=r"\$1"):
+        read_cells(sim, ["$5"], token="GOLD", columns=["name", "amount"])
+
+
+@pytest.mark.parametrize("unit", ["BTC", "BTC of zkBTC"])
+def test_the_total_of_a_list_in_btc_is_in_btc(sim, capsys, unit):
+    read_cells(sim, ["0.5", "2"], token=unit, rounding="down")
+    assert f"2.50 {unit} in all" in capsys.readouterr().err
+
+
 def test_exact_numbers_of_other_programs_are_read(sim):
     cells = ["1.25075E+03", "USD 2", "0.0₅5", "$3"]
     assert read_cells(sim, cells, token=sim.token("USD")) == [1_250_750_000, 2e6, 5, 3e6]
     assert read(sim, {"ann": Decimal(100).normalize()}) == {"ann": 10**8}
+    assert read_cells(sim, ["0.5"], token="BTC of zkBTC") == [5 * 10**7]
     assert read_cells(sim, ["1,500"], token="GOLD") == [1_500]
     assert read(sim, '{"a": 1.234, "b": "2,5"}') == {"a": 1_234_000, "b": 2_500_000}
 
@@ -193,9 +216,9 @@ def test_columns_that_do_not_fit_are_rejected(sim, source, columns):
 
 
 def test_the_amounts_inside_records_share_one_format(sim):
-    table = "who;sum;open\nann;1.500;yes\nben;2,5;no\n"
+    table = "who;sum;open\nann;1.500;yes\nben;1.002,5;no\n"
     grants = read(sim, table, into="grants", field="amount", columns=["who", "open", "sum"])
-    assert [grant.terms.amount for grant in grants.values()] == [1_500e6, 2.5e6]
+    assert [grant.terms.amount for grant in grants.values()] == [1_500e6, 1_002.5e6]
 
 
 def test_a_command_takes_the_same_options(tmp_path):
