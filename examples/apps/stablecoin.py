@@ -23,6 +23,7 @@ FAR, HOUR = 4, 6
 """A price is within a factor `FAR` of the last one. Each `HOUR` of blocks adds 1 to that factor."""
 
 Collateral = Annotated[U64, grail.AmountOf("btc")]
+RawPrice = Annotated[U64, grail.AmountOf(None)]  # of 10^8 units
 Debt = Annotated[U64, grail.AmountOf("own_token")]
 CollateralChange = Annotated[I64, grail.AmountOf("btc")]
 DebtChange = Annotated[I64, grail.AmountOf("own_token")]
@@ -44,7 +45,7 @@ class Stable(grail.PooledApp):
         owner: Owner
         debt: U64
 
-    def start(self, tx: Call, price: U64 = 0, ceiling: Debt = 2**64 - 1) -> None:
+    def start(self, tx: Call, price: RawPrice = 0, ceiling: Debt = 2**64 - 1) -> None:
         """Without today's `price`, nothing checks the oracles' first one."""
         self.priced, self.last_price, self.ceiling = tx.height, price, ceiling
 

@@ -19,6 +19,7 @@ from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, check_max_unconfirmed
 from grail.payments.receipt import Receipt, txid_of
 from grail.protocol.charms.history import HistoryKind
 from grail.wallet.account import Account
+from grail.wallet.amount_parser import read_sats
 from grail_devnet.bootstrap.quorum import choose_quorum
 from grail_devnet.local.checks_trace import UNSENT_TXID, RequestTrace
 from grail_devnet.local.network import Client, LocalNetwork, Moment
@@ -201,7 +202,7 @@ def local(
     attested: bool = False,
     proofs: bool = True,
     automine: bool = False,
-    funds: int = FUNDS,
+    funds: int | str = FUNDS,
     history: HistoryKind = "full",
     max_unconfirmed: int = DEFAULT_UNCONFIRMED,
 ) -> LocalConnection:
@@ -230,6 +231,7 @@ def local(
     Running a notebook cell again first ends the network that the cell started before. Raises
     `InvalidInput` for an impossible quorum or `max_unconfirmed`, or an unknown `history`.
     """
+    funds = read_sats(funds) if isinstance(funds, str) else funds
     check_history(history)
     operators = whole(operators, "operators")
     if quorum is None:

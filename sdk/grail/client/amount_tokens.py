@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import chain
 
+from grail.calls.user_warnings import warn
 from grail.client.amount_checks import (
     TokenLister,
     WrittenAmount,
@@ -15,7 +16,7 @@ from grail.client.amount_checks import (
     iter_amount_texts,
     iter_number_cells,
 )
-from grail.client.apps.amount_declarations import SHARES, Declarations
+from grail.client.apps.amount_declarations import PRICE_PATHS, SHARES, Declarations
 from grail.client.leaf_values import collect_numbers, iter_input_leaves, iter_row_leaves
 from grail.client.lists.entries import ParsedEntries, report_list_argument
 from grail.contract.abi.composites import ListOf
@@ -26,8 +27,9 @@ from grail.contract.call import DEPLOY
 from grail.contract.description import SATS, Description, Method
 from grail.contract.description_checks.sales import resolve_pairs
 from grail.display.amounts import AmountText
+from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
-from grail.wallet.amount_parser import Asset, list_meant_assets, parse_amount
+from grail.wallet.amount_parser import Asset, list_meant_assets, parse_amount, parse_price
 from grail.wallet.names import Labels
 
 
@@ -84,6 +86,27 @@ class AmountTokens:
             if not sale.direction or inputs[sale.direction] == sale.is_first:
                 return self._find_token(sale.token(*self.read_state()))
         return None
+
+    def read_price(self, text: str, of: App | None, pair: Sequence[Asset] = ()) -> int:
+        """Read a price for the app, as `parse_price` does. A deploy gives its `pair` of tokens."""
+        labels = self.labels
+        value, base, quote = parse_price(labels, text, of)
+        if not pair and of is None:
+            pair = [token for path in PRICE_PATHS for token in self.find_declared(path) or ()]
+        if len(pair) == 2:
+            if base != pair[0] or quote not in (pair[1], None):
+                names = " per ".join(labels.show(token or labels.zkbtc) for token in pair[::-1])
+                raise InvalidInput(f"got {text:.80}, expected {names}", hint="convert the price")
+            return value
+        # Only a warning, since an app may count prices in a token that it never holds.
+        known = None, of, *self.list_tokens(())
+        for token in filter(None, (token for token in (base, quote) if token not in known)):
+            message = (
+                f"{text:.80}: this {labels.show(token)} is not a token of {self.description.name}. "
+                f"Name the app's tokens; if the price is right, give it as the integer {value}"
+            )
+            warn(UserWarning(message))
+        return value
 
     def list_call_tokens(
         self, method: Method, inputs: Mapping[str, int], numbers: Iterable[int] = ()

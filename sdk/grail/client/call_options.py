@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from numbers import Real
 from typing import Any
 
 from grail.contract.description import Method
 from grail.contract.held import LIMITS
-from grail.display.user_input import SLIPPAGE, limit, whole
-from grail.errors import InvalidInput
+from grail.display.user_input import SLIPPAGE, as_given, limit, whole
+from grail.errors import InvalidInput, WrongArguments
 
 USE_OPTIONS = frozenset({"fee_rate", "fee_limit", "slippage", "once", "patience"})
 
@@ -41,6 +42,15 @@ def check_options_unambiguous(method: Method, positional_count: int) -> None:
 def read_fee_options(options: Mapping[str, object]) -> tuple[int | None, int | None]:
     """Return `fee_rate` and `fee_limit`. Raises `InvalidInput`."""
     return limit(options.get("fee_rate"), "sat/vB"), limit(options.get("fee_limit"))
+
+
+def read_patience(patience: Any) -> float:
+    """Return the seconds to wait for a block. Raises `InvalidInput`."""
+    if patience and not isinstance(patience, Real):
+        raise WrongArguments(
+            f"patience: got {as_given(patience)}, expected seconds", hint="write patience=60"
+        )
+    return float(patience or 0)
 
 
 def read_slippage(slippage: object) -> int:

@@ -4,25 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, cast
 
 from grail.apps.lending.first_price import Priced, tell_first_price
 from grail.apps.pool.fairness import warn_of_locked
 from grail.calls.user_warnings import warn
+from grail.client.amount_tokens import AmountTokens
 from grail.client.app_arguments import ArgumentReader, Arguments
+from grail.client.apps.amount_declarations import SHARES
 from grail.client.call_options import split_options
 from grail.client.lists.entries import ParsedEntries
 from grail.client.maps.first_entries import read_lists, read_maps
 from grail.client.name_clashes import AppWarning, warn_of_hidden_names
 from grail.contract.abi.scalars import TOKEN, Integer
+from grail.contract.abi.types import prefix_errors
 from grail.contract.call import DEPLOY
 from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
 from grail.contract.interfaces.constructors import get_initial_values
 from grail.contract.language.settings import get_first_price_names, get_locked_shares
-from grail.display.user_input import as_given
+from grail.display.user_input import as_given, has_amount_text, split_amount
 from grail.errors import InvalidInput
-from grail.wallet.token_decimals import check_decimals
+from grail.wallet.token_decimals import check_decimals, read_supply_units
 
 DEPLOY_OPTIONS = frozenset({"name", "decimals", "keys", "fee_rate", "fee_limit", "once"})
 
@@ -40,6 +43,7 @@ def read_app_class(app: object) -> tuple[type[PooledApp], dict[str, object] | No
 
 
 def split_deploy_keywords(
+    app: type,
     description: Description,
     constructor_values: Mapping[str, object] | None,
     keywords: Mapping[str, Any],
@@ -53,7 +57,12 @@ def split_deploy_keywords(
     fields = dict(description.coins[0].fields).keys()
     fixed_fields = {name for name in fields - parameters if keywords.get(name) is not None}
     app_names = parameters - (constructor_values or {}).keys()
-    app_names |= (parameters | fields) & {"decimals"}
+    # The app's own `decimals` wins, unless the option only repeats an instance's value.
+    own_decimals = (constructor_values or {}).get("decimals", getattr(app, "decimals", None))
+    if constructor_values is None or not (
+        type(own_decimals) is int and own_decimals == keywords.get("decimals")
+    ):
+        app_names |= (parameters | fields) & {"decimals"}
     # The app's reader rejects a value for a field that the class has set.
     app_names |= fixed_fields - DEPLOY_OPTIONS
     if constructor_values is None:
@@ -68,6 +77,32 @@ def split_deploy_keywords(
         )
         warn(AppWarning(message))
     return options, {**(constructor_values or {}), **values}
+
+
+def _convert_shares(
+    tokens: AmountTokens, values: Mapping[str, object], name: str | None, decimals: int
+) -> dict[str, object]:
+    """Convert the amounts of the app's own token, which no network knows yet."""
+    declarations = tokens.get_declarations()
+    converted = dict(values)
+    for key, value in values.items():
+        if declarations.get(f"{DEPLOY}.{key}") == SHARES and split_amount(value):
+            with prefix_errors(DEPLOY, key):
+                converted[key] = read_supply_units(value, name, decimals)
+    return converted
+
+
+def _convert_first_price(
+    app: type, tokens: AmountTokens, values: Mapping[str, object]
+) -> Mapping[str, object]:
+    """Convert a written first price. As an amount, it would be off by a power of ten."""
+    names = get_first_price_names(app)
+    match [values[name] for name in names if name in values]:
+        case str(text), base, quote if has_amount_text(text):
+            with prefix_errors(DEPLOY, names[0]):
+                pair = [tokens.labels.token(cast(Any, token)) for token in (base, quote)]
+                return {**values, names[0]: tokens.read_price(text, None, pair)}
+    return values
 
 
 @dataclass(frozen=True)
@@ -93,7 +128,8 @@ class DeployArguments:
         description = reader.amounts.description
         decimals = check_decimals(options.get("decimals", 0), options.get("name"))
         warn_of_hidden_names(description)
-        reader.amounts.get_declarations()  # raises for a misspelled `AmountOf`
+        values = _convert_shares(reader.amounts, values, options.get("name"), decimals)
+        values = _convert_first_price(app, reader.amounts, values)
         lists = read_lists(app, description, values, reader.part)
         items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
         values = {**values, **items}

@@ -19,6 +19,10 @@ from grail.wallet.names import Labels
 Move = tuple[Asset, str, int]
 """An asset, a label for the party whose balance changes, and the change in units."""
 
+SENDER = "sender"
+
+MoveSums = Mapping[tuple[Asset, str], int]
+
 TrialRunner = Callable[[Mapping[str, int]], Iterable[Move]]
 """Runs a call with other private inputs, and sends nothing. Raises `GrailError`."""
 
@@ -29,7 +33,7 @@ def check_moved_tokens(
     """Run a call again with each written amount changed, and see which tokens follow it.
 
     Raises `InvalidInput` if another token follows one for one, and the amount's own does not.
-    Warns if only other tokens follow, in any other way.
+    Warns in doubtful cases: see `_list_suspects`.
     """
     columns: dict[object, list[WrittenAmount]] = {}
     for written in arguments.amounts:
@@ -43,32 +47,57 @@ def check_moved_tokens(
         step = sum(steps.values())
         changes = _measure_changes(arguments, steps, moved, run_trial)
         own_changes = [units for (asset, _), units in changes.items() if asset in first.assets]
-        if any(abs(units - step) <= 1 for units in own_changes):  # the app may round
-            continue
-        are_all_confirmed = False
+        is_confirmed = any(abs(units - step) <= 1 for units in own_changes)  # the app may round
+        are_all_confirmed &= is_confirmed
         exact = [key for key, units in changes.items() if units == step]
-        if exact or (changes and not own_changes):
-            key = next(iter(exact or changes))
+        if is_confirmed:
+            suspects = _list_second_payments(labels, first, exact, moved)
+        else:
+            suspects = exact or _list_suspects(first, step, changes)
+        if suspects:
+            key = max(suspects, key=lambda move: move[1] == SENDER and moved[move] < 0)
             total = sum(written.units for written in column)
             message = (
                 f"{first.column}: got {_format_asset(labels, total, first.assets[-1])}, "
                 f"but the call moves {_format_asset(labels, abs(moved[key]), key[0])}"
             )
             hint = f"{_format_token_hint(first.units)}, or declare its token with grail.AmountOf"
-            if exact and first.is_strict:
+            if exact and first.is_strict and not is_confirmed:
                 raise InvalidInput(message, hint=hint)
             warnings.append(f"{message}: {hint}")
     if not are_all_confirmed:  # also if the app accepts no other number, so that trials fail
         numbers = arguments.flatten().values()
         equality_warnings = _check_equal_numbers(labels, arguments.amounts, numbers, moves)
-        for warning in warnings or equality_warnings:
-            warn(UserWarning(warning))
+        warnings = warnings or equality_warnings
+    for warning in warnings:
+        warn(UserWarning(warning))
+
+
+def _list_suspects(written: WrittenAmount, step: int, changes: MoveSums) -> list[tuple[Asset, str]]:
+    """Return the moves that cast doubt on an amount which nothing follows one for one."""
+    own = [key for key in changes if key[0] in written.assets]
+    near = [key for key, units in changes.items() if 4 * abs(units - step) <= step]  # as with a fee
+    if any(key in own for key in near):
+        return []
+    # A maximum may move less than itself, but a number that moves far more counts something else.
+    return near or [key for key in own or changes if not own or changes[key] > 2 * step]
+
+
+def _list_second_payments(
+    labels: Labels, written: WrittenAmount, exact: Sequence[tuple[Asset, str]], moved: MoveSums
+) -> list[tuple[Asset, str]]:
+    """Return where the sender pays an amount's number again, in a token with other decimals."""
+    paid = [key for key in exact if key[1] == SENDER and moved[key] < 0]
+    if not any(asset in written.assets for asset, _ in paid):
+        return []
+    decimals = labels.decimals.get(written.token)
+    return [key for key in paid if labels.decimals.get(key[0] or labels.zkbtc) != decimals]
 
 
 def _measure_changes(
     arguments: Arguments,
     steps: Mapping[str, int],
-    moved: Mapping[tuple[Asset, str], int],
+    moved: MoveSums,
     run_trial: TrialRunner,
 ) -> dict[tuple[Asset, str], int]:
     """Return the moves that change if inputs fall by `steps`, or else rise; and by how much."""

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Mapping
 
 from grail.client.amount_checks import iter_number_cells
 from grail.contract.abi.types import AbiType, prefix_errors
-from grail.display.amounts import AmountText
+from grail.display.amounts import BTC, AmountText
 from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import (
     Asset,
@@ -31,11 +31,20 @@ def find_named_tokens(labels: Labels, value: object) -> list[App]:
 
 
 def list_bare_number_notes(
-    labels: Labels, name: str, type_: AbiType, value: object, list_assets: AssetLister
+    labels: Labels,
+    name: str,
+    type_: AbiType,
+    value: object,
+    list_assets: AssetLister,
+    *,
+    counts_btc: bool = False,
 ) -> list[str]:
     """Return a note for an argument's first bare number that may count a token with decimals."""
     for path, cell in iter_number_cells(type_, value, name):
-        tokens = map(labels.denomination, filter(None, list_assets(path)))
+        assets = [*filter(None, list_assets(path))]
+        tokens = (
+            [BTC] if counts_btc and assets == [labels.zkbtc] else map(labels.denomination, assets)
+        )
         if isinstance(cell, int) and (note := explain_bare_number(name, cell, tokens)):
             return [note]
     return []

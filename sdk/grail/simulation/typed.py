@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     def simulate(
         *,
         automine: bool = True,
-        funds: int = ...,
+        funds: int | str = ...,
         height: int | None = None,
         invariants: bool = False,
         fork: Connection | None = None,

@@ -48,6 +48,7 @@ def test_an_authors_names_are_not_options_or_settings(net):
     alice = net.wallet("alice")
     app = alice.deploy(Namesake, decimals=18)
     assert (app.state.decimals, net.decimals(app.token)) == (18, 0)
+    assert net.decimals(alice.deploy(Namesake(decimals=6), decimals=6).token) == 6
     alice.use(app.trade, 1, 2, slippage=100)
     assert app.locked_shares() == 3
     with pytest.raises(InvalidInput, match="locked_shares"):
@@ -86,6 +87,8 @@ def test_a_simulation_warns_of_a_harmless_option_that_a_chain_rejects(net):
         lambda: alice.use(app.trade(1), unconfirmed=True),
         lambda: alice.use(app.trade, 1, 2, fee_rate="x"),
         lambda: alice.use(app.trade, 1),
+        lambda: alice.use(app.trade, 1, 2, fee_rate=0),
+        lambda: alice.use(app.trade, 1, 2, patience="x"),
         lambda: app.preview(alice, app.trade, 1, 2, fee_rate="x"),
         lambda: alice.deploy(Namesake, decimals=0, unconfirmed=True),
         lambda: alice.pay(5_000, alice, patience=1),

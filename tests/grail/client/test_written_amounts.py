@@ -99,6 +99,36 @@ class Nested(grail.PooledApp):
         self.cap = cheque.amount + self.credit[tx.sender]
 
 
+class Shop(grail.PooledApp):
+    usd: Token
+    eth: Token
+    price: U64
+    first_price = "price", "eth", "usd"
+
+    def start(self, tx, supply: Annotated[U64, AmountOf("own_token")]):
+        tx.pay_in(self.eth, 10**9)
+        tx.mint(supply)
+
+    @action
+    def both(self, tx, amount: U64):
+        tx.pay_in(self.usd, amount)
+        tx.pay_in(self.eth, amount)
+
+    @action
+    def buy(self, tx, dollars: U64):
+        tx.pay_in(self.usd, dollars + dollars // 100)
+        tx.pay_out(self.eth, dollars // 2)
+
+    @action
+    def put(self, tx, token: Token, amount: Annotated[U64, AmountOf("token")]):
+        tx.pay_in(token, amount)
+
+
+def deploy_shop(net, price="2000 USD per ETH"):
+    shop = Shop(usd="USD", eth="ETH", price=price)
+    return net.wallet("alice").deploy(shop, supply="1.5 SHOP", name="SHOP", decimals=3)
+
+
 def set_up(net):
     alice = net.wallet("alice")
     net.wallet("bob")
@@ -302,10 +332,55 @@ def test_an_oracle_signs_the_price_of_a_whole_token(net):
             oracle.sign(app, text, of=of)
 
 
+def test_a_price_names_the_apps_tokens(net):
+    alice, oracle, shop = net.wallet("alice"), grail.Oracle(), deploy_shop(net)
+    assert (shop.state.price, shop.state.shares) == (2 * 10**8, 1_500)
+    assert_rejected(
+        alice,
+        lambda: deploy_shop(net, "2000 USD"),
+        lambda: oracle.sign(net.app("SHOP"), "0.0005 ETH per USD"),
+    )
+    with pytest.warns(UserWarning, match="SHOP"):
+        oracle.sign(net.app("POOL"), "2000 SHOP per ETH")
+
+
+def test_a_doubtful_amount_warns(net):
+    alice, shop = net.wallet("alice"), deploy_shop(net)
+    shop.preview(alice, shop.buy("100 USD"))
+    with pytest.warns(UserWarning, match="101.00 USD"):
+        shop.preview(alice, shop.buy("0.1 ETH"))
+    with pytest.warns(UserWarning, match="0.10 ETH"):
+        shop.preview(alice, shop.both("100 USD"))
+
+
+def test_a_form_without_a_label_takes_no_bare_number_of_zkbtc(chain, served):
+    deploy_shop(chain)
+    form = {"arguments": {"token": "zkBTC", "amount": "2"}, "require_units": True}
+    assert '"2 BTC"' in served.post("apps/SHOP/preview/put", 400, wallet="alice", **form)["message"]
+
+
+def test_a_fork_keeps_the_declarations(chain):
+    deploy_desk(chain, Declared)
+    with pytest.raises(InvalidInput, match="ETH"):
+        grail.simulate(fork=chain).app("DESK").double("1 ETH")
+
+
+@pytest.mark.parametrize(("text", "readings"), [("1,5", [1.5]), ("2,500", [2.5, 2_500])])
+def test_the_hint_for_a_comma_offers_only_possible_readings(first_sim, text, readings):
+    with pytest.raises(InvalidInput) as caught:
+        first_sim.parse_units(f"{text} USD")
+    offers = caught.value.hint.split('"')[1::2]
+    assert [first_sim.parse_units(offer) / 10**6 for offer in offers] == readings
+
+
+def test_funds_may_be_written_in_btc():
+    assert grail.simulate(funds="2 BTC").wallet("alice").balance().sats == 2 * 10**8
+
+
 @settings(max_examples=50, derandomize=True)
 @given(units=st.integers(1, 2**64 - 1))
 def test_amounts_of_zkbtc_and_prices_parse_back_exactly(first_sim, units):
     assert first_sim.parse_units(f"{BTC.format_number(units)} BTC of zkBTC") == units
     assert first_sim.parse_units(f"{units:_} sats of zkBTC") == units
     price = Denomination("USD", 6).format_number(10 * units)
-    assert parse_price(first_sim.world.labels, f"{price} USD per ETH", None) == units
+    assert parse_price(first_sim.world.labels, f"{price} USD per ETH", None).value == units

@@ -22,6 +22,7 @@ from grail.contract.description import SATS, CoinClass, Description
 from grail.contract.forms.packed import is_record
 from grail.contract.held import Held, attributes_of, classes_in
 from grail.contract.language.amount_of import AmountOf
+from grail.contract.language.settings import get_first_price_names
 from grail.contract.list_fields import get_own_annotations
 from grail.contract.maps.declared import Map
 from grail.contract.signed.parameter import Signed
@@ -29,6 +30,9 @@ from grail.errors import InvalidInput
 from grail.storage.store import APPS, Store
 
 SHARES = "own_token"
+
+PRICE_PATHS = ".base", ".quote"
+"""The keys for the two tokens of an app's prices, if its class names a `first_price`."""
 
 Declarations = Mapping[str, str | None]
 """`AmountOf.token` by a number's path, such as `grant.terms.amount`.
@@ -53,7 +57,8 @@ def read_declarations(app: Any, description: Description) -> Declarations:
                         hint=f"give {', '.join(map(repr, dict.fromkeys(known)))} or None",
                     )
                 declarations[path] = token
-    return declarations
+    price_tokens = get_first_price_names(app)[1:]
+    return declarations | dict(zip(PRICE_PATHS, price_tokens, strict=False))
 
 
 def _get_field_types(coin: CoinClass) -> dict[str, AbiType]:
@@ -100,6 +105,8 @@ def _iter_annotations(
     origin = get_origin(hint)
     parts = get_args(hint)
     if origin is Annotated:
+        if any(part is AmountOf for part in parts):
+            raise InvalidInput(f"{path}: AmountOf names no token", hint='write AmountOf("usd")')
         declared = next((part for part in parts[::-1] if isinstance(part, AmountOf)), declared)
         yield from _iter_annotations(parts[0], path, declared, siblings)
     elif origin is Signed:

@@ -23,6 +23,9 @@ def read_app_state(world: World, reader: AppReader, app_class: type[PooledApp]) 
     """Return an app with its maps, coins, orders and waiting payments. Raises `GrailError`."""
     chain = reader.now()
     app = Deployed(app_class, reader.contract, world.directory, chain.script)
+    # Several classes may have this id, and only some of them an `AmountOf`.
+    if declarations := reader.reader.amounts.get_declarations():
+        app.amount_declarations = declarations
     kinds = _match_coin_kinds(reader.description, app)
     main_utxo = read_main_utxo(chain, app.plain)
     field_tokens = [main_utxo.fields[index] for index in app.plain.token_fields]
