@@ -208,6 +208,11 @@ def find_reserved_names(coin_class: type[Held]) -> Iterator[tuple[type, str, Inv
             yield base, name, InvalidInput(message, hint=hint)
     if not issubclass(coin_class, Pooled):
         return
+    for name in ("start", "before"):
+        base = next((base for base in coin_class.__mro__ if name in vars(base)), None)
+        if base and not callable(getattr(base, name)) and name not in get_own_annotations(base):
+            message = f"{base.__name__}.{name}: got a constant, but every app has such a method"
+            yield base, name, InvalidInput(message, hint=hint)
     methods = (*actions_of(coin_class), *questions_of(coin_class))
     for name in sorted(TAKEN.intersection(methods)):
         message = (

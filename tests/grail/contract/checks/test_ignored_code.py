@@ -245,6 +245,13 @@ def test_another_name_of_the_sdk_is_refused_with_its_line(name, load):
         deploy(app)
 
 
+@pytest.mark.parametrize("name", ["start", "before"])
+def test_a_constant_with_a_hooks_name_is_rejected_at_its_line(name, load):
+    app, line = load(f"class App(Base):\n    {name} = 3  # here")
+    with pytest.raises(InvalidInput, match=f"^{line}"):
+        deploy(app)
+
+
 def test_a_field_called_carrier_is_not_taken_for_the_sats_of_its_coin(load):
     text = """
         class App(PooledApp):

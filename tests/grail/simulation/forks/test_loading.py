@@ -189,6 +189,9 @@ def test_a_real_wallet_does_not_trade_at_a_forks_pool(net):
     for method, *arguments in calls:
         with pytest.raises(InvalidInput):
             method(*arguments)
+    with pytest.raises(InvalidInput) as caught:
+        alice.use(sim.app("BANK").put(1, ADDRESS))
+    assert "sim.wallet" in caught.value.hint
     assert net.height == height
     rehearsal = sim.wallet("alice").swap(view.quote(gold, 1_000))
     assert alice.swap(net.app(sim.app("POOL")), gold, 1_000).got == rehearsal.got
