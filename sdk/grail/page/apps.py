@@ -14,7 +14,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.rosters import books
 from grail.contract.abi.composites import ForeignCoinType
-from grail.display import Html, html_table, inside, tag
+from grail.display import Cell, Html, html_table, inside, tag
 from grail.display.amounts import amount_cell
 from grail.errors import GrailError
 from grail.page import app_forms, app_state
@@ -56,7 +56,7 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
     """All apps and tokens of the network. The apps come first."""
     session = request.session
     pools = await fetch_exchange_tokens(session)
-    rows: list[tuple[bool, str, str, str, int]] = []
+    rows: list[tuple[bool, str, str, str, Cell]] = []
     for contract in session.ledger.contracts():
         supply = sum(
             units(coin.charms, contract.token) for coin in session.ledger.holders(contract.token)

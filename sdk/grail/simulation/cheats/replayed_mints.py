@@ -23,12 +23,13 @@ def collect_mints(steps: Iterable[Row]) -> Mints:
             mintable.add(token)
         elif kind == CHEAT:
             # `sim.set`, a mint to an app, and a mint in a pickle of 0.9.0 have only a summary.
-            summary, token, units, owner, *_ = *parts, None, None, None
-            if token not in mintable:
+            summary, *details = parts
+            if not details or details[0] not in mintable:
                 raise InvalidInput(
                     f"the history has a {summary}, which no network can repeat: nothing was sent",
                     hint="replay a simulation that reaches this state by calls. It may mint sats, "
                     "zkBTC and issued tokens to wallets",
                 )
+            token, units, owner, *_ = details
             mints[token][owner] += units
     return dict(mints)
