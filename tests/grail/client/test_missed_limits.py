@@ -103,7 +103,7 @@ def test_a_strangers_unconfirmed_trade_needs_a_block_or_the_slippage_in_the_hint
     assert [(NEXT_BLOCK_HINT in each, CALL_AGAIN_HINT in each) for each in (hint, of_swap)] == [
         (True, False)
     ] * 2
-    assert "slippage" not in of_swap, "swap has no such option"
+    assert "slippage=" in of_swap
     check_slippage(w, hint, call)
     w.net.mine()
     w.bob.use(call)
