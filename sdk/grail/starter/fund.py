@@ -1,8 +1,6 @@
 """A crowdfund. If it misses its goal by the deadline, contributors can get a refund.
 
-The receiver can also contribute, from another wallet. So a goal that is met does not prove that
-many people contributed.
-
+The receiver can also contribute, from another wallet, so a met goal does not prove wide support.
 Change this file, then run `pytest`: the tests use the app on a network in their own process.
 `grail app audit fund.py:Fund --strict` finds losses, and rules that no invariant covers.
 
@@ -12,8 +10,10 @@ interest, read `tx.blocks_since_last` once, in `before` and outside any `if`: ea
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import grail
-from grail import SATS, U64, Call, Owner, Step, action, invariant, where
+from grail import SATS, U64, AmountOf, Call, Owner, Step, action, invariant, where
 
 WEEK = 1_008
 """After the deadline, the receiver has this many blocks to collect before refunds open."""
@@ -42,7 +42,7 @@ class Fund(grail.PooledApp):
         tx.require(self.deadline - tx.height <= YEAR, "the deadline is over a year away")
 
     @action
-    def contribute(self, tx: Call, sats: U64) -> None:
+    def contribute(self, tx: Call, sats: Annotated[U64, AmountOf("sats")]) -> None:
         """Contribute sats, until the deadline."""
         tx.require(tx.height <= self.deadline, "the deadline has passed")
         tx.require(not self.collected, "already collected")  # a refund would be impossible
