@@ -26,27 +26,22 @@ MAX_EXPONENT = 256
 
 
 def find_constants(app: type[Pooled]) -> Iterator[int]:
-    """Yield the app's literals, its named constants, and limits such as `1_000 * USD`."""
+    """Yield the integers in the app's code, and the values of the constants that it uses."""
+    return _find_amounts(app, (ast.Constant, ast.Name, ast.Attribute))
+
+
+def find_computed_constants(app: type[Pooled]) -> Iterator[int]:
+    """Yield the values of expressions such as `1_000 * USD` and `10**12`."""
+    return _find_amounts(app, (ast.BinOp,))
+
+
+def _find_amounts(app: type[Pooled], node_types: tuple[type[ast.AST], ...]) -> Iterator[int]:
     for function in collect_app_code(app).functions:
         tree = source.parse_function(function)
         for node in () if tree is None else ast.walk(tree):
-            for expression in _list_candidates(node):
-                value = _evaluate(expression, app, function)
-                if type(value) is int and 0 <= value <= MAX_AMOUNT:
-                    yield value
-
-
-def _list_candidates(node: ast.AST) -> list[ast.AST]:
-    match node:
-        case ast.Compare():
-            return [node.left, *node.comparators]
-        case ast.Call(func=ast.Name(id="min" | "max")):
-            return [*node.args]
-        case ast.Assign():
-            return [node.value]
-        case ast.BinOp(op=ast.Pow() | ast.LShift()):
-            return []  # inside a formula, `10**18` is a scale and not a limit
-    return [node]
+            value = _evaluate(node, app, function) if isinstance(node, node_types) else None
+            if type(value) is int and 0 <= value <= MAX_AMOUNT:
+                yield value
 
 
 def _evaluate(node: ast.AST, app: type[Pooled], function: FunctionType) -> object:

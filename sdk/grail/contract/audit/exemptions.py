@@ -40,6 +40,8 @@ class FlaggedStep:
     node: SearchNode
     step: StepInput
     result: StepResult
+    states: tuple[AuditState, AuditState]
+    """Before and after the step, at the height of the check. A call may see an outdated one."""
 
     @property
     def sender(self) -> int:
@@ -55,11 +57,6 @@ class FlaggedStep:
     def owners(self) -> Sequence[int]:
         """The owners that the main UTXO named before this step."""
         return self.chain.list_owners(self.node.state.pool)
-
-    @property
-    def states(self) -> list[AuditState]:
-        """The states before and after the step, at the height that the app saw in it."""
-        return [s.at(s.height - self.step.late) for s in (self.node.state, self.result.state)]
 
     @property
     def has_own_coin(self) -> bool:

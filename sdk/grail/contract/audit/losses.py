@@ -13,6 +13,7 @@ from itertools import cycle, islice, pairwise
 from random import Random
 from typing import NamedTuple
 
+from grail.contract.audit.computed_limits import make_limit_generator
 from grail.contract.audit.named_values import ZOE
 from grail.contract.audit.new_user import NewUser
 from grail.contract.audit.random_steps import StepGenerator
@@ -150,6 +151,9 @@ class LossFinder:
         attempts = [(zoe.try_walk, node) for node in nodes]
         if any(Owner in types.values() for types in self._generator.actions.values()):
             attempts += [(zoe.try_targeted_walk, node) for node in nodes[::WALKS_PER_TARGET]]
+        if generator := make_limit_generator(self._search, Random(len(nodes))):  # noqa: S311
+            at_limits = NewUser(self._chain, generator, self._actions)
+            attempts += [(at_limits.try_walk, node) for node in nodes[::WALKS_PER_TARGET]]
         for try_walk, node in attempts:
             walk = try_walk(node.state)
             if walk and (loss := self.confirm_loss(PROFIT, [*node.list_steps(), *walk])):

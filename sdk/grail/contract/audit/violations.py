@@ -62,7 +62,8 @@ class InvariantChecker:
 
         def find_between(was: AuditState, now: AuditState) -> Invariant | None:
             for failure in self._iter_failures(chain, step, was, now, result):
-                if not (node and self._is_exempt(failure, FlaggedStep(chain, node, step, result))):
+                flagged = node and FlaggedStep(chain, node, step, result, (was, now))
+                if not (flagged and self._is_exempt(failure, flagged)):
                     return failure
             return None
 

@@ -195,7 +195,7 @@ SALE = """
 fee: U64
 weights: tuple[U64, U64]
 def start(self, tx):
-    tx.require(self.weights[0] >= int("1" + "0" * 16))
+    tx.require(self.weights[0] >= 10**16)
     assert self.fee <= 1_000
 @action
 def pay(self, tx, amount: U64):
@@ -398,7 +398,7 @@ def test_a_counterexample_keeps_the_given_deploy_arguments(condition):
 def test_a_bug_at_a_computed_limit_is_found(limit):
     body = DEPOSITS.replace("+= amount", f"+= amount + (1 if amount == {limit} else 0)")
     books = run_audit(DEPOSITS).proposals[0]
-    assert run_audit(f"USD = 10**6{body}{books}", effort=6).broken
+    assert run_audit(f"USD = 10**6{body}{books}", effort=2).broken
 
 
 PAR = """
