@@ -81,6 +81,7 @@ class KmsServer(ThreadingHTTPServer):
         """Accept a connection. The connection's own thread makes the TLS handshake."""
         stream, address = super().get_request()
         stream.settimeout(TIMEOUT_SECONDS)
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # or else answers wait 40 ms
         tls_stream = self._context.wrap_socket(
             stream, server_side=True, do_handshake_on_connect=False
         )
@@ -132,7 +133,6 @@ def _create_tls_context(certified_key: Holder) -> ssl.SSLContext:
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True  # or else the body follows its headers after 40 ms
     server: KmsServer | InProcessKms
 
     def do_POST(self) -> None:
