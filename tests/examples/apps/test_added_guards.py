@@ -7,6 +7,8 @@ from governor import FOR
 import grail
 from grail.errors import Unsatisfied
 
+pytestmark = pytest.mark.filterwarnings("ignore:.*stay in this pool")  # tiny on purpose
+
 DAY = 144
 YEAR = 52_560
 UNIX_TIME = 1_800_000_000

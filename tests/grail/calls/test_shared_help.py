@@ -116,7 +116,7 @@ BEFORE = {
     "take_back": ORDERS + 'alice.place(market, {"TOK": 9}, least=7, delay=300); net.travel(301)',
     "together": "cheap = alice.deploy(pool, a=10**5, b=10**6); net.mine()",
     "loans": 'alice.deploy(Bank, asset="TOK", collateral="zkBTC", oracle=grail.OracleGroup(), '
-    'price=10**7, least=10**5, name="BANK")',
+    'price=10**8, least=10**5, name="BANK")',
 }
 """What an example takes for granted, beyond the stage."""
 

@@ -6,6 +6,8 @@ from uniswap_v2 import Pair
 import grail
 from grail import SATS, U64, Token, action
 
+pytestmark = pytest.mark.filterwarnings("ignore:.*stay in this pool")  # tiny on purpose
+
 
 def pair_with(*reserves):
     alice = grail.simulate().wallet("alice")
