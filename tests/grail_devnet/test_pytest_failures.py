@@ -2,7 +2,10 @@
 
 import re
 import shlex
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from xml.etree import ElementTree as ET
 
 import pytest
@@ -10,9 +13,10 @@ from shell import grail as run_grail
 from shell import told
 
 import grail
-import grail.page.transactions
-import grail_devnet.failure_evidence  # noqa: F401 -- pytester unloads the modules that a run imports
-from grail.storage.private_files import cache_root
+import grail.page.transactions  # pytester unloads the modules that a run imports
+from grail.storage.private_files import cache_root, private_folder
+from grail_devnet.failure_evidence import DevnetCopy
+from grail_devnet.network import saved_states
 from grail_devnet.network.listing import list_devnets
 
 pytest_plugins = ["pytester"]
@@ -95,6 +99,25 @@ def test_a_failed_assert_shows_only_the_operators_new_problems(pytester):
     """
     [report] = read_reports(pytester, source, "quick")
     assert report.endswith("operator-01:\nERROR new")
+
+
+def test_only_the_first_copy_becomes_a_stopped_devnet_with_wallets(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    folder = private_folder(tmp_path / "running")
+    devnet = SimpleNamespace(save=partial(saved_states.save, folder))
+    with grail.local(1, proofs=False) as net:
+        replace(net.session.file, folder=folder).save()
+        net.wallet("alice")
+        key = net.session.store.read("wallets/alice.json")
+        first = DevnetCopy(devnet, net.session.store)
+        net.wallet("bob")
+        second = DevnetCopy(devnet, net.session.store)
+    assert (first.keep_as("failed"), second.keep_as("failed")) == (True, False)
+    [kept] = list_devnets()
+    assert (kept.name, kept.state) == ("failed", "stopped")
+    assert [path.read_bytes() for path in Path(kept.folder).glob("wallets/*.json")] == [key]
+    del first, second
+    assert list(saved_states.folder_of("any").parent.iterdir()) == []
 
 
 @pytest.mark.nightly

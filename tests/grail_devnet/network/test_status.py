@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import shlex
 from pathlib import Path
+from types import SimpleNamespace
 
 import anyio
 import pytest
@@ -16,7 +18,7 @@ from grail_devnet.backend.bitcoind_process import free_ports
 from grail_devnet.backend.processes import Process
 from grail_devnet.network import clusters
 from grail_devnet.network.state import StateFolder
-from grail_devnet.network.status import gather, read_replicas
+from grail_devnet.network.status import format_bitcoin_cli_command, gather, read_replicas
 
 
 def test_a_network_whose_list_of_processes_is_damaged(tmp_path: Path) -> None:
@@ -90,3 +92,17 @@ def test_a_process_of_a_cluster_names_that_process_on_each_replica(tmp_path):
     assert hosts == ["operator-01.a/host", "operator-01.b/host"]
     assert clusters.expanded("zone-b/enclave", operators) == ["operator-01.b/enclave"]
     assert clusters.expanded("operator-01.a/host", operators) == ["operator-01.a/host"]
+
+
+def test_the_command_for_bitcoin_cli_names_the_cookie_without_its_secret(tmp_path) -> None:
+    cookie = tmp_path / "my cookie"
+    cookie.write_text("user:secret")
+    file = SimpleNamespace(chain="signet", node_url="http://127.0.0.1:4321/", node_cookie=cookie)
+    assert shlex.split(format_bitcoin_cli_command(file)) == [
+        "bitcoin-cli",
+        "-signet",
+        "-rpcconnect=127.0.0.1",
+        "-rpcport=4321",
+        f"-rpccookiefile={cookie}",
+        "getblockchaininfo",
+    ]
