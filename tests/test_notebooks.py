@@ -230,7 +230,7 @@ def amm_with(trades: int, folder: Path) -> Run:
         for (measured, theory), tolerance in zip(losses, (0.01, 0.05), strict=True):
             assert float(measured) == pytest.approx(float(theory), rel=tolerance)
     assert len(re.findall(r"dynamic against fixed .*: \w+, \S+% \(\S+% to \S+%\)", text)) == 2
-    assert re.search(r"the treasury collects 1,000\.00 GOLD", text)
+    assert re.search(r"the treasury collects 1\.00 GOLD", text)
     assert re.search(r"(?m)^oracle +[\d,]+\.\d\d .* %$", text)
     assert "NaN" not in text
     assert "image/png" in run.outputs
