@@ -26,8 +26,8 @@ class Fund(grail.PooledApp):
     """Holds contributions until they are collected or refunded."""
 
     receiver: Owner
-    goal: U64
-    deadline: U64
+    goal: Annotated[U64, AmountOf("sats")]
+    deadline: Annotated[U64, AmountOf(None)]
     raised: U64 = 0
     collected: bool = False
 

@@ -112,7 +112,7 @@ def test_an_untested_rule_fails_its_ci(project: Path) -> None:
     assert done.returncode == 1
     assert re.findall(r"NEVER .*", done.stdout) == ["NEVER FAILED: unlucky"]
     assert re.search(r"=== \d+ passed in", done.stdout)
-    assert re.search(r"^BRDA:47,\d+,1,0$", (project / "lcov.info").read_text(), re.MULTILINE)
+    assert re.search(r"^BRDA:50,\d+,1,0$", (project / "lcov.info").read_text(), re.MULTILINE)
 
 
 def test_a_failing_test_with_a_cheat_fails_its_ci(project: Path) -> None:
