@@ -98,10 +98,10 @@ def _convert_first_price(
     """Convert a written first price. As an amount, it would be off by a power of ten."""
     names = get_first_price_names(app)
     match [values[name] for name in names if name in values]:
-        case str(text), base, quote if has_amount_text(text):
+        case text, base, quote if has_amount_text(text):
             with prefix_errors(DEPLOY, names[0]):
                 pair = [tokens.labels.token(cast(Any, token)) for token in (base, quote)]
-                return {**values, names[0]: tokens.read_price(text, None, pair)}
+                return {**values, names[0]: tokens.read_price(str(text), None, pair)}
     return values
 
 

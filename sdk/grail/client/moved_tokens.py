@@ -62,7 +62,9 @@ def check_moved_tokens(
                 f"but the call moves {_format_asset(labels, abs(moved[key]), key[0])}"
             )
             hint = f"{_format_token_hint(first.units)}, or declare its token with grail.AmountOf"
-            if exact and first.is_strict and not is_confirmed:
+            if is_confirmed:
+                hint = "give each token a parameter of its own; if this is right, give an integer"
+            elif exact and first.is_strict:
                 raise InvalidInput(message, hint=hint)
             warnings.append(f"{message}: {hint}")
     if not are_all_confirmed:  # also if the app accepts no other number, so that trials fail

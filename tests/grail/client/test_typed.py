@@ -33,6 +33,29 @@ def test_pyright_reports_each_mistake_and_nothing_else(tmp_path) -> None:
     assert {each["range"]["start"]["line"] + 1 for each in found} == WRONG, said
 
 
+@pytest.mark.docs
+def test_the_manuals_typed_examples_pass_mypy(tmp_path) -> None:
+    pages = ["README", "docs/tutorials/first-app", "docs/tutorials/quickstart"]
+    pages += [f"docs/how-to/{name}" for name in ("call-an-app", "token-decimals", "write-an-app")]
+    files = []
+    for page in pages:
+        blocks = re.findall(r"```python\n(.*?)```", (ROOT / f"{page}.md").read_text(), re.DOTALL)
+        file = tmp_path / f"{Path(page).name.replace('-', '_')}.py"
+        # The options are in the file, so that the cache of `make check` serves the SDK.
+        file.write_text(
+            "\n".join(
+                [
+                    "# mypy: allow-untyped-defs, allow-incomplete-defs, allow-untyped-calls",
+                    "# mypy: allow-untyped-decorators",
+                    *blocks,
+                ]
+            )
+        )
+        files.append(file)
+    report = python("-m", "mypy", *files)
+    assert report.startswith("Success"), report
+
+
 def test_errors_are_there_after_importing_grail_alone() -> None:
     assert python("-c", "import grail; print(grail.errors.Unsatisfied.__name__)") == "Unsatisfied\n"
 

@@ -344,6 +344,14 @@ def test_a_price_names_the_apps_tokens(net):
         oracle.sign(net.app("POOL"), "2000 SHOP per ETH")
 
 
+def test_a_command_reads_a_first_price_as_python_does(chain, monkeypatch):
+    monkeypatch.setattr("grail.commands.app.load_app_class", lambda _: Shop)
+    words = "app", "deploy", "Shop", "usd=USD", "eth=ETH", "supply=5", "--name", "S", "-w", "alice"
+    assert shell(*words, "price=2000 USD").returncode == 2
+    told(*words, "price=2000 USD per ETH", "--decimals", "2")
+    assert (chain.app("S").state.price, chain.decimals("S")) == (2 * 10**8, 2)
+
+
 def test_a_doubtful_amount_warns(net):
     alice, shop = net.wallet("alice"), deploy_shop(net)
     shop.preview(alice, shop.buy("100 USD"))

@@ -164,8 +164,10 @@ def test_the_rounding_of_few_units_is_no_fee_and_no_loss(alice):
 
 
 def test_few_units_of_both_tokens_are_a_warning(alice):
+    with pytest.warns(UserWarning, match="50 %"):
+        tiny = pool(alice, 2_000, 2_000)
     with pytest.warns(UserWarning, match="units"):
-        last(pool(alice, 2_000, 2_000), [1, 1.1, 1, 1.1])
+        last(tiny, [1, 1.1, 1, 1.1])
 
 
 def test_the_arbitrageur_takes_the_smallest_gaps(alice):

@@ -242,6 +242,7 @@ def judged(check):
 SIZES = st.integers(1, 9).flatmap(lambda digits: st.integers(1, 10**digits))
 
 
+@pytest.mark.filterwarnings("ignore:.*stay in this pool")
 @given(SIZES, SIZES, SIZES, st.sampled_from([1, 30, 240, 1_000]))
 def test_the_quick_check_of_a_swap_decides_as_measuring_the_price_does(a, b, units, fee):
     sim = grail.simulate()
