@@ -227,6 +227,12 @@ def test_the_advice_for_an_inverted_bool_restores_the_rule(alice):
         alice.use(app.go(2))
 
 
+@pytest.mark.parametrize("debug_code", ["if q > 999: print(q)", "q > 999 and print(q)"])
+def test_a_test_that_only_guards_a_print_is_not_a_use(alice, debug_code):
+    case = f"q = n // 7\n{debug_code}\ntx.pay_in(SATS, q)"
+    assert measure_payments(alice, case, [701]) == [101]
+
+
 PITFALLS = f"""tx.pay_in(SATS, n) #!
 tx.pay_out(SATS, n)
 self.y = grail.where(n > 9, n - 9, 0) #!

@@ -24,6 +24,7 @@ from grail.contract.checks.departures.operations import (
     Operation,
     SourcePath,
 )
+from grail.contract.debug import printing
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import fields_of, is_action, maps_of, several_of
 
@@ -69,6 +70,7 @@ class _PathRejected(Exception):
 
 def list_source_paths(code: AppCode, trees: Trees, method: str) -> list[SourcePath]:
     """Return the paths of a method that may succeed. An action's paths begin with `before`."""
+    debug_nodes = {node for item in trees.items() for node in printing.find_skipped_nodes(*item)}
     paths = []
     pending = deque[dict[BranchSite, bool]]([{}])
     covered_sides: set[tuple[BranchSite, bool]] = set()
@@ -76,7 +78,7 @@ def list_source_paths(code: AppCode, trees: Trees, method: str) -> list[SourcePa
     operation_count = 0
     while pending and operation_count < _MAX_OPERATIONS:
         fixed_sides = pending.popleft()
-        walker = _PathWalker(code, trees, fixed_sides)
+        walker = _PathWalker(code, trees, debug_nodes, fixed_sides)
         with suppress(_PathRejected, RecursionError):
             walker.walk_method(method)
             paths.append(walker.path)
@@ -95,11 +97,18 @@ def list_source_paths(code: AppCode, trees: Trees, method: str) -> list[SourcePa
 class _PathWalker:
     """Records the operations of the path that takes `fixed_sides`."""
 
-    def __init__(self, code: AppCode, trees: Trees, fixed_sides: Mapping[BranchSite, bool]) -> None:
+    def __init__(
+        self,
+        code: AppCode,
+        trees: Trees,
+        debug_nodes: set[ast.AST],
+        fixed_sides: Mapping[BranchSite, bool],
+    ) -> None:
         self.path = SourcePath()
         self._code = code
         self._app = cast(Any, code.app)
         self._trees = trees
+        self._debug_nodes = debug_nodes
         self._fixed_sides = fixed_sides
         self._fields = {*fields_of(self._app), *maps_of(self._app), *several_of(self._app)}
         self._keys: dict[Hashable, int] = {}
@@ -178,7 +187,8 @@ class _PathWalker:
 
     def _run_block(self, block: Sequence[ast.stmt]) -> ast.stmt | None:
         """Returns the `return`, `break` or `continue` that leaves the block, if any."""
-        return next(filter(None, map(self._run_statement, block)), None)
+        compiled = (statement for statement in block if statement not in self._debug_nodes)
+        return next(filter(None, map(self._run_statement, compiled)), None)
 
     def _run_statement(self, node: ast.stmt) -> ast.stmt | None:
         match node:
@@ -320,6 +330,8 @@ class _PathWalker:
 
     def _evaluate(self, node: ast.AST) -> Operation:
         match node:
+            case _ if node in self._debug_nodes:
+                value = self._record(Opcode.UNKNOWN, node)
             case ast.Constant(constant):
                 value = self._record_constant(node, constant)
             case ast.Name(name):
