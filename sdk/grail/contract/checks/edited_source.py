@@ -66,7 +66,7 @@ def _iter_differences(code: AppCode) -> Iterator[Difference]:
         if run.code and run.text and not is_module_source(run.code, run.text):
             yield f"Python has loaded an old {file} from __pycache__; save the file again", run.name
         yield from _compare_modules(run, code)
-        yield from _find_deleted_globals(run, code)
+        yield from _find_deleted_globals(run)
     for function in filter(source_text.differs_from_file, code.functions):
         name = function.__code__.co_name
         file = PurePath(function.__code__.co_filename).name
@@ -74,13 +74,14 @@ def _iter_differences(code: AppCode) -> Iterator[Difference]:
         yield problem, function.__globals__.get("__name__", "")
 
 
-def _find_deleted_globals(run: ModuleRun, code: AppCode) -> Iterator[Difference]:
+def _find_deleted_globals(run: ModuleRun) -> Iterator[Difference]:
     for module in (sys.modules[name] for name in run.inputs):
         deleted = module_runs.find_module_run(module).deleted_names & vars(module).keys()
-        for function in code.functions if deleted else ():
-            names = deleted.intersection(summarize_bytecode(function.__code__).globals)
-            if names and function.__globals__ is vars(module):
-                problem = f"{function.__name__} uses {min(names)}, which its file no longer defines"
+        if deleted:
+            text = module_runs.read_loaded_text(module)
+            deleted -= statements.list_globals(text)  # `%autoreload` may have added one again
+            for name in sorted(deleted & statements.list_read_globals(text)):
+                problem = f"{module.__name__} uses {name}, but no longer defines it"
                 yield f"{problem}; correct that first", module.__name__
 
 

@@ -9,6 +9,7 @@ import ast
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
+from symtable import symtable
 
 from grail.contract.reflection.source_match import parse_text
 
@@ -39,12 +40,15 @@ class Statement:
                 return {name}
             case ast.Expr(ast.Call(callee)) if ast.unparse(callee) != "print":
                 return {ANY_NAME}
+        is_main_block = self.text.startswith("if __name__ ==")  # an import skips its calls
         names = set[str]()
         for node in ast.walk(self.node):
             if isinstance(getattr(node, "ctx", None), ast.Store):
                 names |= _list_names(ast.walk(node))
             elif isinstance(node, ast.FunctionDef | ast.ClassDef | ast.alias):  # under an `if`
                 names.add(getattr(node, "asname", None) or node.name)
+            elif isinstance(node, ast.Expr) and node is not self.node and not is_main_block:
+                names |= Statement(self.path, "", node).names
         return names
 
 
@@ -83,6 +87,18 @@ def _group_by_name(text: str) -> dict[tuple[str, ...], list[Statement]]:
 def list_globals(text: str) -> set[str]:
     """Return the names that a module defines."""
     return {name for each in list_statements(text) if not each.path for name in each.names}
+
+
+def list_read_globals(text: str) -> set[str]:
+    """Return the globals that a module, its classes and its functions read."""
+    try:
+        scopes = [symtable(text, "", "exec")]
+    except SyntaxError:
+        return set()
+    for scope in scopes:  # the list grows meanwhile
+        scopes += scope.get_children()
+    symbols = (symbol for scope in scopes for symbol in scope.get_symbols())
+    return {each.get_name() for each in symbols if each.is_global() and each.is_referenced()}
 
 
 def find_used_names(names: Iterable[str], statements: Sequence[Statement]) -> set[str]:

@@ -194,10 +194,11 @@ def test_an_edit_of_a_script_that_has_run_warns(load, tmp_path):
         warn_if_source_differs(app)
 
 
-def test_a_deleted_constant_that_survives_a_reload_warns(load, tmp_path):
+@pytest.mark.parametrize("name", ["STEP", "FEE"])
+def test_a_deleted_constant_that_survives_a_reload_warns(load, tmp_path, name):
     load()
-    save_modules(tmp_path, {"tap": APP.replace("STEP = 1", "INCREMENT = 2")})
-    with pytest.warns(UserWarning, match="STEP"):
+    save_modules(tmp_path, {"tap": APP.replace(f"{name} = ", "RENAMED = ")})
+    with pytest.warns(UserWarning, match=name):
         warn_if_source_differs(importlib.reload(sys.modules["tap"]).Tap)
 
 
@@ -266,6 +267,7 @@ def test_verify_reads_an_autoreloaded_invariant(autoreload):
         ("from tap_library import *", "FEE = 1", "= 1", "= 22"),
         ("from tap_library import FEE", "FEE = 1\nFEE = 0", "\nFEE = 0", ""),
         ("", "FEE = 1\nFEE += 5", "= 1", "= 22"),
+        ("", "N = 1\nFEE = []\nfor n in [N]: FEE.append(n)", "= 1", "= 22"),
         ("", "TEST = 1\nif TEST:\n    def FEE(): return 0", "= 1", "= None"),
         ("", "from functools import cache\nN = 1\n@cache\ndef FEE(): return N", "= 1", "= 22"),
         ("", "N = 1\nFEE = []\ndef add(n): FEE.append(n)\nadd(N)", "= 1", "= 22"),
