@@ -209,10 +209,10 @@ def find_reserved_names(coin_class: type[Held]) -> Iterator[tuple[type, str, Inv
     if not issubclass(coin_class, Pooled):
         return
     for name in ("start", "before"):
-        base = next((base for base in coin_class.__mro__ if name in vars(base)), None)
-        if base and not callable(getattr(base, name)) and name not in get_own_annotations(base):
-            message = f"{base.__name__}.{name}: got a constant, but every app has such a method"
-            yield base, name, InvalidInput(message, hint=hint)
+        owner = next((base for base in coin_class.__mro__ if name in vars(base)), None)
+        if owner and not callable(getattr(owner, name)) and name not in get_own_annotations(owner):
+            message = f"{owner.__name__}.{name}: got a constant, but every app has such a method"
+            yield owner, name, InvalidInput(message, hint=hint)
     methods = (*actions_of(coin_class), *questions_of(coin_class))
     for name in sorted(TAKEN.intersection(methods)):
         message = (
