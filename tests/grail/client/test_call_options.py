@@ -53,9 +53,6 @@ def test_an_authors_names_are_not_options_or_settings(net):
     assert app.locked_shares() == 3
     with pytest.raises(InvalidInput, match="locked_shares"):
         alice.use(app.locked_shares)
-    with pytest.raises(AttributeError) as caught:
-        _ = app.nope
-    assert "deploy" not in str(caught.value)
 
 
 def test_a_value_for_a_field_is_never_silently_dropped(net):

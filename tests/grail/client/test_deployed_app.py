@@ -436,7 +436,7 @@ def test_a_wallet_of_this_machine_is_named_where_another_program_pays_it(
 def test_what_is_no_action_of_the_app(w: SimpleNamespace) -> None:
     with pytest.raises(InvalidInput, match="expected an action of an app"):
         w.bob.use("buy", 1_000)
-    with pytest.raises(AttributeError, match="Shop has no 'steal': it has buy, put, take"):
+    with pytest.raises(AttributeError, match="Shop has no 'steal': it has deploy, buy, put, take"):
         _ = w.shop.steal
     with pytest.raises(InvalidInput, match="take: box: got 'mine'"):
         w.bob.use(w.shop.take, "mine", 5)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
-from grail.contract.call import DEPLOY
 from grail.contract.description import Description
 
 
@@ -18,14 +17,14 @@ def warn_of_field_assignment(description: Description, name: str) -> None:
         warn(AppWarning(message))
 
 
-def make_missing_attribute_error(description: Description, name: str) -> AttributeError:
+def make_missing_attribute_error(
+    description: Description, name: str, actions: list[str]
+) -> AttributeError:
     """Return the error for a name that a handle lacks, with a hint if the app's state has it."""
     if name in dict(description.coins[0].fields):
         return AttributeError(f"{name} is a field of the app's pool: read app.state.{name}")
-    actions = (method.name for method in description.methods.values() if method.is_action)
-    action_names = ", ".join(action for action in actions if action != DEPLOY)
     error = AttributeError(
-        f"{description.name} has no {name!r}: it has {action_names}. "
+        f"{description.name} has no {name!r}: it has {', '.join(actions)}. "
         "Its fields and holdings are in app.state"
     )
     if _has_field(description, name):
