@@ -19,6 +19,7 @@ from grail.contract.checks.departures.operations import (
     collect_reachable,
 )
 from grail.contract.language.doubts import Doubt
+from grail.contract.values import I64, U64, U128
 from grail.zk import location
 
 _CONSTANT_TERM = -1
@@ -78,7 +79,7 @@ def _is_unsigned(quotient: Operation, signed_names: Collection[str]) -> bool:
         return op.inputs if is_transparent or op.is_call(*_SIGN_PRESERVING) else []
 
     operands = collect_reachable(quotient, list_operands)
-    signs = {"I64", "USub", "fixed_ln", *signed_names}
+    signs = {I64.__name__, "USub", "fixed_ln", *signed_names}
     if any(op.name in signs or (type(op.constant) is int and op.constant < 0) for op in operands):
         return False
     return not all(
@@ -118,7 +119,7 @@ def _explain_rounding_up(
         use = twin.uses[0]
         # `n - n // 100` deducts a fee of its own, which only has the same rate.
         is_deduction = use.operator == "Sub" and use.operands[0] in collect_inputs(twin)
-        if not is_deduction and not use.is_call("tx.pay_in", "U64", "U128"):
+        if not is_deduction and not use.is_call("tx.pay_in", U64.__name__, U128.__name__):
             place = location.place(*twin.line)
             return f"{prefix}, but the same division at {place} rounds down; change both"
     return ""
@@ -193,7 +194,7 @@ def _is_rounding_idiom(quotient: Operation) -> bool:
 def _suggest_explicit_rounding(quotient: Operation) -> str:
     ceil_div, u64 = (
         name if source.resolve_name(quotient.invocation.function, name) else f"grail.{name}"
-        for name in ("ceil_div", "U64")
+        for name in ("ceil_div", U64.__name__)
     )
     node = quotient.node
     assignment = ""
