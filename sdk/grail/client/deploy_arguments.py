@@ -149,8 +149,17 @@ class DeployArguments:
                 return base is quote is TOKEN
         return False
 
-    def warn_of_terms(self, count_shares: Callable[[], int], exchanges: Iterable[Priced]) -> None:
-        """Warn if many of the first shares are locked, or if the first price looks mistyped."""
+    def warn_of_terms(
+        self,
+        count_shares: Callable[[], int],
+        exchanges: Iterable[Priced],
+        *,
+        only_warn: bool = False,
+    ) -> None:
+        """Warn if many of the first shares are locked, or if the first price looks mistyped.
+
+        A plausible price is printed, unless `only_warn` is set.
+        """
         is_field = "locked_shares" in dict(self.description.coins[0].fields)
         if not is_field and (locked := get_locked_shares(self.app)):
             warn_of_locked(count_shares() + locked, locked)
@@ -159,5 +168,10 @@ class DeployArguments:
             base, quote = map(self.values.get, tokens)
             labels = self.reader.amounts.labels
             tell_first_price(
-                labels, self.arguments.private[price], base, quote, exchanges=exchanges
+                labels,
+                self.arguments.private[price],
+                base,
+                quote,
+                exchanges=exchanges,
+                only_warn=only_warn,
             )

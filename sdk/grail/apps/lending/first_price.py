@@ -40,7 +40,13 @@ class Priced(Protocol):
 
 
 def tell_first_price(
-    labels: Labels, price: Any, collateral: Any, asset: Any, *, exchanges: Iterable[Priced] = ()
+    labels: Labels,
+    price: Any,
+    collateral: Any,
+    asset: Any,
+    *,
+    exchanges: Iterable[Priced] = (),
+    only_warn: bool = False,
 ) -> None:
     """Display a bank's first price in words, and compare it with exchanges of the same tokens.
 
@@ -64,4 +70,5 @@ def tell_first_price(
                 stacklevel=2,
             )
             return
-    notebook.note(f"{said}. If this initial price is wrong, redeploy before anyone supplies")
+    if not only_warn:
+        notebook.note(f"{said}. If this initial price is wrong, redeploy before anyone supplies")
