@@ -90,6 +90,7 @@ SECOND_READS = [
     f"self.y += {READ} #!---def before(self, tx): super()._accrue(tx)",
     "if self._elapsed(tx) > 0:\n self.x += self._elapsed(tx) #!",
     f"for _ in range(3):\n self.x += {READ} #!",
+    f"for _ in range(1):\n self.x += {READ}",
     f"if n > 1: self.x += {READ}\nif n > 5: self.y += {READ} #!",
     (
         "self._grow(tx, 0)\nself._grow(tx, 1)---v: list[U64] = [0, 0]\n"

@@ -256,6 +256,10 @@ class _PathWalker:
             count = len(iterable.operands)
         elif isinstance(iterable.constant, tuple | list | range):
             count = len(iterable.constant[:count])
+        elif iterable.is_call("range"):
+            bounds = [op.constant for op in iterable.operands if isinstance(op.constant, int)]
+            if len(bounds) == len(iterable.operands) and len(bounds) in {1, 2}:
+                count = len(range(*bounds)[:count])
         for index in range(count):
             if len(self.path.operations) > _MAX_OPERATIONS:
                 return
