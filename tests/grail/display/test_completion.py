@@ -56,7 +56,16 @@ def test_tab_offers_fields_and_keys_without_asking_the_network(variables, monkey
     state = variables["jar"].state
     assert {"goal", "tips", "recent", "totals"} <= set(state.fields) <= set(dir(state))
     calls = []
-    monkeypatch.setattr(Portal, "call", lambda *arguments, **_: calls.append(arguments))
+    own_portal = getattr(variables["jar"], "portal", None)
+    real_call = Portal.call
+
+    def record_call(portal, *arguments, **options):
+        if portal is own_portal:
+            return calls.append(arguments)
+        # The garbage collector may close an earlier test's network at any time.
+        return real_call(portal, *arguments, **options)
+
+    monkeypatch.setattr(Portal, "call", record_call)
     assert press_tab("jar.state.", variables) == {*state.fields, "as_dict", "fields", "holds"}
     assert press_tab("print(jar.state.t", variables) == {"tips", "totals"}
     assert press_tab('receipt.gets["', variables) == {"sats"}
