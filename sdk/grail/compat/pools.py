@@ -181,7 +181,8 @@ def without_surplus(state: PoolState, quote: SwapQuote) -> SwapQuote:
 def draw(names: tuple[str, str], now: PoolState, after: PoolState | None = None) -> Html:
     """Draw a constant product's curve, with its present state and its state after a trade."""
     market: Any = SimpleNamespace(
-        denomination=lambda side: NO_DECIMALS.of(names[side]),
+        denominations=NO_DECIMALS,
+        names=names,
         provider_reserves=(now.a, now.b),
         curve=partial(pool_curve.points, now),
         mints=False,
