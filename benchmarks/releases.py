@@ -323,6 +323,8 @@ def main() -> None:
             Path(folder, "release"): released_install.import_path(release),
         }
         for home, paths in sides.items():
+            # Both sides run the release's gallery, because today's may use newer features.
+            paths.append(released_install.files_of(release) / "examples/apps")
             warm = [sys.executable, "-c", "import grail; grail.local(1, 1).close()"]
             subprocess.run(warm, env=environment(paths, home), check=True)
         print(f"{'today, ' + release + ', ratio':38}{'CPU seconds':>21}{'peak MB':>23}")
