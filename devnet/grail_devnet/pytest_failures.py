@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from grail_devnet.devnet import Devnet
     from grail_devnet.failure_evidence import DevnetCopy, NetworkActivity
     from grail_devnet.networks_for_tests import NetworkForTests
 
@@ -22,8 +21,8 @@ KEEP_OPTION = "--grail-keep-failed"
 KEPT = "grail_kept_devnet"
 """An attribute of a test's report. Reports also reach the main process of pytest-xdist."""
 
-FRESH_DEVNET: pytest.StashKey[Devnet] = pytest.StashKey()
-"""The last devnet that a test has started with the fixture `fresh_devnet`."""
+LAST_DEVNET = "last_devnet"
+"""An attribute of the function of the fixture `fresh_devnet`: the last devnet that it started."""
 
 Undo = Callable[[Any], AbstractContextManager[None]]
 
@@ -119,8 +118,9 @@ class FailurePlugin:
             if isinstance(activity.network, OnDevnet):
                 failure.devnet = DevnetCopy(activity.network.operators, activity.net.session.store)
                 return
-        shared_devnet = getattr(item, "funcargs", {}).get("devnet")
-        if (devnet := item.stash.get(FRESH_DEVNET, shared_devnet)) is not None:
+        fixtures = getattr(item, "funcargs", {})
+        devnet = getattr(fixtures.get("fresh_devnet"), LAST_DEVNET, fixtures.get("devnet"))
+        if devnet is not None:
             failure.devnet = DevnetCopy(devnet)
 
     def explain(self, item: pytest.Item, error: BaseException, report: pytest.TestReport) -> None:

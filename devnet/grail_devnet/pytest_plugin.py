@@ -161,13 +161,24 @@ def module_net(request: pytest.FixtureRequest) -> Iterator[Connection]:
 
 
 @pytest.fixture
-def net(_grail_network: NetworkForTests, pytestconfig: pytest.Config) -> Iterator[Connection]:
+def net(_grail_network: NetworkForTests) -> Iterator[Connection]:
     """A connection to a fresh network, which has nothing from earlier tests."""
-    with (
-        _grail_network.fresh() as connection,
-        pytestconfig.stash[FAILURES].watch("net", _grail_network, connection),
-    ):
+    with _grail_network.fresh() as connection:
         yield connection
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(
+    fixturedef: pytest.FixtureDef[Any], request: pytest.FixtureRequest
+) -> Generator[None, object, object]:
+    """Watch `net` for failures. The fixture cannot, because its parameters are released."""
+    value = yield
+    if fixturedef.argname == "net" and fixturedef.func.__module__ == __name__:
+        network = request.getfixturevalue("_grail_network")
+        stack = ExitStack()
+        stack.enter_context(request.config.stash[FAILURES].watch("net", network, value))
+        request.addfinalizer(stack.close)
+    return value
 
 
 @pytest.fixture
@@ -319,7 +330,7 @@ def devnet() -> Iterator[Devnet]:
 
 
 @pytest.fixture
-def fresh_devnet(request: pytest.FixtureRequest) -> Iterator[Callable[..., Devnet]]:
+def fresh_devnet() -> Iterator[Callable[..., Devnet]]:
     """A function that starts networks, such as `fresh_devnet(operators=4, quorum=3)`.
 
     The networks end with the test.
@@ -330,7 +341,7 @@ def fresh_devnet(request: pytest.FixtureRequest) -> Iterator[Callable[..., Devne
 
         def start_devnet(**options: Any) -> Devnet:
             network = stack.enter_context(Devnet(progress=_ignore_progress, **options))
-            request.node.stash[pytest_failures.FRESH_DEVNET] = network
+            setattr(start_devnet, pytest_failures.LAST_DEVNET, network)
             return network
 
         yield start_devnet
