@@ -1,1 +1,35 @@
-"""What a wallet does on a network, as async code: pay, deposit, trade, and use apps."""
+"""What a wallet does on a network, as async code: pay, deposit, trade, and use apps.
+
+This package reads a call's arguments, checks them, and says which transaction to build. Start at
+`wallet`, and follow `use` into `app_calls` and `async_app`.
+
+A wallet's calls:
+
+- `wallet`, `holdings`, `merging`: payments, balances, and the consolidation of small coins.
+- `deposits`: BTC on its way to zkBTC. `restoring`: wallets from seed words or passkeys.
+- `app_calls`, `app_escrows`: deploying and using an app; placing and cancelling orders.
+- `pool_calls`, `exchanges`: swaps and liquidity; quotes, prices and the search for routes.
+- `together`: several apps in one transaction, which is also how a route is sent.
+- `founding`, `rosters`, `keystore`: a new network, its next roster, and stored secrets.
+
+A deployed app:
+
+- `find_app`: opens one. `deployed_app`, `async_app`: its handle, blocking and async.
+- `app_reader`, `app_coins`, `maps`: its state, its coins, its maps and events.
+- `app_history`, `app_results`, `tracing`, `record_frames`: what its actions did.
+- `apps`, `keys`: its callees, children and tokens; its proving keys.
+- `action_help`, `typed`, `name_clashes`: `help()` and Tab, static types, and hidden names.
+
+Arguments, which simulations read with the same code:
+
+- `call_options`, `deploy_arguments`, `app_arguments`: of any call, of a deploy, of a method.
+- `lists`, `list_arguments`: collections, also from files and data frames.
+- `amount_checks`, `amount_tokens`, `moved_tokens`: whether `"1.5 USD"` names the right token.
+- `typed_arguments`: numbers from a shell or a form.
+
+Guards for the sender: `trade_limits` enforces slippage, and `rising_numbers` warns of a price that
+others have raised. Both look into records through `leaf_values`.
+
+Not here: proving, signing and retrying (`grail.payments`), a transaction's inputs and outputs
+(`grail.draft`), the view of the chain (`grail.wallet`), and an app's rules (`grail.contract`).
+"""

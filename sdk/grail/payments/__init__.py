@@ -1,1 +1,29 @@
-"""Completes and publishes transactions, follows them until they are final, and makes receipts."""
+"""Completes and publishes transactions, follows them until they are final, and makes receipts.
+
+Every transaction takes this path, also a deploy or a swap. A repeated call must pay only once, so
+a transaction is on disk before anybody else sees it. Start at `send`.
+
+The connection:
+
+- `session`: the chain, the operators and the user's files. `send_context`: what sending needs.
+- `joined_network`, `operator_finder`: the hosts of a network that others run.
+- `apps`, `known_apps`, `keys`: the built-in apps, deployed apps' descriptions, and their keys.
+- `block_state`: an app's state without unconfirmed transactions.
+
+Sending:
+
+- `operation`: what a call wants. `checks`: what must hold before any coin is reserved.
+- `send`: queues and retries. `steps`: reserve, prove, store, sign, broadcast.
+- `coin_selection`, `coin_locks`, `splitting`: which coins the transaction may spend.
+- `signing`, `request_evidence`, `request_log`: the request to the operators, and their answers.
+- `ancestor_fees`, `fee_raise`: fees for cheap ancestors, and fee bumps.
+
+After sending, or after a crash:
+
+- `outbox`, `records`, `sent_records`: outgoing transactions on disk, their format, and an index.
+- `status`, `receipt`, `flow`: whether a transaction is final, what it did, and its diagram.
+- `recovery`, `pending_calls`, `pending_actions`, `hints`: finishing or cancelling pending calls.
+
+Not here: a call's arguments (`grail.client`), the fee estimate (`grail.wallet.fee_rates`), the fee
+limit (`grail.draft.fee_limit`), and the rounds of signing (`grail.quorum`).
+"""
