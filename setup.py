@@ -2,6 +2,8 @@
 
 import os
 import shutil
+import sys
+import sysconfig
 from pathlib import Path
 from runpy import run_path
 
@@ -43,6 +45,13 @@ class CachedRust(build_rust):
             return str(Path(path).with_name("_native.pyd"))
         return path
 
+
+# If PyO3 sees the interpreter's path, cargo compiles the crate again for each virtual environment.
+# The stable ABI needs no interpreter, except where the library links against it, as on Windows.
+is_free_threaded = sysconfig.get_config_var("Py_GIL_DISABLED")
+has_stable_abi = sys.implementation.name == "cpython" and not is_free_threaded
+if has_stable_abi and sys.platform in ("linux", "darwin"):
+    os.environ.setdefault("PYO3_NO_PYTHON", "1")
 
 crate = RustExtension(
     "grail._native",
