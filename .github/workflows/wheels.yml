@@ -38,8 +38,9 @@ jobs:
           name: wheel-${{ matrix.os }}
           path: dist/*.whl
   # Gives each wheel a URL, which a project's requirements.txt can name.
+  # It also runs after a system has failed: only wheels that passed their tests were uploaded.
   release:
-    if: github.ref_type == 'tag'
+    if: ${{ !cancelled() && github.ref_type == 'tag' }}
     needs: wheel
     runs-on: ubuntu-24.04
     timeout-minutes: 10
@@ -56,6 +57,10 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
         run: |
+          if ! compgen -G 'dist/*.whl'; then
+            echo "::error::No wheel passed its tests, so nothing was attached."
+            exit 1
+          fi
           if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then
             gh release upload "$GITHUB_REF_NAME" dist/*.whl --clobber
           else
