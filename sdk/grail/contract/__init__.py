@@ -33,6 +33,7 @@ Compiling a class:
 - `zkapp`, `action_spec`, `view`: `ZkApp`, whose actions are explicit constraints.
 - `compiler`, `circuits`: a `ZkApp`'s circuits, keys and proofs. `keys`, `ceremony`: trusted setup.
 - `app_cache`, `key_cache`, `shipped_cache`: caches of paths, of keys, and of our own apps.
+- `method_cache`, `dependencies`: let `sim.check()` skip the methods that no edit has changed.
 - `earlier_compilers`: how a release may have compiled a class, so that its apps still open.
 
 The result, with which a wallet uses an app without its class:

@@ -10,6 +10,8 @@ places (slots) for orders, and a transaction may leave some places empty.
 
 from __future__ import annotations
 
+import hashlib
+import marshal
 import math
 import traceback
 import warnings
@@ -22,7 +24,9 @@ from functools import partial, wraps
 from typing import Any, TypeVar
 from weakref import WeakSet
 
+from grail import codec
 from grail.contract import source
+from grail.contract.app_bytes import MIN_CLAIM_ITEMS
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.list_parameters import ListType
 from grail.contract.description import FailingPath, Input
@@ -33,7 +37,7 @@ from grail.contract.language.edition import Correction, Edition, get_active_edit
 from grail.contract.language.running import NeedsValue
 from grail.contract.language.texts import clean_message
 from grail.contract.layout import Layout
-from grail.contract.maps import recorder
+from grail.contract.maps import key_removal, recorder
 from grail.contract.merging import plan
 from grail.contract.merging.plan import CannotMerge, Plan
 from grail.contract.merging.running import (
@@ -125,6 +129,8 @@ class _CompileAttempt:
     last_attempt_may_help: bool = False
     has_too_many_paths: bool = False
     """Whether a method that the last attempt may help had too many paths, although it merged."""
+    warning_count: int = 0
+    """How many runs have warned of their length or their number."""
 
     @property
     def can_merge(self) -> bool:
@@ -343,16 +349,64 @@ def _trace_forked_or_merged(layout: Layout, name: str, *, trial: bool) -> Traced
     if not Correction.MERGED_BRANCHES.applies:
         return _trace_all_list_lengths(layout, name, trial=trial)
     attempt = _get_attempt(layout.app)
-    paths = None
-    if not attempt.merges_all and name not in plan.plans_by_layout.get(layout, {}):
-        with suppress(TooManyWays):
-            paths = _trace_all_list_lengths(layout, name, trial=trial)
-            calls = list_successful_calls(paths)
-            attempt.has_forked |= len(calls) > 1 and any(call.asked for call in calls)
-    paths = paths or _trace_merged(layout, name, trial=trial)
+    if attempt.merges_all or name in plan.plans_by_layout.get(layout, {}):
+        paths = _trace_merged(layout, name, trial=trial)
+    else:
+        paths = _fork_or_else_merge(layout, name, trial=trial)
     if name == DEPLOY or is_action(getattr(layout.app, name, None)):
         attempt.circuits[name] = len(list_successful_calls(paths))
     return paths
+
+
+def _fork_or_else_merge(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
+    """Try to fork a method, unless that has failed for the same code and the same merged trace."""
+    attempt = _get_attempt(layout.app)
+    cache = layout.method_cache
+    inputs = cache and _list_fork_inputs(layout, trial=trial)
+    digest = cache.load(name, inputs) if cache else None
+    if digest and (paths := _merge_as_cached(layout, name, digest, trial=trial)):
+        return paths
+    with suppress(TooManyWays):
+        paths = _trace_all_list_lengths(layout, name, trial=trial)
+        calls = list_successful_calls(paths)
+        attempt.has_forked |= len(calls) > 1 and any(call.asked for call in calls)
+        return paths
+    # The discarded runs may be skipped only if they have had no effect.
+    is_skippable = cache and inputs == _list_fork_inputs(layout, trial=trial)
+    paths = _trace_merged(layout, name, trial=trial)
+    if cache and is_skippable:
+        cache.store(name, inputs, _hash_paths(paths))
+    return paths
+
+
+def _list_fork_inputs(layout: Layout, *, trial: bool) -> list[object]:
+    """Return what an attempt to fork depends on, apart from code, and what it can change."""
+    shapes = [declaration.shape for declaration in key_removal.resolve_maps(layout).values()]
+    tokens = sorted(layout.own_names), layout.holds_own, layout.any_token
+    powers = layout.power_search
+    options = trial, layout.has_wide, powers.is_rejecting, list_search_options(layout.app)
+    effects = sorted(layout.wanted), powers.has_rejected, _get_attempt(layout.app).warning_count
+    return ["merges", [kind.fields for kind in layout.kinds], shapes, tokens, options, effects]
+
+
+def _hash_paths(paths: TracedPaths) -> bytes:
+    outlines: Any = [path[1].circuit.outline() for path in paths if isinstance(path, tuple)]
+    return hashlib.sha256(marshal.dumps((len(paths), outlines), 2)).digest()
+
+
+def _merge_as_cached(layout: Layout, name: str, digest: bytes, *, trial: bool) -> TracedPaths:
+    """Return the merged paths if they have this hash. Otherwise undo the trace, and return none."""
+    attempt = _get_attempt(layout.app)
+    saved_attempt = dict(vars(attempt))
+    saved_effects = set(layout.wanted), layout.power_search.has_rejected
+    with suppress(GrailError):
+        paths = _trace_merged(layout, name, trial=trial)
+        if _hash_paths(paths) == digest:
+            return paths
+    del plan.plans_by_layout[layout][name]
+    vars(attempt).update(saved_attempt)
+    layout.wanted, layout.power_search.has_rejected = saved_effects
+    return []
 
 
 def _trace_merged(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
@@ -621,6 +675,9 @@ def _explore_paths(
         runs[lengths := (len(call.answered), *call.lengths.values())] += 1
         if runs[lengths] == MAX_EXPLORED_PATHS + 1 and Correction.MERGED_BRANCHES.applies:
             _report_too_many_paths(f"{place(_get_method(layout, name))}: {name}", call)
+        is_too_long = len(inputs.circuit.statements) >= codec.MAX_ITEMS // MIN_CLAIM_ITEMS
+        if is_too_long or runs[lengths] > MAX_EXPLORED_PATHS:
+            _get_attempt(layout.app).warning_count += 1
         if isinstance(paths[-1], FailingPath):
             continue
         calls = [path[0] for path in paths if not isinstance(path, FailingPath)]

@@ -21,7 +21,9 @@ from grail.storage.private_files import cache_root, check_private, private_folde
 
 _DIGEST_SIZE = 32
 
-_CACHE_FILE_NAME = re.compile(r"[0-9a-f]{64}\.(about|app|files|gwp|large|path|pk|r1cs|reach|same)")
+_CACHE_FILE_NAME = re.compile(
+    r"[0-9a-f]{64}\.(about|app|files|gwp|large|method|path|pk|r1cs|reach|same)"
+)
 """The names of the files that the compiler can make again."""
 
 _DISK_BLOCK_SIZE = 4_096

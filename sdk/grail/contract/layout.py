@@ -42,6 +42,7 @@ from grail.contract.held import (
 from grail.contract.language.powers import PowerSearch
 from grail.contract.list_fields import get_own_annotations
 from grail.contract.maps.journal import Journal
+from grail.contract.method_cache import MethodCache
 from grail.contract.own_tokens import identity
 from grail.contract.parameters import parameters
 from grail.contract.signed import parameter as messages
@@ -68,6 +69,8 @@ class Layout:
     deploys: Sequence[type] = ()
     length_rank: int | None = None
     """For a forecast, the only length of list parameters to trace. 0 stands for the longest."""
+    method_cache: MethodCache | None = None
+    """Set only for `sim.check()`, and only if the dependencies of all methods are known."""
 
     def __init__(
         self, app: type[Pooled], journal: Journal | None = None, own: Collection[str] | None = None

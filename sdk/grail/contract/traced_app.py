@@ -8,14 +8,13 @@ from __future__ import annotations
 import hashlib
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
-from copy import copy
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from grail.contract import branches, syntax
+from grail.contract import branches, source, syntax
 from grail.contract.abi.scalars import U64
-from grail.contract.app_cache import PathFingerprint
+from grail.contract.app_cache import PathFingerprint, UnreachedGoals
 from grail.contract.branches import list_successful_calls
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.checks import (
@@ -29,6 +28,11 @@ from grail.contract.checks import (
 )
 from grail.contract.checks.size_limits import CircuitSizeLimiter, list_size_limits
 from grail.contract.debug import printing
+from grail.contract.dependencies import (
+    Dependencies,
+    UnknownDependency,
+    find_dependencies,
+)
 from grail.contract.description import (
     CoinClass,
     Description,
@@ -42,10 +46,13 @@ from grail.contract.held import (
     actions_of,
     collect_app_code,
     fields_of,
+    get_app_fields,
+    get_own_tokens,
     place,
     questions_of,
     refresh_class_caches,
 )
+from grail.contract.interfaces.signatures import uses_app_values
 from grail.contract.language import edition, signs
 from grail.contract.language.doubts import Doubt
 from grail.contract.layout import Layout
@@ -53,8 +60,10 @@ from grail.contract.maps import key_removal
 from grail.contract.maps.journal import Journal
 from grail.contract.maps.recorder import build_journal
 from grail.contract.merging.plan import Plan, plans_by_layout, use_temporary_plans
+from grail.contract.method_cache import MethodCache
 from grail.contract.parameters import parameters
 from grail.contract.plain.app import PlainApp
+from grail.contract.plain.deep_copy import list_record_and_enum_classes
 from grail.contract.plain.leftovers import remove_simulated_values
 from grail.contract.plain.outline import (
     describe_method,
@@ -83,6 +92,7 @@ class TracedApp:
         compile_dependencies: Callable[[Layout], Mapping[str, CompiledClass]],
         *,
         plans: Mapping[str, Plan] | None = None,
+        method_cache: MethodCache | None = None,
     ) -> None:
         """Trace the app. A caller that sets `skipped` must check the source itself.
 
@@ -97,6 +107,7 @@ class TracedApp:
             if edition.get_variant().checks_source:
                 self.doubts = syntax.check_app(app)
         self.layout = Layout(app, own=own)
+        self.layout.method_cache = method_cache
         self._in_method = partial(all_mistakes.attribute_errors_to_method, app)
         remove_simulated_values(self.layout.code)
         if not skipped:
@@ -172,15 +183,46 @@ class TracedApp:
         )
         self._shared_key += repr((self.app_rules, self._describe_children(), edition.get_variant()))
         self.fingerprints = self._fingerprint_all_paths()
+        if not all(fingerprint.key for fingerprint in self.fingerprints.values()):
+            layout.method_cache = None
 
     def watch_methods(self) -> None:
         """Trace all methods again under `watched_code`, and raise its errors.
 
-        This is slow, but no cache may replace it: the mistakes that it finds leave no mark in a
-        trace, so an edit can add one without changing a fingerprint.
+        The mistakes that it finds leave no mark in a trace. So only the method cache, whose keys
+        also have the code, can tell that a method needs no watching.
         """
-        if edition.Correction.WATCHED_HELPERS.applies and edition.get_variant().checks_source:
-            self.type_queries = watched_code.check_traced_code(self.layout, self._summarize_paths)
+        if not (edition.Correction.WATCHED_HELPERS.applies and edition.get_variant().checks_source):
+            return
+        check = partial(watched_code.check_traced_code, self.layout, self._summarize_paths)
+        cache = self.layout.method_cache
+        if cache is None:
+            self.type_queries = check()
+            return
+        watched = {}
+
+        def trace_unwatched() -> None:
+            for name, method in (self.actions | self.views).items():
+                inputs = "watched", self._summarize_trace(name)
+                if cache.load(name, inputs) is None:
+                    self._trace_methods({name: method}, trial=name in self.actions)
+                    watched[name] = inputs
+
+        def mark_clean() -> None:
+            for name, inputs in watched.items():
+                cache.store(name, inputs)
+
+        self.type_queries = check(trace_unwatched, mark_clean)
+
+    def _summarize_trace(self, name: str) -> object:
+        """Return all paths of a method without their lines, for a key of the method cache."""
+        paths = (self.action_paths | self.view_paths)[name]
+        calls = list_successful_calls(paths)
+        keys = [self.fingerprints[make_path_name(name, call, calls)].key for call in calls]
+        failing = [
+            replace(path, file="", line=0) for path in paths if isinstance(path, FailingPath)
+        ]
+        return keys, failing, self._shared_key
 
     def _describe_children(self) -> tuple[tuple[str, bytes], ...]:
         return tuple(
@@ -319,7 +361,7 @@ class TracedApp:
         inputs = self.key(with_lines=False), list_size_limits()
         return hashlib.sha256(repr(inputs).encode()).hexdigest()
 
-    def compare_with_python(self, description: Description) -> None:
+    def compare_with_python(self, description: Description) -> UnreachedGoals:
         """Compare sample calls in Python and on trial circuits, which prove no map or signature."""
         methods = self.view_descriptions | {
             name: replace(
@@ -335,7 +377,9 @@ class TracedApp:
         extra_values = duck_typing.list_sample_values(self.type_queries)
         try:
             with watched_code.patch_type_builtin(self.layout, self.type_queries):
-                same_meaning.check_circuits_match_python(trial_app, runs, extra_values)
+                return same_meaning.check_circuits_match_python(
+                    trial_app, runs, extra_values, self._summarize_trace
+                )
         except same_meaning.MeaningDiffers as mismatch:
             if self.type_queries:  # its line tells more
                 raise self.type_queries[0].make_error() from mismatch
@@ -367,9 +411,36 @@ def select_traced_code(layout: Layout) -> None:
 
 def copy_plans(plans: Mapping[str, Plan]) -> dict[str, Plan]:
     """Return plans that another trace may amend."""
+    return {name: plan.copy() for name, plan in plans.items()}
+
+
+def open_method_cache(app: type[Pooled]) -> MethodCache | None:
+    """Return the method cache of a class as it is now. None if a dependency is unknown."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            return MethodCache(_find_all_dependencies(Layout(app)))
+    except Exception:  # noqa: BLE001 -- also a bug in the class, which the compiler reports better
+        return None
+
+
+def _find_all_dependencies(layout: Layout) -> dict[str, Dependencies]:
+    app = layout.app
+    code = layout.code
+    if len(get_app_fields(app)) > len(get_own_tokens(app)) or uses_app_values(app, code):
+        raise UnknownDependency("another app")
+    remove_simulated_values(code)
+    # The SDK hands instances of these classes to methods that need not name them.
+    modules = source.find_defining_modules(layout.classes)
+    classes = {*layout.classes, *filter(None, list_record_and_enum_classes(layout))}
+    classes.update(value for value in code.objects if isinstance(value, type))
+    own_classes = (each for each in classes if source.is_user_module(each.__module__, modules))
+    roots = sorted(own_classes, key=lambda each: (each.__module__, each.__qualname__))
+    if code.reaches_library:
+        raise UnknownDependency("a library")
+    methods = {DEPLOY: "start", STATE: "before"}
+    methods |= {name: name for name in (*actions_of(app), *questions_of(app))}
     return {
-        name: Plan(**{option: copy(value) for option, value in vars(plan).items()})
-        for name, plan in plans.items()
+        name: find_dependencies(app, [method, "before"], roots) for name, method in methods.items()
     }
 
 

@@ -6,12 +6,13 @@ import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import Context
+from functools import partial
 from typing import Any
 
 from grail.calls import user_warnings
 from grail.client.maps.first_entries import check_entries_alone, compress_with_entries
 from grail.contract.call import DEPLOY
-from grail.contract.checks import ignored_code, pitfalls, record_writes, same_meaning
+from grail.contract.checks import ignored_code, pitfalls, record_writes
 from grail.contract.checks.budget import OutOfBudget, limit_work, may_loop_forever
 from grail.contract.checks.edited_source import warn_if_source_differs
 from grail.contract.description import Description
@@ -19,7 +20,9 @@ from grail.contract.held import place
 from grail.contract.maps.journal import MAX_ENTRIES, Numbers, pack_entries
 from grail.contract.plain.app import PlainApp
 from grail.contract.pooled_compiler import (
+    CheckResult,
     add_other_errors,
+    check_class,
     check_without_keys,
     describe,
     forecast_limits,
@@ -256,28 +259,34 @@ def is_replaced(world: World, app: Deployed) -> bool:
 
 def find_deploy_error(world: World, app: Deployed) -> InvalidInput | None:
     """Compile an app's class. Returns why it could not be deployed, with the name of the app."""
-    result = _try_compile(app, _collect_first_entries(world).get(app.key, {}))
-    if not isinstance(result, InvalidInput):
-        return None
-    replaced_note = ", which a newer app has replaced," if is_replaced(world, app) else ""
-    return _replace_message(
-        result, f"{world.app_name(app)}{replaced_note} could not be deployed: {result}"
-    )
+    entries = _collect_first_entries(world).get(app.key, {})
+    try:
+        description = describe(app.plain.rules.app)
+        packed_description(description)
+        _check_first_entries(app, entries, description)
+    except InvalidInput as error:
+        replaced_note = ", which a newer app has replaced," if is_replaced(world, app) else ""
+        return _replace_message(
+            error, f"{world.app_name(app)}{replaced_note} could not be deployed: {error}"
+        )
+    return None
 
 
 def _collect_first_entries(world: World) -> dict[bytes, FirstEntries]:
     return {step[1]: step[4] for step in world.steps if step[0] == DEPLOY}
 
 
-def _try_compile(app: Deployed, entries: FirstEntries) -> Description | InvalidInput:
+def _check_first_entries(app: Deployed, entries: FirstEntries, description: Description) -> None:
+    if description.maps and (packed_entries := _pack_first_entries(app, entries)):
+        compress_with_entries(description, packed_entries)
+
+
+def _try_check(app: Deployed, entries: FirstEntries) -> CheckResult | InvalidInput:
+    check_entries = partial(_check_first_entries, app, entries) if any(entries.values()) else None
     try:
-        description = describe(app.plain.rules.app)
-        packed_description(description)  # as a deploy does; it also fills the cache on disk
-        if description.maps and (packed_entries := _pack_first_entries(app, entries)):
-            compress_with_entries(description, packed_entries)
+        return check_class(app.plain.rules.app, check_entries)
     except InvalidInput as error:
         return error
-    return description
 
 
 def _replace_message(error: InvalidInput, message: str) -> InvalidInput:
@@ -298,11 +307,10 @@ def compile_all_apps(world: World) -> Checked:
     with showing("check", len(world.apps), shown=True) as step:
         for app in (state.app for state in world.apps.values()):
             step(name := world.app_name(app))
-            result = _try_compile(app, first_entries.get(app.key, {}))
+            result = _try_check(app, first_entries.get(app.key, {}))
             if not isinstance(result, InvalidInput):
-                message = f"compiles to {len(result.compiled.circuits)} circuits"
-                unreached_sides = same_meaning.list_unreached_goals(app.plain.rules.app, result)
-                unreached += [(name, *side) for side in unreached_sides]
+                message = f"compiles to {result.circuit_count} circuits"
+                unreached += [(name, *side) for side in result.unreached]
                 if is_edited(app):
                     message = f"the class was edited after this deploy; as it is now, it {message}"
             elif is_replaced(world, app):

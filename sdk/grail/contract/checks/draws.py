@@ -65,6 +65,11 @@ class ValueGenerator:
             with suppress(InvalidInput):
                 self._encoded_strings.append(values.text_number(text))
 
+    @property
+    def literals(self) -> list[object]:
+        """The values that the constants have contributed."""
+        return [*self._limits, *sorted(self.strings)]
+
     def begin(self, fixed_genes: Genes) -> None:
         """Begin a sample that has these values, and draws all others."""
         self.genes = {}

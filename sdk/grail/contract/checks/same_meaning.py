@@ -12,9 +12,8 @@ import hashlib
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple
-from weakref import WeakKeyDictionary
 
+from grail.contract.app_cache import UnreachedGoals
 from grail.contract.checks.draws import ComparisonHint, Genes
 from grail.contract.checks.sample_coverage import SampleCoverage
 from grail.contract.checks.sample_runs import (
@@ -25,10 +24,11 @@ from grail.contract.checks.sample_runs import (
     run_on_circuits,
 )
 from grail.contract.checks.samples import Sample, SampledApp, SampleGenerator
-from grail.contract.description import Description, Method
+from grail.contract.description import Method
 from grail.contract.held import place
 from grail.contract.key_cache import Cache
 from grail.contract.language.edition import Correction
+from grail.contract.method_cache import MethodCache
 from grail.contract.plain.app import PlainApp
 from grail.contract.traced.call import TracedCall
 from grail.contract.traced.other_apps import CompiledClass
@@ -61,44 +61,19 @@ class MeaningDiffers(InvalidInput):
     """A method's circuits do not do what its Python does."""
 
 
-class FuzzResult(NamedTuple):
-    """How many samples of a method ran as both Python and circuits, and the unreached goals."""
-
-    calls: int
-    missed: Sequence[str]
-
-
-results: WeakKeyDictionary[type, dict[object, Mapping[str, FuzzResult]]] = WeakKeyDictionary()
-"""The fuzzing results of each class, by the hash of its description and by method."""
-
-
 def check_circuits_match_python(
     compiled: CompiledClass,
     runs: Mapping[str, Sequence[TracedCall]],
-    extra_values: Sequence[object] = (),
-) -> None:
+    extra_values: Sequence[object],
+    summarize_trace: Callable[[str], object],
+) -> UnreachedGoals:
     """Raise `MeaningDiffers` if a method's circuits and its Python disagree about a sample call.
 
     The execution paths of `compiled` are trials, and `runs` has their traces. The samples take
-    `extra_values` beside the app's constants.
+    `extra_values` beside the app's constants. `summarize_trace` serves the method cache.
     """
-    if Correction.SAME_MEANING.applies:
-        description_hash = compiled.description.compiled.bundle.about
-        method_results = _fuzz_methods(compiled, runs, extra_values)
-        results.setdefault(compiled.layout.app, {})[description_hash] = method_results
-
-
-def list_unreached_goals(app: type, description: Description) -> list[tuple[str, str]]:
-    """Return the method name and description of each goal that a class's samples missed."""
-    methods = results.get(app, {}).get(description.compiled.bundle.about, {})
-    return [(name, goal) for name, result in methods.items() for goal in result.missed]
-
-
-def _fuzz_methods(
-    compiled: CompiledClass,
-    runs: Mapping[str, Sequence[TracedCall]],
-    extra_values: Sequence[object] = (),
-) -> dict[str, FuzzResult]:
+    if not Correction.SAME_MEANING.applies:
+        return []
     app = compiled.layout.app
     description = compiled.description
     with warnings.catch_warnings():
@@ -106,39 +81,46 @@ def _fuzz_methods(
         try:
             sampled_app = SampledApp(compiled)
         except Exception as error:  # noqa: BLE001 -- such as a constant that refuses to be copied
-            return {app.__name__: FuzzResult(0, [_format_python_failure(error)])}
+            return [(app.__name__, _format_python_failure(error))]
         fuzzers: dict[str, _MethodFuzzer] = {}
         for method in description.methods.values():
             if method.name in sampled_app.plain.methods:
                 fuzzers[method.name] = _MethodFuzzer(
                     sampled_app, method, runs[method.name], extra_values
                 )
-        # These circuits may have been compared with this code, and these very results, before.
-        key = _compute_cache_key(sampled_app, fuzzers, is_thorough=bool(extra_values))
-        encoded_results = Cache().load(key)
-        if encoded_results is None:
-            encoded_results = b" ".join(b"%x:%x" % fuzzer.run() for fuzzer in fuzzers.values())
-            Cache().store(key, encoded_results)
-    method_results = {}
-    for (name, fuzzer), entry in zip(fuzzers.items(), encoded_results.split(), strict=True):
-        numbers = [int(digits, 16) for digits in entry.split(b":")]
-        method_results[name] = fuzzer.result(*numbers)
-    return method_results
+        if cache := compiled.layout.method_cache:
+            results = [
+                _fuzz_method(cache, name, fuzzer, summarize_trace(name))
+                for name, fuzzer in fuzzers.items()
+            ]
+        else:
+            results = _fuzz_class(sampled_app, list(fuzzers.values()))
+    return [
+        (name, goal)
+        for (name, fuzzer), result in zip(fuzzers.items(), results, strict=True)
+        for goal in fuzzer.list_unreached_goals(result)
+    ]
 
 
-def _compute_cache_key(
-    app: SampledApp, fuzzers: Mapping[str, _MethodFuzzer], *, is_thorough: bool
-) -> str:
-    """Hash an app's circuits and code, the results of its first samples, and the budgets."""
-    initial_results = []
-    for fuzzer in fuzzers.values():
-        cases = [(case.sample[:5], case.python_run.result) for case in fuzzer.first]
-        initial_results.append(cases)
-    description_hash = app.description.compiled.bundle.about
-    budgets = MAX_SAMPLES, MAX_WORK, is_thorough
-    key_parts = (description_hash, app.plain.rules.code, initial_results, budgets)
-    digest = hashlib.sha256(repr(key_parts).encode()).hexdigest()
-    return f"{digest}.reach"
+def _fuzz_class(app: SampledApp, fuzzers: Sequence[_MethodFuzzer]) -> list[bytes]:
+    """Run all fuzzers, unless they have run on the same circuits, code and first samples."""
+    inputs = [fuzzer.list_inputs() for fuzzer in fuzzers]
+    key_parts = app.description.compiled.bundle.about, app.plain.rules.code, inputs
+    key = f"{hashlib.sha256(repr(key_parts).encode()).hexdigest()}.reach"
+    results = Cache().load(key)
+    if results is None:
+        results = b" ".join(fuzzer.run() for fuzzer in fuzzers)
+        Cache().store(key, results)
+    return results.split()
+
+
+def _fuzz_method(cache: MethodCache, name: str, fuzzer: _MethodFuzzer, trace: object) -> bytes:
+    inputs = "sampled", trace, fuzzer.list_inputs()
+    result = cache.load(name, inputs)
+    if result is None:
+        result = fuzzer.run()
+        cache.store(name, inputs, result)
+    return result
 
 
 def _format_python_failure(error: Exception) -> str:
@@ -198,8 +180,13 @@ class _MethodFuzzer:
         first_cases = [self._run_new_sample({}) for _ in range(FIRST_SAMPLES)]
         self.first = [case for case in first_cases if case is not None]
 
-    def run(self) -> tuple[int, int]:
-        """Return the number of compared calls, and the goals that they reached."""
+    def list_inputs(self) -> list[object]:
+        """Return what decides the result of `run`, apart from the code and the circuits."""
+        cases = [(case.sample[:5], case.python_run.result) for case in self.first]
+        return [cases, self._samples.draws.literals, MAX_SAMPLES, MAX_WORK, self._has_extra_values]
+
+    def run(self) -> bytes:
+        """Return the number of compared calls and the goals that they reached, for a cache."""
         cases = [*self.first, *self._mutate_until_accepted()]
         coverage = self._coverage
         accepted = [case for case in cases if not case.is_rejected]
@@ -216,7 +203,7 @@ class _MethodFuzzer:
             self._fuzz_while(lambda: True)
         if self._has_extra_values:
             self._fuzz_without_goals()
-        return self._call_count, coverage.reached
+        return b"%x:%x" % (self._call_count, coverage.reached)
 
     def _fuzz_without_goals(self) -> None:
         """Spend another budget. A rule that the circuits have lost is none of their goals."""
@@ -243,11 +230,10 @@ class _MethodFuzzer:
             if idle_count >= _MAX_IDLE_SAMPLES * self._effort_factor:
                 return
 
-    def result(self, calls: int, reached: int) -> FuzzResult:
+    def list_unreached_goals(self, result: bytes) -> Sequence[str]:
         """Describe what `run` has returned."""
-        self._coverage.reached = reached
-        missed = self._coverage.describe_unreached_goals() if calls else [self._error]
-        return FuzzResult(calls, missed)
+        calls, self._coverage.reached = (int(digits, 16) for digits in result.split(b":"))
+        return self._coverage.describe_unreached_goals() if calls else [self._error]
 
     @property
     def _has_budget(self) -> bool:

@@ -95,6 +95,7 @@ class SampledApp:
         description = compiled.description
         self.description = description
         self.any_token = compiled.layout.any_token
+        self.method_cache = compiled.layout.method_cache
         self.plain.divisions.described = description
         self.route = route
         app_counter = app_counter or count(1)
@@ -174,7 +175,8 @@ class SampleGenerator:
         self._method = method
         self._is_deploy = method.name == DEPLOY
         self.draws = ValueGenerator(
-            [*_collect_constants(app), *extra_values], varies_strings=bool(extra_values)
+            [*_collect_constants(app, method.name), *extra_values],
+            varies_strings=bool(extra_values),
         )
         self._names: dict[Route, _IdChoices] = {}
         self._unused_apps: dict[Route, ResolvedApp] = {}
@@ -438,17 +440,29 @@ class SampleGenerator:
         return draws.value(name, class_)
 
 
-def _collect_constants(app: SampledApp) -> list[object]:
-    """Return the constants in the code of an app and of its callees."""
+def _collect_constants(app: SampledApp, method: str) -> list[object]:
+    """Return the constants in the code of an app and of its callees.
+
+    With a method cache, only those that this method reaches, so that other edits keep its samples.
+    """
+    functions = [function for each in app.all() for function in each.plain.code.functions]
+    named = app.plain.rules.constants
+    if app.method_cache:
+        dependencies = app.method_cache.methods[method]
+        functions = list(dependencies.functions)
+        named = {
+            (owner, name): value
+            for (owner, name), value in named.items()
+            if name in dependencies.names or name.startswith("__")  # such as `__defaults__`
+        }
     constants: list[object] = []
-    for sampled_app in app.all():
-        for function in sampled_app.plain.code.functions:
-            constants.extend(summarize_bytecode(function.__code__).constants)
+    for function in functions:
+        constants.extend(summarize_bytecode(function.__code__).constants)
     if Correction.CAUGHT_ERRORS.applies:  # an earlier edition must still compile its callees
         for sampled_app in app.all():
             for enum in sampled_app.plain.layout.code.enums:
                 constants.extend(member._value_ for member in enum.__members__.values())
-    constants.extend(app.plain.rules.constants.values())
+    constants.extend(named.values())
     return constants
 
 

@@ -16,6 +16,7 @@ from itertools import pairwise
 
 from grail import codec
 from grail.contract import compression
+from grail.contract.app_bytes import MIN_CLAIM_ITEMS
 from grail.contract.circuits import compact
 from grail.contract.held import Pooled, collect_app_code
 from grail.contract.language.running import record_error
@@ -33,9 +34,6 @@ SHOWN_LINES = 3
 
 _HINT = "do less in one action, and hash fewer values; use smaller maps, as in Map(capacity=4_000)"
 
-_CLAIM_ITEMS = 4
-"""The least number of CBOR items that a statement takes in a description."""
-
 
 def list_size_limits() -> list[int]:
     """Return the limits beyond which a class merges all its methods."""
@@ -51,11 +49,12 @@ def list_size_limits() -> list[int]:
     ]
 
 
-def count_cbor_items(parts: Iterable[bytes]) -> int:
+def count_cbor_items(parts: Iterable[compression.SizedBytes]) -> int:
     """Count the items of valid CBOR at all depths. Only a string's content may span parts."""
     count = 0
     offset = 0
-    for part in parts:
+    for lazy_part in parts:
+        part = bytes(lazy_part) if offset < len(lazy_part) else b""
         while offset < len(part):
             major, argument = divmod(part[offset], 32)
             # An argument above 23 means that the real one follows, in 1, 2, 4 or 8 bytes.
@@ -65,7 +64,7 @@ def count_cbor_items(parts: Iterable[bytes]) -> int:
                 offset += int.from_bytes(length_bytes) if width else argument
             count += 1
             offset += 1 + width
-        offset -= len(part)
+        offset -= len(lazy_part)
     return count
 
 
@@ -102,7 +101,7 @@ class CircuitSizeLimiter:
             if excess := self._find_exceeded_limit(len(circuit.constraints), circuit.sizes):
                 oversized_circuits.append(circuit)
                 raise record_error(TooLarge(excess))
-            if len(circuit.statements) == codec.MAX_ITEMS // _CLAIM_ITEMS:
+            if len(circuit.statements) == codec.MAX_ITEMS // MIN_CLAIM_ITEMS:
                 source_location = location.place(*location.app_line())
                 self._warn_too_many_values(
                     f"{source_location} is in a loop of {method} that is very long, or never ends"
@@ -135,9 +134,8 @@ class CircuitSizeLimiter:
         self._bytes = self._bytes[0] + sizes[0], self._bytes[1] + sizes[1]
         self._constraints += constraints
 
-    def check_item_count(self, description: Iterable[bytes]) -> None:
-        """Warn if these parts of a description have more values than wallets accept."""
-        count = count_cbor_items(description)
+    def check_item_count(self, count: int) -> None:
+        """Warn if a description has more values than wallets accept."""
         if count > codec.MAX_ITEMS:
             self._warn_too_many_values(f"it has {count:,}")
 

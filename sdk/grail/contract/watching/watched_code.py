@@ -105,12 +105,20 @@ class SuspectNode(NamedTuple):
         return name if can_mock else ""
 
 
-def check_traced_code(layout: Layout, trace_methods: Callable[..., object]) -> list[Doubt]:
+def check_traced_code(
+    layout: Layout,
+    trace_methods: Callable[..., object],
+    trace_unwatched: Callable[[], object] | None = None,
+    mark_clean: Callable[[], None] = lambda: None,
+) -> list[Doubt]:
     """Raise `InvalidInput` if a rule depends on a placeholder's type, a clock or randomness.
 
     Returns the questions for which that stays open. `trace_methods` traces all methods and returns
     what they do. It has succeeded before, and is skipped if no unread code can run. With
     `only_rules=True`, it leaves out the messages.
+
+    `trace_unwatched` omits the methods that are known to run nothing suspect. `mark_clean` is
+    called if the others run nothing suspect either.
     """
     if _is_covered_by_syntax_check(layout):
         return []
@@ -123,7 +131,10 @@ def check_traced_code(layout: Layout, trace_methods: Callable[..., object]) -> l
             return type(error)
 
     with stand_ins.preserve_random_state():
-        findings, codes = _collect_findings(trace_methods)
+        findings, codes = _collect_findings(trace_unwatched or trace_methods)
+        may_duck_type = any(map(duck_typing.may_use_duck_typing, codes))
+        if not findings and not may_duck_type:
+            mark_clean()
         _raise_definite_errors(findings)
         warnings = [doubt for helper in helpers for doubt in _check_helper_without_source(helper)]
         warnings += [finding.doubt for finding in findings if finding.is_number_match]
@@ -131,7 +142,7 @@ def check_traced_code(layout: Layout, trace_methods: Callable[..., object]) -> l
         warnings += _retrace_with_python_types(type_checks, try_trace)
         clock_reads = [finding for finding in findings if finding.is_nondeterministic]
         warnings += _retrace_with_other_clocks(clock_reads, try_trace)
-        if Correction.DUCK_TYPING.applies and any(map(duck_typing.may_use_duck_typing, codes)):
+        if Correction.DUCK_TYPING.applies and may_duck_type:
             warned_lines = {doubt.line for doubt in warnings}
             doubts = duck_typing.check_duck_typing(partial(trace_methods, only_rules=True))
             warnings += [doubt for doubt in doubts if doubt.line not in warned_lines]
