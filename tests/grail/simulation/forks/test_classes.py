@@ -72,6 +72,33 @@ def test_classes_with_one_name_are_told_apart_by_their_rules(net):
         assert sim.app(name).state.count == count
 
 
+def test_another_class_of_the_same_name_keeps_its_warnings_for_its_own_deploy(net):
+    class Stepper(grail.PooledApp):
+        count: U64 = 0
+
+        @action
+        def add(self, tx):
+            if tx.blocks_since_last > 0:
+                self.count += tx.blocks_since_last
+
+    net.wallet("alice").deploy(One, name="ONE")
+    assert grail.simulate(fork=net).app("ONE").state.count == 0
+    with pytest.warns(UserWarning, match="blocks_since_last"):
+        net.wallet("alice").deploy(Stepper)
+
+
+def test_a_broken_draft_of_the_same_name_does_not_stop_a_fork(net):
+    class Stepper(grail.PooledApp):
+        count: U64 = 0
+
+        @action
+        def add(self, tx):
+            raise RuntimeError
+
+    net.wallet("alice").deploy(One, name="ONE")
+    assert grail.simulate(fork=net).app("ONE").state.count == 0
+
+
 def test_an_app_without_its_class_is_omitted_with_its_callers(net, monkeypatch):
     one = net.wallet("alice").deploy(One, name="ONE")
     net.wallet("alice").deploy(Driver(stepper=one), name="DRIVER")
