@@ -36,7 +36,7 @@ def _check_version(version: int) -> _Version:
         raise InvalidInput(
             f"got a pickle of version {version}, expected at most {VERSION}: a later release of "
             "Grail Pro has written it",
-            hint="load it with that release: pip install --upgrade grail-pro",
+            hint="upgrade Grail Pro to that release, and load it again",
         )
     return _VERSION
 
