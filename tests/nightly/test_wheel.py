@@ -62,3 +62,12 @@ def test_the_notebooks_run_where_the_wheel_alone_is_installed(tmp_path: Path, st
     assert str(home) in run("-c", "import grail; print(grail.__file__)")
     run("-c", "from grail.cli import main; main()", "notebooks", "lessons")
     run("-c", NOTEBOOKS, "lessons")
+
+
+def test_another_interpreter_path_does_not_compile_the_crate_again(tmp_path: Path) -> None:
+    """uv runs `python` for `make demo`, and the README's pip runs `python3`."""
+    for name in ("python", "python3"):
+        build = [Path(sys.executable).with_name(name), "setup.py", "build_ext", "-b", tmp_path]
+        result = subprocess.run(build, cwd=ROOT, check=True, capture_output=True, text=True)
+    assert "Finished" in result.stderr
+    assert "Compiling" not in result.stderr
