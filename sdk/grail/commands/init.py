@@ -76,6 +76,8 @@ def init(name: Target, *, app: AppName = None, as_json: Json = False) -> None:
         lines.append(f"CI installs: {source.requirement}")
     if warning:
         lines.append(f"warning: {warning}")
+    else:  # pip and uv record a URL without its credentials, so a private one looks public
+        lines.append("if that URL needs a login, give CI its own access")
     lines.append(f"next: {next_step}")
     if not _is_importable("pytest"):
         lines.append(

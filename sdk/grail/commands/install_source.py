@@ -1,6 +1,6 @@
 """Turns the origin of this installation into a new project's requirements.txt.
 
-Installers record the origin in `direct_url.json` (PEP 610), unless it is a package index.
+Installers record the origin in `direct_url.json` (PEP 610), unless they found the package by name.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from ipaddress import ip_address
 from textwrap import wrap
 from typing import Any
 from urllib.parse import urlsplit
@@ -19,6 +20,14 @@ REPLACE_HINT = (
     f"`{PACKAGE} @ git+https://HOST/REPOSITORY@FULL_COMMIT`, or put the URL of a wheel for "
     "x86-64 Linux after the first @."
 )
+
+_INDEX_WARNING = (
+    "Grail Pro was installed by name, from an index or with --find-links, and installers do not "
+    "record which. CI would ask PyPI, where Grail Pro is not published and anybody could take its "
+    f"name. {REPLACE_HINT} If you have an index of your own, add its --index-url instead."
+)
+
+_PRIVATE_DOMAINS = (".localhost", ".localdomain", ".local", ".internal", ".lan", ".home.arpa")
 
 
 @dataclass(frozen=True)
@@ -48,7 +57,7 @@ def read_install_source() -> InstallSource:
             continue  # the .egg-info that a build leaves in a clone is not an installation
         direct_url = distribution.read_text("direct_url.json")
         if direct_url is None:
-            return InstallSource(f"{PACKAGE}=={distribution.version}")
+            return InstallSource(f"{PACKAGE}=={distribution.version}", _INDEX_WARNING)
         try:
             return _parse_direct_url(json.loads(direct_url))
         except (ValueError, KeyError, TypeError, AttributeError):
@@ -113,6 +122,17 @@ def _explain_unusable_url(url: str) -> str | None:
         source = "a URL with credentials or a query, which were left out and which CI may need"
     elif parts.path.endswith(".whl") and not re.search(r"manylinux\w*_x86_64", parts.path):
         source = "a wheel for another platform than CI's"
+    elif _is_private_host(parts.hostname or ""):
+        source = "a server on a private network, which GitHub's runners cannot reach"
     else:
         return None
     return f"Grail Pro was installed from {source}. {REPLACE_HINT}"
+
+
+def _is_private_host(host: str) -> bool:
+    """Return whether this address or name is valid only inside a network. Resolves no name."""
+    try:
+        return not ip_address(host).is_global
+    except ValueError:
+        name = host.removesuffix(".")
+        return "." not in name or name.endswith(_PRIVATE_DOMAINS)

@@ -67,12 +67,38 @@ def test_a_url_is_pinned_without_credentials(direct_url, url, details, expected,
     [requirement] = read_requirements()
     assert requirement.url == expected
     assert ("warning:" in output) == warns
+    assert warns or "login" in output  # installers do not record whether the URL had one
     assert "SECRET" not in output + Path("tip_jar/requirements.txt").read_text()
 
 
+@pytest.mark.parametrize(
+    ("host", "warns"),
+    [
+        ("localhost:8000", True),
+        ("127.0.1.1", True),
+        ("0.0.0.0:8000", True),  # the link that `python -m http.server` prints
+        ("192.168.1.20:8000", True),
+        ("100.64.0.7", True),
+        ("[fd00::7]:8000", True),
+        ("teacher", True),
+        ("Teacher.LOCAL.", True),
+        ("wheels.example.internal", True),
+        ("local.example.org", False),
+        ("93.184.215.14", False),
+        ("[2606:2800::1]", False),
+    ],
+)
+def test_a_server_on_a_private_network_gives_a_warning(direct_url, host, warns):
+    url = LINUX.replace("example.org", host)
+    direct_url.write_text(json.dumps({"url": url, "archive_info": {}}))
+    assert bool(shell.told("init", "tip_jar")["warning"]) == warns
+    assert [requirement.url for requirement in read_requirements()] == [url]
+
+
 @pytest.mark.usefixtures("direct_url")
-def test_an_install_from_an_index_is_pinned_to_its_version():
-    assert shell.told("init", "tip_jar")["warning"] is None
+def test_an_install_by_name_is_pinned_and_warns_that_ci_would_ask_pypi():
+    assert "PyPI" in shell.told("init", "tip_jar")["warning"]
+    assert "PyPI" in Path("tip_jar/requirements.txt").read_text()
     assert read_requirements() == [Requirement("grail-pro[test,verify]==9.1")]
 
 
