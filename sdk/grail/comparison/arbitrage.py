@@ -9,14 +9,12 @@ from functools import cache
 
 from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.client.exchanges.market import Fill, Market
+from grail.comparison.interpolation import MIN_PROFIT_UNITS, PRECISION, interpolate_best_trade
 from grail.errors import InvalidInput
 from grail.runtime.old_names import old_names
 
 ProfitFunction = Callable[[int], float | None]
 """What a trade of this amount gains; None if the exchange refuses it."""
-
-PRECISION = 0.001
-"""The search ends when it knows the amount or the profit to within this share."""
 
 MAX_PARABOLA_SPREAD = 1.1
 """A parabola may end the search only if its points are within this factor."""
@@ -42,7 +40,8 @@ def find_best_trade(
 ) -> Fill | None:
     """Return the most profitable trade, or None. An output unit is worth `unit_value` inputs.
 
-    With the small trade `probe`, a constant product takes two runs of the action.
+    With the small trade `probe`, a constant product takes two runs of the action, and another
+    smooth curve about four. Kinks, limits and coarse units need the slower general search.
     """
 
     def compute_profit(fill: Fill | None) -> float | None:
@@ -51,26 +50,38 @@ def find_best_trade(
         return fill.taken * unit_value - fill.paid - UNSPENT_PENALTY * (fill.offered - fill.paid)
 
     amount = _clamp_amount(guess)
-    factor = 3.0
+    min_precise_profit = MIN_PROFIT_UNITS * max(unit_value, 1)
+    is_nearly_linear = False
+    quotes: list[Fill | None] = [probe]
     if probe is not None and (
         estimate := _estimate_constant_product_trade(market, side, unit_value, guess, probe)
     ):
-        fill, error = estimate
+        fill, large_fill, error = estimate
         profit = fill.taken * unit_value - fill.paid
         if profit > 20 * max(unit_value, 1):
-            if error <= PRECISION * profit:
+            # A line can nearly fit a kinked curve by chance, which only precise quotes can show.
+            if error <= (0 if profit >= min_precise_profit else PRECISION * profit):
                 return minimize_payment(market, side, fill)
+            quotes += fill, large_fill
             amount = fill.offered
-            factor = 1.05 if error < profit / 10 else 3.0
+            is_nearly_linear = error < profit / 10
+    if probe is not None:
+        if not is_nearly_linear:  # the guess may be closer than the estimate
+            quotes.append(market.tried(side, _clamp_amount(guess)))
+        if best_fill := interpolate_best_trade(market, side, unit_value, quotes):
+            return minimize_payment(market, side, best_fill)
 
     def compute_sell_profit(units: int) -> float | None:
         return compute_profit(market.tried(side, units))
 
+    factor = 1.05 if is_nearly_linear else 3.0
     amount, initial_amount = find_best_amount(compute_sell_profit, amount, factor), amount
     if larger_amount := _search_past_rounding_noise(
         compute_sell_profit, amount or initial_amount, 3 * max(unit_value, 1)
     ):
         amount = find_best_amount(compute_sell_profit, larger_amount)
+    if (compute_sell_profit(amount) or 0) >= min_precise_profit:
+        amount = _climb_to_kink(compute_sell_profit, amount)
     best_fill = market.tried(side, amount)
     # the profit is a saw: search its teeth
     if unit_value > 2 and (compute_profit(best_fill) or 0) < 100 * unit_value:
@@ -95,6 +106,16 @@ def _clamp_amount(units: float) -> int:
     return max(1, min(int(units), MAX_AMOUNT))
 
 
+def _climb_to_kink(profit: ProfitFunction, amount: int) -> int:
+    """Search on if the profit still clearly rises: a parabola can fit by chance beside a kink."""
+    step = math.ceil(2 * PRECISION * amount)
+    threshold = (1 + PRECISION / 5) * (profit(amount) or 0)
+    for neighbor in (amount + step, amount - step):
+        if (profit(neighbor) or 0) > threshold:
+            return find_best_amount(profit, neighbor, 1 + 2 * PRECISION)
+    return amount
+
+
 def _search_past_rounding_noise(profit: ProfitFunction, amount: int, rounding: float) -> int:
     """A larger amount with a clearly higher profit, or 0.
 
@@ -116,10 +137,10 @@ def _search_past_rounding_noise(profit: ProfitFunction, amount: int, rounding: f
 
 def _estimate_constant_product_trade(
     market: Market, side: int, unit_value: float, guess: float, probe: Fill
-) -> tuple[Fill, float] | None:
-    """Return the best trade if the unit cost grows linearly, and that model's error in units.
+) -> tuple[Fill, Fill, float] | None:
+    """Return the best trade if the unit cost grows linearly, a larger one, and the line's error.
 
-    The line goes through the probe and a trade that is clearly larger than the best one.
+    The line goes through the probe and the larger trade. Its error is in input units.
     """
     probe_cost = probe.paid / (probe.taken + 0.5)
     for _ in range(3):
@@ -143,7 +164,7 @@ def _estimate_constant_product_trade(
                 return None
             deviation = abs(fill.paid / (intercept + slope * fill.paid) - fill.taken - 0.5)
             rounding = (1 + fill.taken / probe.taken) * max(1, 1 / unit_value)
-            return fill, max(deviation - rounding, 0) * unit_value
+            return fill, large_fill, max(deviation - rounding, 0) * unit_value
     return None
 
 
