@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import islice, product
 from typing import NamedTuple
 
-from grail.client.exchanges.market import ROUNDING_UNITS
+from grail.client.exchanges.market import ROUNDING_UNITS, Market
 from grail.comparison.venue import TRADER, Venue
 from grail.contract.abi.scalars import OWNER, U64, U128
 from grail.contract.call import DEPLOY
@@ -91,6 +91,7 @@ class Dilution:
         self._value_reserves = value_reserves
         self._shares_index = state.app.plain.kinds[0].names.index("shares")
         self._locked_shares = get_locked_shares(state.app.plain.kinds[0].plain) or 0
+        self._last_plan: tuple[Market, WithdrawalCall, QuotePlan] | None = None
         self.stake = 1.0
         self.is_unchecked = False
         self._call: WithdrawalCall | None = None
@@ -114,15 +115,26 @@ class Dilution:
     def _get_minted_shares(self) -> int:
         return self._venue.state.pool.fields[self._shares_index]
 
+    def _plan_withdrawal(self, call: WithdrawalCall) -> QuotePlan:
+        """Run the call, unless the exchange is unchanged and the last run ignored the height."""
+        venue = self._venue
+        if self._last_plan is not None:
+            market, last_call, plan = self._last_plan
+            if market is venue.market and last_call == call and not plan.tx.reads_height:
+                return plan
+        shares = max(self._get_minted_shares() // TRIAL_DIVISOR, 1)
+        arguments = [shares if argument is None else argument for argument in call.arguments]
+        plan = QuotePlan(
+            venue.world, venue.state, call.action, arguments, TRADER, show_prints=False
+        )
+        self._last_plan = venue.market, call, plan
+        return plan
+
     def _try_withdrawal(self, call: WithdrawalCall) -> TrialWithdrawal | None:
         """Return None unless the call burns shares and pays from each reserve. Nothing changes."""
         venue = self._venue
-        shares = max(self._get_minted_shares() // TRIAL_DIVISOR, 1)
-        arguments = [shares if argument is None else argument for argument in call.arguments]
         try:
-            plan = QuotePlan(
-                venue.world, venue.state, call.action, arguments, TRADER, show_prints=False
-            )
+            plan = self._plan_withdrawal(call)
         except Exception:  # noqa: BLE001 -- the author's code may fail in any way on a guessed call
             return None
         burned = int(plan.tx.burned)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, NoReturn
 
 from grail.client.exchanges.declarations import ExchangeState, find_stated_reserves
 from grail.client.exchanges.market import Fill, Market, Run, get_pair_sales
+from grail.comparison.pure_helpers import cache_pure_helpers
 from grail.contract.held import CARRIER
 from grail.contract.plain.app import NO_SENDER
 from grail.contract.plain.maps import get_map_writes
@@ -67,7 +69,13 @@ class Venue:
     The market's `reserves` are those that the class declares, or else all holdings.
     """
 
-    def __init__(self, world: World, contract: Contract, index: int = 0) -> None:
+    def __init__(
+        self,
+        world: World,
+        contract: Contract,
+        index: int = 0,
+        functions: Mapping[str, Callable[..., Any]] | None = None,
+    ) -> None:
         self.world = world
         self.state = get_exchange_state(world, contract)
         self.market = build_market(world, self.state, index=index)
@@ -84,11 +92,18 @@ class Venue:
             names = [*sale.method.parameters]
             arguments = [values_by_name[name] for name in names]
             self._calls.append((sale.method.name, arguments, names.index(sale.amount)))
+        self._functions = functions or self._build_cached_functions()
         self._rebuild_market()
+
+    def _build_cached_functions(self) -> Mapping[str, Callable[..., Any]]:
+        app = self.state.app.plain
+        actions = {sale.method.name for sale in self.sales}
+        return {name: cache_pure_helpers(app.methods[name].function, app.code) for name in actions}
 
     def copy(self) -> Venue:
         """Return a venue for trades that must leave no trace."""
-        return Venue(copy_without_history(self.world), self.market.contract, self._index)
+        world = copy_without_history(self.world)
+        return Venue(world, self.market.contract, self._index, self._functions)
 
     def read_state(self) -> ExchangeState:
         """Return the state on which the class computes its fee and its reserves."""
@@ -96,8 +111,11 @@ class Venue:
 
     def reload(self, world: World) -> None:
         """Continue in a world that other code has changed, or has replaced by an undo."""
+        old_app = self.state.app
         self.world = world
         self.state = get_exchange_state(world, self.market.contract)
+        if self.state.app is not old_app:
+            self._functions = self._build_cached_functions()
         self._rebuild_market()
 
     def mine(self, *, keep_history: bool = False) -> None:
@@ -202,7 +220,10 @@ class Venue:
         arguments = [*arguments]
         arguments[amount_index] = units
         had_read, self._reads_height = self._reads_height, True  # a refusal may have read it
-        plan = _Quoted(self.world, self.state, name, arguments, sender, show_prints=False)
+        function = self._functions[name]
+        plan = _Quoted(
+            self.world, self.state, name, arguments, sender, show_prints=False, substitute=function
+        )
         self._reads_height = had_read or getattr(plan.tx, "reads_height", True)
         gets = plan.gets
         holds = plan.tx.after[0].holds

@@ -360,11 +360,13 @@ class PlainApp:
         scope: tuple[int, int] = (0, 0),
         shows: bool = False,
         around: CallContext | None = None,
+        substitute: Callable[..., Any] | None = None,
     ) -> PlainCall:
         """Run an action, a view, `DEPLOY` on the initial UTXO, or `STATE` (only `before`).
 
         Only with `shows` do its prints and breakpoints act. An app with app fields, or for which
-        payments wait, needs `around`.
+        payments wait, needs `around`. A `substitute` runs in place of the method's function, and
+        must have the same effects.
 
         Raises `Refusal` if the app refuses, and `InvalidInput` for Python that no circuit can do.
         Any other error of the method passes through.
@@ -403,7 +405,7 @@ class PlainApp:
                     kwargs = group_arguments(groups, kwargs)
                 if around is not None:
                     other_apps.record_initial_lists(tx)
-                tx.answer = function(*[instance, tx][leading_arguments], **kwargs)
+                tx.answer = (substitute or function)(*[instance, tx][leading_arguments], **kwargs)
                 if tx.answer is not None:
                     tx.answer = validate_result(tx.answer, RESULT_TYPES, function, tx)
                 if name in self.layout.offers:

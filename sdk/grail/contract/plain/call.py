@@ -26,7 +26,7 @@ from grail.contract.plain.coins import Coin, Places, PlainHeld, set_token_slots,
 from grail.contract.plain.field_types import FieldTypes, get_compiler_class
 from grail.contract.plain.ids import PlainId, PlainOwner
 from grail.contract.plain.maps import PlainEntries
-from grail.contract.plain.numbers import ZERO, Quotient, Unsigned
+from grail.contract.plain.numbers import ZERO, Quotient, Signed, Unsigned
 from grail.contract.plain.pure_prints import is_pure_debug_code
 from grail.contract.plain.refusal import Refusal
 from grail.protocol.charms.fact_list import OWN
@@ -229,7 +229,7 @@ class PlainCall(Call):
         *,
         allow_zero: bool = False,
     ) -> None:
-        is_number = type(amount) is Quotient or type(amount) is Unsigned
+        is_number = type(amount) in (Quotient, Unsigned, Signed)
         if is_number and to is None is out_of and type(self.places) is Places:
             units = self._units(self.pool)
             slot = self.places[token]

@@ -349,6 +349,8 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
             return Signed(result)
     if is_inspecting():
         return op(_unwrap_number(left), _unwrap_number(right))
+    if kinds in _UNSIGNED_TYPE_PAIRS and type(right) is Quotient:
+        return op(finalize_number(left), finalize_number(right))  # `Unsigned` has shortcuts
     if (Truth in kinds or bool in kinds) and op not in _BITWISE:
         left, right = (int(n) if type(n) in (Truth, bool) else n for n in (left, right))
         if op not in _DIVISIONS or type(right) is not int or right:
@@ -562,6 +564,8 @@ def where(holds: object, if_true: Any, if_false: Any) -> Any:
 
 def isqrt(number: object) -> Any:
     """See `grail.isqrt`."""
+    if type(number) is Signed and 0 <= (raw := _to_raw_int(number)) <= MAX_UINT:
+        return Unsigned(math.isqrt(raw))
     return Unsigned(math.isqrt(finalize_number(to_unsigned(number))))
 
 
