@@ -83,13 +83,13 @@ def test_the_page_works_in_a_cell_with_only_jupyters_port(lab, new_tab):
     lab.write("page.ipynb", START, "net.page()", "alice.pay(12_345, bob);")
     lab.run(tab, "page.ipynb")
     page = tab.frame_locator(".grail iframe")
-    expect(page.get_by_role("link", name="alice paid bob 12,345 sats")).to_be_visible()
-    for dark, paper in ((True, "rgb(21, 24, 28)"), (False, "rgb(255, 255, 255)")):
+    expect(page.get_by_role("cell", name="alice paid bob 12,345 sats")).to_be_visible()
+    for dark, paper in ((True, "rgb(15, 16, 18)"), (False, "rgb(246, 245, 242)")):
         lab.theme(tab, dark=dark)
-        expect(page.locator("html")).to_have_css("background-color", paper)
-    block = int(page.locator("#tip").inner_text().split()[1].rstrip(","))
+        expect(page.locator("body")).to_have_css("background-color", paper)
+    block = int(page.locator("#tip").inner_text().split()[1])
     page.get_by_role("button", name="Mine a block").first.click()  # a POST, and a live update
-    expect(page.locator("#tip")).to_have_text(f"block {block + 1}")
+    expect(page.locator("#tip")).to_have_text(f"Block {block + 1}")
     page.get_by_role("link", name="Wallets").click()
     page.get_by_role("link", name="bob", exact=True).first.click()
     expect(page.locator("#main")).to_contain_text("100,012,345")
@@ -101,5 +101,5 @@ def test_the_page_works_in_a_cell_with_only_jupyters_port(lab, new_tab):
     page.locator("form#pay").get_by_role("button").dblclick()
     page.locator("form#pay").get_by_role("link", name="See the transaction").click()
     expect(page.locator("#main")).to_contain_text("7,000 sats")
-    page.get_by_label("Act as").select_option("bob")
-    expect(page.locator("#holds")).to_have_text("100,019,345\N{NO-BREAK SPACE}sats")
+    page.get_by_label("Acting as").select_option("bob")
+    expect(page.locator("#holds")).to_contain_text("100,019,345 sats")

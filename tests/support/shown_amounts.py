@@ -15,9 +15,10 @@ def find_amounts(texts, names):
     """Return each number that stands with one of these tokens, and that token's name."""
     name = f"({'|'.join(map(re.escape, names))})(?![\\w.-]?\\w)"
     pattern = rf"(?<![\w.,])({NUMBER}) {name}|holds {name}[ |]+({NUMBER})"
-    text = re.sub(r"<[^>]*>", "|", "|".join(texts))
+    text = "|".join(texts).replace(' <span class="soft">', " ")  # a unit in the web UI
+    text = re.sub(r"<[^>]*>", "|", text)
     text = re.sub(r"\n +", " ", text)  # a wrapped cell
-    text = re.sub(r"\|1 [^|=]* = [^|]*|such as 1\.5", "", text)  # a price, and a field's example
+    text = re.sub(r"\|1 [^|=]* = [^|]*", "", text)  # a price
     return [(a or d, b or c) for a, b, c, d in re.findall(pattern, text)]
 
 

@@ -29,6 +29,27 @@ def expect(actual):
     return retrying(actual)
 
 
+def open_form(tab, name):
+    """Select the tab that has a form, unfold the form, and return it."""
+    form = tab.locator(f"form#{name}")
+    form.evaluate(
+        """form => {
+          form.closest(".panel")?.previousElementSibling.click();
+          form.closest("details")?.setAttribute("open", "");
+        }"""
+    )
+    return form
+
+
+def quote_swap(tab, amount, token):
+    """Type an amount into the swap card, and return the card when it has a quote."""
+    form = open_form(tab, "swap")
+    form.get_by_label("Token to pay").select_option(token)
+    form.get_by_label("You pay").fill(amount)
+    expect(form.locator("#quote-minimum")).not_to_be_empty()
+    return form
+
+
 @pytest.fixture(scope="module")
 def chromium():
     """A running browser. The environment variable CHROMIUM can name its program.

@@ -8,23 +8,22 @@ from collections.abc import Iterator, Sequence
 from grail.bitcoin.tx import Tx
 from grail.display import Html, tag
 from grail.errors import InvalidInput
-from grail.page.transactions import render_tx_cards
+from grail.page.transaction_list import render_mark, render_tx_list
 from grail.payments.session import Session
 from grail.types import Txid
 from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
 
-MAX_BLOCKS = 12
+MAX_BLOCKS = 7
 """Number of the newest blocks that are shown."""
 
-MAX_MARKS = 24
+MAX_MARKS = 18
 """Maximum number of coloured marks in a block's tile. Each mark stands for a transaction."""
 
 LEGEND = tag(
     "p",
-    "Each mark is a transaction: ",
-    *(tag("i", class_="own"), "\N{NO-BREAK SPACE}signed by wallets "),
-    *(tag("i", class_="kept"), "\N{NO-BREAK SPACE}signed by the operators "),
-    *(tag("i", class_="fee"), "\N{NO-BREAK SPACE}the miner's reward"),
+    tag("span", tag("i", class_="mark operators"), "Signed by the operators"),
+    tag("span", tag("i", class_="mark wallets"), "Signed by wallets only"),
+    tag("span", tag("i", class_="mark reward"), "Miner's reward"),
     class_="legend",
 )
 
@@ -36,29 +35,23 @@ async def render_chain_page(request: PageRequest) -> PageResponse:
     ledger = session.ledger
     heights = range(ledger.height, max(ledger.first - 1, ledger.height - MAX_BLOCKS), -1)
     times = await _fetch_block_times(session, heights[-1], heights[0])
-    tiles = [_render_block_tile(session, "next block", ledger.waiting, "")]
-    for height in heights:
-        txids = ledger.block(height)[1]
-        tile = _render_block_tile(
-            session, link(f"{height:,}", "blocks", str(height)), txids, times[height]
-        )
-        tiles.append(tile)
+    mempool = tag(
+        "div",
+        tag("b", "Mempool"),
+        _render_marks(session, ledger.waiting),
+        tag("small", f"{len(ledger.waiting):,} unconfirmed"),
+        tag("small", "Awaits a block" if ledger.waiting else "Empty", class_="depth"),
+        class_="card mempool",
+    )
+    tiles = [mempool, *(_render_block_tile(session, height, times[height]) for height in heights)]
+    strip = tag("ol", *(tag("li", tile) for tile in tiles), class_="blocks", aria_label="Blocks")
     return PageResponse(
         "Chain",
         [
-            section(
-                "blocks",
-                tag(
-                    "ol",
-                    *tiles,
-                    class_="blocks",
-                    tabindex="0",
-                    aria_label="Blocks, the newest first",
-                ),
-                LEGEND,
-            ),
-            render_tx_cards(request, ledger.newest(), "newest", "Transactions"),
+            tag("div", strip, LEGEND, id="blocks"),
+            render_tx_list(request, ledger.newest(), "newest"),
         ],
+        subtitle="Blocks and transactions, the newest first.",
     )
 
 
@@ -72,31 +65,23 @@ async def _fetch_block_times(session: Session, first: int, last: int) -> dict[in
     }
 
 
-def _render_block_tile(session: Session, name: str, txids: Sequence[Txid], block_time: str) -> Html:
-    """A block in the row of blocks, with a mark for each transaction, coloured by who signed."""
-    marks = [tag("i", class_=_choose_mark_class(session, txid)) for txid in txids[:MAX_MARKS]]
-    count = f"{len(txids):,} transaction{'' if len(txids) == 1 else 's'}"
-    attributes = {} if block_time else {"class_": "waits"}
+def _render_block_tile(session: Session, height: int, block_time: str) -> Html:
+    txids = session.ledger.block(height)[1]
+    depth = session.ledger.height - height + 1
+    status = tag("small", f"{depth} confirmation{'' if depth == 1 else 's'}", class_="depth")
     return tag(
-        "li",
-        tag("b", name),
-        tag("span", *marks, class_="marks", aria_hidden="true"),
-        tag("small", count),
-        tag("small", block_time or "waiting"),
-        **attributes,
+        "a",
+        tag("span", tag("b", f"{height:,}"), tag("small", block_time), class_="split"),
+        _render_marks(session, [*txids[1:], *txids[:1]]),
+        tag("small", f"{len(txids):,} transaction{'' if len(txids) == 1 else 's'}"),
+        tag("small", "Final", class_="depth good") if depth >= session.network.k else status,
+        href=f"blocks/{height}",
+        class_="card",
     )
 
 
-def _choose_mark_class(session: Session, txid: Txid) -> str:
-    """The CSS class of a transaction's mark: operators signed, only owners signed, or coinbase."""
-    verdict = session.ledger.verdict(txid)
-    if verdict is not None and (
-        verdict.signed or (verdict.checked and verdict.checked.quorum_inputs)
-    ):
-        return "kept"
-    height = session.ledger.confirmed_at(txid)
-    is_coinbase = height is not None and session.ledger.block(height)[1][0] == txid
-    return "fee" if is_coinbase else "own"
+def _render_marks(session: Session, txids: Sequence[Txid]) -> Html:
+    return tag("span", *(render_mark(session, txid) for txid in txids[:MAX_MARKS]), class_="marks")
 
 
 async def render_block_page(request: PageRequest) -> PageResponse:
@@ -121,9 +106,7 @@ async def render_block_page(request: PageRequest) -> PageResponse:
         f"Block {height:,}",
         [
             section("about", summary, tag("nav", *neighbor_links, class_="pages")),
-            render_tx_cards(
-                request, _iter_block_transactions(session, txids), "transactions", "Transactions"
-            ),
+            render_tx_list(request, _iter_block_transactions(session, txids), "transactions"),
         ],
     )
 

@@ -1,62 +1,142 @@
-"""Draws a number of an app over time, as steps: it changes only with an action."""
+"""Draws a chart with axes. Only its line stretches, so its text has one size at every width."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
+from dataclasses import dataclass
+from decimal import Decimal
 from fractions import Fraction
 
 from grail.display import Html, tag
+from grail.page.widgets import format_figure
 
-WIDTH = 400
-HEIGHT = 170
-TOP = 22
-BOTTOM = 38
-EDGE = 5
+Number = int | Fraction
 
-ChartPoint = tuple[int | None, int | Fraction]
+ChartPoint = tuple[int | None, Number]
 """The height of an action's block (None if unconfirmed), and the number after the action."""
 
+MAX_LABEL_LENGTH = 10
+"""Number of characters that fit beside the chart."""
 
-def format_figure(number: int | Fraction) -> str:
-    """Format an integer in full, and a fraction with about five significant digits."""
-    magnitude = abs(Fraction(number))
-    if magnitude.denominator == 1 or magnitude >= 10_000:
-        return f"{round(number):,}"
-    decimals = 4 + len(str(int(1 / magnitude))) if magnitude < 1 else 5 - len(str(int(magnitude)))
-    return f"{float(number):,.{decimals}f}".rstrip("0").rstrip(".")
+BLOCK_LABELS = 6
+"""Maximum number of block heights below a chart."""
 
 
-def render_chart(name: str, points: Sequence[ChartPoint]) -> Html:
-    """Render one or more points as an SVG step chart, evenly spaced, the oldest on the left."""
+@dataclass(frozen=True)
+class Axis:
+    """Evenly spaced round numbers that cover some values."""
+
+    ticks: Sequence[Fraction]
+
+    @classmethod
+    def from_values(cls, values: Sequence[Number]) -> Axis:
+        """Choose a step of 1, 2 or 5 times a power of ten."""
+        low = min(values)
+        high = max(values)
+        # Labels have few digits, so they could not tell the ticks of a smaller range apart.
+        span = Fraction(max(high - low, Fraction(abs(high), 1_000)) or 1)
+        power = Fraction(10) ** math.floor(math.log10(span / 4))
+        step = next(power * n for n in (1, 2, 5, 10, 20) if power * n * 4 >= span)
+        if all(value.denominator == 1 for value in values):
+            step = max(step, Fraction(1))
+        first = math.floor(low / step)
+        last = math.ceil(high / step)
+        if first == last:
+            first -= bool(low)
+            last += 1
+        return cls([index * step for index in range(first, last + 1)])
+
+    def to_percent(self, value: Number) -> float:
+        """Return a value's position, from 0 at the lowest tick to 100."""
+        return float(100 * (value - self.ticks[0]) / (self.ticks[-1] - self.ticks[0]))
+
+
+def _format_tick(number: Number) -> str:
+    text = format_figure(number)
+    if len(text) <= MAX_LABEL_LENGTH:
+        return text
+    for exponent, suffix in ((6, "M"), (9, "B"), (12, "T")):
+        if 1 <= abs(scaled := Fraction(number, 10**exponent)) < 1_000:
+            return format_figure(scaled) + suffix
+    return f"{Decimal(f'{float(number):.4e}').normalize():e}"
+
+
+def render_history_chart(name: str, caption: str, points: Sequence[ChartPoint]) -> Html:
+    """Render a number as evenly spaced steps, since it changes only with an action."""
     numbers = [number for _, number in points]
-    low = min(numbers)
-    high = max(numbers)
-    floor = HEIGHT - BOTTOM
-    step = (WIDTH - 2 * EDGE) / len(points)
+    axis = Axis.from_values(numbers)
+    width = 100 / len(points)
+    line = f"M0 {100 - axis.to_percent(numbers[0]):.1f}"
+    parts = []
+    for index, (height, number) in enumerate(points):
+        line += f"V{100 - axis.to_percent(number):.1f}H{(index + 1) * width:.1f}"
+        when = "unconfirmed" if height is None else f"block {height:,}"
+        tooltip = tag("title", f"{when}: {format_figure(number)}")
+        area = {"x": f"{index * width:.2f}%", "width": f"{width:.2f}%", "height": "100%"}
+        parts.append(tag("rect", tooltip, class_="hover", **area))
+    labels = dict[int, tuple[float, str]]()
+    for index in range(0, len(points), math.ceil(len(points) / BLOCK_LABELS)):
+        if (height := points[index][0]) is not None and index * width < 88:  # "now" needs room
+            text = f"{height:,}" if index else f"Block {height:,}"
+            labels.setdefault(height, (index * width, text))
+    parts += _render_x_labels([*labels.values(), (100, "now")])
+    summary = f"{name}: from {format_figure(numbers[0])} to {format_figure(numbers[-1])}"
+    plot = _render_plot(axis, line, 0, (100, numbers[-1]))
+    caption_text = tag("text", caption, y=-10)
+    return tag("svg", caption_text, *plot, *parts, class_="chart", role="img", aria_label=summary)
 
-    def scale_y(number: int | Fraction) -> float:
-        fraction = Fraction(number - low, high - low) if high != low else Fraction(1, 2)
-        return round(floor - float(fraction) * (floor - TOP), 1)
 
-    def format_height(height: int | None) -> str:
-        return "unconfirmed" if height is None else f"block {height:,}"
+def render_curve_chart(
+    caption: str, points: Sequence[tuple[Number, Number]], now: tuple[Number, Number]
+) -> Html:
+    """Render a line through points, with a mark at `now`."""
+    points = sorted([*points, now])
+    x_axis = Axis.from_values([x for x, _ in points])
+    y_axis = Axis.from_values([y for _, y in points])
+    steps = (f"{x_axis.to_percent(x):.1f} {100 - y_axis.to_percent(y):.1f}" for x, y in points)
+    mark = x_axis.to_percent(now[0]), now[1]
+    return tag(
+        "svg",
+        tag("text", caption, y=-10),
+        *_render_plot(y_axis, "M" + "L".join(steps), x_axis.to_percent(points[0][0]), mark),
+        *_render_x_labels([(x_axis.to_percent(x), _format_tick(x)) for x in x_axis.ticks]),
+        class_="chart",
+        role="img",
+        aria_label=f"{caption}: now {format_figure(now[1])} and {format_figure(now[0])}",
+    )
 
-    coordinates = [
-        (round(EDGE + index * step, 1), scale_y(number)) for index, number in enumerate(numbers)
-    ]
-    line = " ".join(f"H{x} V{top}" for x, top in coordinates[1:])
-    parts = [tag("path", d=f"M{EDGE},{coordinates[0][1]} {line} H{WIDTH}", class_="line")]
-    for (x, top), (height, number) in zip(coordinates, points, strict=True):
-        tooltip = tag("title", f"{format_height(height)}: {format_figure(number)}")
-        parts.append(tag("circle", tooltip, cx=x, cy=top, r=3))
-    bounds = [("highest ", high, -8), ("lowest ", low, 16)] if high != low else [("", low, -8)]
-    for word, number, shift in bounds:
-        parts.insert(0, tag("path", d=f"M0,{scale_y(number)} H{WIDTH}", class_="bound"))
-        parts.append(tag("text", f"{word}{format_figure(number)}", x=0, y=scale_y(number) + shift))
-    parts += [
-        tag("text", format_height(points[0][0]), x=0, y=HEIGHT - 3, class_="when"),
-        tag("text", "now", x=WIDTH, y=HEIGHT - 3, text_anchor="end", class_="when"),
-    ]
-    label = f"{name}: from {format_figure(numbers[0])} to {format_figure(numbers[-1])}"
-    box = f"0 0 {WIDTH} {HEIGHT}"
-    return tag("svg", *parts, viewBox=box, role="img", aria_label=label, class_="chart")
+
+def _render_x_labels(labels: Sequence[tuple[float, str]]) -> list[Html]:
+    """Render (percent, text) pairs. A phone shows only those at the ends and in the middle."""
+    texts = []
+    for x, text in labels:
+        css_class = "" if x in (0, 100) or 45 < x < 60 else "minor"
+        position = {"x": f"{x:.1f}%", "y": "100%", "text_anchor": "middle" if x else "start"}
+        texts.append(tag("text", text, dy=21, class_=css_class, **position))
+    return texts
+
+
+def _render_plot(axis: Axis, line: str, left: float, now: tuple[float, Number]) -> list[Html]:
+    """Render the grid, the path `line` that begins at `left`, and the mark of the present value."""
+    now_x, now_value = now
+    stops = tag("stop", stop_opacity=0.3), tag("stop", offset=1, stop_opacity=0)
+    parts = [tag("linearGradient", *stops, id="chart-fill", x2=0, y2=1)]
+    for tick in axis.ticks:
+        y = f"{100 - axis.to_percent(tick):.1f}%"
+        parts.append(tag("line", x2="100%", y1=y, y2=y))
+        if abs(axis.to_percent(tick) - axis.to_percent(now_value)) > 9:  # or the mark covers it
+            parts.append(tag("text", _format_tick(tick), x="100%", y=y, dx=14, dy=4))
+    area = tag("path", d=f"{line}V100H{left:.1f}Z", fill="url(#chart-fill)")
+    path = tag("path", d=line, class_="line")
+    parts.append(tag("svg", area, path, viewBox="0 0 100 100", preserveAspectRatio="none"))
+    label = _format_tick(now_value)
+    width = 7 * len(label) + 14
+    y = f"{100 - axis.to_percent(now_value):.1f}%"
+    mark = (
+        tag("line", x2="100%", y1=y, y2=y),
+        tag("circle", cx=f"{now_x:.1f}%", cy=y, r=5),
+        tag("rect", x="100%", y=y, width=width, height=20, rx=5, transform="translate(8 -10)"),
+        tag("text", label, x="100%", y=y, dx=8 + width / 2, dy=4, text_anchor="middle"),
+    )
+    return [*parts, tag("g", *mark, class_="now")]

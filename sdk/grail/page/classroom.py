@@ -30,7 +30,7 @@ async def render_class_page(request: PageRequest) -> PageResponse:
         "Class",
         [
             section(
-                "mining",
+                "miners",
                 *_render_mining_switch(allowed=class_list.can_students_mine(session.store)),
             ),
             section("results", _render_results_table(students), title="Results"),

@@ -39,7 +39,9 @@ async def render_operators_page(request: PageRequest) -> PageResponse:
         details = tag("details", tag("summary", "Builds, zones and attestations"), inside(roster))
         sections.append(section("details", details))
         sections.append(section("links", NetworkGraph(roster).picture(), title="Links"))
-    return PageResponse("Operators", sections)
+    return PageResponse(
+        "Operators", sections, subtitle="Who can sign, and what they were asked to sign."
+    )
 
 
 def _render_quorum(view: OperatorsView) -> Html:

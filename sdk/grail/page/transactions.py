@@ -1,32 +1,34 @@
-"""The web page of a transaction, and the cards that show transactions on other pages."""
+"""The web page of a transaction, and tables of coins."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
-from grail.client.apps.past_calls import find_callers
 from grail.client.maps.views import has_result_decimals
 from grail.client.tracing.from_chain import list_actions_in_tx
 from grail.contract.call import DEPLOY
 from grail.display import Html, amount, html_table, tag
-from grail.display.amounts import UNITS_NOTE, get_display_denominations
+from grail.display.amounts import (
+    UNITS_NOTE,
+    Denominations,
+    attach_denominations,
+    get_display_denominations,
+)
 from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
 from grail.page.names import abbreviate_id, find_view_path
 from grail.page.requests import render_signers_section
+from grail.page.transaction_list import compute_fee, describe_transaction, list_sender_calls
 from grail.payments.flow import VAULT, Flow, Part, flow_of, format_charms, format_senders, named
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE, Validated
 from grail.types import OutPoint, Txid
 from grail.wallet.coins import Coin
-from grail.web.site import PageRequest, PageResponse, facts, link, paged, section, whole
-
-CARDS_PER_PAGE = 10
-"""Number of transactions on one page of a list."""
+from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
 
 MAX_COIN_ROWS = 10
 """Maximum number of coins in the table of a wallet or an app."""
@@ -35,57 +37,17 @@ MAX_COINS_PER_SIDE = 50
 """Maximum number of inputs, and of outputs, in a transaction's table."""
 
 
-def render_tx_cards(request: PageRequest, txs: Iterable[Tx], name: str, title: str) -> Html:
-    """A section with one page of transactions, which are drawn with their coins."""
-    page_txs, pages = paged(request, txs, CARDS_PER_PAGE)
-    tx_cards = [render_tx_card(request.session, tx) for tx in page_txs] or [
-        tag("p", "None yet.", class_="soft")
-    ]
-    return section(name, *tx_cards, pages, title=title)
-
-
-def render_tx_card(session: Session, tx: Tx) -> Html:
-    """A transaction in a list: what happened, its block, and its coins."""
-    flow = flow_of(tx, session.ledger, session.labels)
-    height = session.ledger.confirmed_at(tx.txid)
-    block_link = (
-        Html("unconfirmed") if height is None else link(f"block {height:,}", "blocks", str(height))
-    )
-    headline = link(summarize_transaction(session, tx, flow), "transactions", str(tx.txid))
-    actions = "".join(f"{action}, " for action in _format_app_actions(session, tx, flow))
-    diagram = flow.for_display().draw(_make_link_resolver(session)) if flow else ""
-    head = tag("h3", headline, " ", tag("small", actions, block_link))
-    return tag("article", head, diagram, id=f"tx-{tx.txid}")
-
-
 def summarize_transaction(session: Session, tx: Tx, flow: Flow | None) -> str:
     """What a transaction did, in one line."""
-    if tx.inputs[0].outpoint == COINBASE:
-        return f"{amount(sum(output.sats for output in tx.outputs))} to the miner of a block"
-    if flow is None:
-        return "unknown inputs"
-    flow = flow.for_display()
-    if calls := _describe_calls(session, tx):
-        heading = f"{format_senders(flow)} {' and '.join(calls)}"
-        return f"{heading}: {flow.happened}" if flow.happened else heading
-    owners = " and ".join(flow.owners) or "somebody"
-    return flow.happened or f"{owners} made a self-transfer"
-
-
-def _describe_calls(session: Session, tx: Tx) -> list[str]:
-    """Describe the sender's own calls, such as `called SHOP.reprice`, but not those of apps."""
-    tx_spell = spell.readable(tx)
-    verdict = session.ledger.verdict(tx.txid)
-    # Anybody can publish a spell that only claims a call.
-    if tx_spell is None or verdict is None or not (verdict.checked or verdict.signed):
-        return []
-    callees = find_callers(session, tx, tx_spell)
-    calls = []
-    for contract, action in list_actions_in_tx(session, tx):
-        if contract not in callees:
-            name = abbreviate_id(format_app_name(session, contract))
-            calls.append(f"deployed {name}" if action == DEPLOY else f"called {name}.{action}")
-    return calls
+    calls = [
+        f"deployed {name}" if action == DEPLOY else f"called {name}.{action}"
+        for name, action in list_sender_calls(session, tx)
+    ]
+    if flow is None or not calls:
+        return describe_transaction(session, tx, flow)[1]
+    heading = f"{format_senders(flow)} {' and '.join(calls)}"
+    happened = flow.for_display().happened
+    return f"{heading}: {happened}" if happened else heading
 
 
 def _format_app_actions(session: Session, tx: Tx, flow: Flow | None) -> Iterator[str]:
@@ -146,7 +108,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         )
     elif not ledger.is_live(txid):
         location = "dropped from the mempool"
-    fee = sum(p.sats for p in flow.spent) - sum(p.sats for p in flow.made) if flow else 0
+    fee = compute_fee(flow)
     rate = f"{amount(fee)}, {fee / tx.vsize:.1f} sat/vB" if fee else ""
     has_trace = bool(list_actions_in_tx(session, tx))
     summary = facts(
@@ -164,10 +126,14 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         else tag("p", "Its inputs are unknown.")
     )
     return PageResponse(
-        summarize_transaction(session, tx, flow),
+        describe_transaction(session, tx, flow)[0],
         [
-            section("drawing", diagram),
-            section("about", summary),
+            tag(
+                "div",
+                section("drawing", diagram, title="Transfers"),
+                section("about", summary, title="Details"),
+                class_="cards",
+            ),
             *[app_section async for app_section in _render_effects(session, tx)],
             *render_signers_section(session, str(txid)),
             section(
@@ -176,6 +142,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
                 title="Coins",
             ),
         ],
+        subtitle=summarize_transaction(session, tx, flow),
     )
 
 
@@ -251,8 +218,10 @@ def render_coin_link(coin: OutPoint) -> Html:
 
 def render_coin_table(session: Session, coins: Sequence[Coin], title: str, empty_text: str) -> Html:
     """A section with some coins. Coins with tokens come first, and then the largest."""
+    names = (session.labels.show(token) for coin in coins for token in coin.charms)
+    tokens = session.labels.denominations.for_display(names)
     rows = [
-        (render_coin_link(coin.outpoint), coin.sats, _format_coin_charms(session, coin))
+        (render_coin_link(coin.outpoint), coin.sats, _format_coin_charms(session, coin, tokens))
         for coin in sorted(coins, key=lambda coin: (not coin.charms, -coin.sats))[:MAX_COIN_ROWS]
     ]
     if not rows:
@@ -263,5 +232,7 @@ def render_coin_table(session: Session, coins: Sequence[Coin], title: str, empty
     )
 
 
-def _format_coin_charms(session: Session, coin: Coin) -> str:
-    return ", ".join(format_charms(named(coin.charms, session.labels)))
+def _format_coin_charms(session: Session, coin: Coin, tokens: Denominations) -> str:
+    return ", ".join(
+        format_charms(attach_denominations(named(coin.charms, session.labels), tokens))
+    )

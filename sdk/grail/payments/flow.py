@@ -116,8 +116,10 @@ class Flow:
 
     def for_display(self) -> Flow:
         """Return the flow as people see it: see `Denominations.for_display`."""
-        if not self.denominations.decimals:
-            return self
+        return self.with_btc() if self.denominations.decimals else self
+
+    def with_btc(self) -> Flow:
+        """Return the flow with zkBTC counted in BTC."""
         tokens = self.denominations.with_btc()
 
         def convert(part: Part) -> Part:

@@ -191,12 +191,18 @@ async def send(
     check_has_idempotency_key(once)
     intent = make_intent(operation.stable_name or operation.name, operation.identity, once)
     await lock_idempotency_key(session, account.script, intent)
-    with showing(operation.name, STEPS, shown=wallet.shown) as step:
+    with showing(operation.name, STEPS, shown=wallet.shown) as bar:
+
+        def step(name: str) -> None:
+            bar(name)
+            if once is not None:
+                session.last_steps.put((account.script, once), name)
+
         call = _SendCall(
             session, account, wallet.shortlist, operation, intent, step, wallet.shown, fee_rate
         )
         if wallet.shown and is_interactive():
-            call.on_place = lambda ahead: step.show_wait(f"in the queue, {ahead} ahead of you")
+            call.on_place = lambda ahead: bar.show_wait(f"in the queue, {ahead} ahead of you")
         deadline = anyio.current_time() + patience
         try:
             return await _execute_call(call, patience)

@@ -2,7 +2,6 @@
 "use strict";
 
 const news = document.getElementById("news");
-const main = document.getElementById("main");
 let stream = null;
 
 const LOST = "The server does not respond. If it has stopped, open the page again: grail page in a shell, or net.page() in Python.";
@@ -43,7 +42,6 @@ function patchChildren(parent, sent) {
   let next = parent.firstChild;
   for (const [old, node] of pairs) {
     if (old) patch(old, node);
-    else if (node.nodeName === "ARTICLE") node.classList.add("new");
     if (old && old === next) next = next.nextSibling;
     else parent.insertBefore(old ?? node, next);
   }
@@ -62,8 +60,11 @@ function keepingFocus(update) {
 }
 
 function take(event) {
-  const sent = new DOMParser().parseFromString(JSON.parse(event.data), "text/html").body;
-  keepingFocus(() => patchChildren(main, sent));
+  const sent = new DOMParser().parseFromString(JSON.parse(event.data), "text/html");
+  if (!sent.getElementById("main")) return location.reload(); // the view now redirects
+  keepingFocus(() => {
+    for (const id of ["mining", "main"]) patchChildren(document.getElementById(id), sent.getElementById(id));
+  });
   news.textContent = "";
   document.dispatchEvent(new Event("updated"));
 }
@@ -87,7 +88,7 @@ document.addEventListener("click", (event) => {
   const to = new URL(location.href);
   for (const [name, value] of new URL(link.href).searchParams) to.searchParams.set(name, value);
   history.pushState(null, "", to);
-  if (link.dataset.inPlace === "top") link.closest("section").scrollIntoView();
+  if (link.dataset.inPlace === "top") link.closest("section").scrollIntoView({ block: "nearest" });
   listen();
 });
 window.addEventListener("popstate", listen);

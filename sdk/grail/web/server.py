@@ -34,6 +34,7 @@ from starlette.routing import BaseRoute, Route
 from grail.display import CUT, STYLE, Cell, Renderable
 from grail.display.user_input import as_given
 from grail.errors import GrailError, InvalidInput, Unavailable
+from grail.web import site
 from grail.web.access_checks import AccessMiddleware, normalize_origins
 from grail.web.api import MOST_SENT, PREFIX, Endpoint, JsonApi, Stream, make_error_response
 from grail.web.jupyter import JupyterSocket
@@ -47,7 +48,10 @@ LOOPBACK = "127.0.0.1"
 TRIES = 20
 """Maximum number of ports to try, because a port that is free on 127.0.0.1 can be taken on ::1."""
 
-SCRIPTS = ("page.js", "forms.js", "passkeys.js")
+SCRIPTS = (*site.SCRIPTS, "passkeys.js")
+
+STYLE_SHEETS = ("page.css", "forms.css", "views.css")
+"""The files that are served together as `page.css`."""
 
 TABS = 200
 """Maximum number of views that get updates at the same time."""
@@ -159,7 +163,9 @@ class Page(Renderable):
     def _build_routes(self) -> list[BaseRoute]:
         assets = files("grail.web")
         style = STYLE.removeprefix("<style>").removesuffix("</style>")
-        style += (assets / "page.css").read_text("utf-8")
+        # In a layer, the rules for notebooks' results lose against all rules of the web UI.
+        style = f"@layer results {{{style}}}"
+        style += "".join((assets / name).read_text("utf-8") for name in STYLE_SHEETS)
         return [
             *(Route(v.path, partial(self._handle_view, v), methods=["GET"]) for v in self._views),
             *(

@@ -30,8 +30,10 @@ from grail.payments.session import Session
 
 T = TypeVar("T")
 
-SCRIPTS = ("page.js", "forms.js")
-"""The scripts of each view: live updates, and forms that call the JSON API."""
+SCRIPTS = ("page.js", "results.js", "amounts.js", "wallet.js", "forms.js", "swap.js")
+"""The scripts of each view, in order. They share one scope."""
+
+LOGO = "M3 2h10v2.5a5 5 0 0 1-10 0ZM8 9.5V14M5 14h6"
 
 
 class Network(Protocol):
@@ -62,13 +64,17 @@ class PageRequest:
 class PageResponse:
     """The content of a view: a title, and sections made by `section()`.
 
-    `toolbar` is shown above the title. `menu` has the views that only some networks list.
+    `toolbar` is shown beside the title, and `status` in the top bar. `menu` has the views that only
+    some networks list. A `heading` replaces the title and the subtitle.
     """
 
     title: str
     sections: Sequence[Html]
     toolbar: Sequence[Html] = ()
     menu: Sequence[View] = ()
+    status: Sequence[Html] = ()
+    subtitle: str = ""
+    heading: str = ""
 
 
 @dataclass(frozen=True)
@@ -102,21 +108,33 @@ def link(text: str, *to: str, **attributes: str) -> Html:
     return tag("a", text, href="/".join(quote(part, safe="") for part in to), **attributes)
 
 
+def render_icon(path: str) -> Html:
+    """Render an SVG path in a square of 16 units."""
+    return tag("svg", tag("path", d=path), class_="icon", viewBox="0 0 16 16", aria_hidden="true")
+
+
+def read_page_number(request: PageRequest, page_size: int) -> int:
+    """Return the query's `page`, or else 1."""
+    try:
+        return min(max(1, int(request.asked.get("page", 1))), sys.maxsize // (page_size + 1))
+    except ValueError:
+        return 1
+
+
 def paged(visit: PageRequest, found: Iterable[T], most: int) -> tuple[list[T], Html]:
     """Split a list into pages of `most` items. Returns the requested page, and links to others."""
-    try:
-        page_number = min(max(1, int(visit.asked.get("page", 1))), sys.maxsize // (most + 1))
-    except ValueError:
-        page_number = 1
+    page_number = read_page_number(visit, most)
     items = list(islice(found, (page_number - 1) * most, page_number * most + 1))
-    neighbors = [("Newer", page_number - 1)] if page_number > 1 else []
-    neighbors += [("Older", page_number + 1)] if len(items) > most else []
+    neighbors = [("← Newer", page_number - 1)] if page_number > 1 else []
+    neighbors += [("Older →", page_number + 1)] if len(items) > most else []
     path = visit.path[1:]
     links = [
         tag("a", text, href=f"{path}?page={target}", data_in_place="top")
         for text, target in neighbors
     ]
-    return items[:most], tag("nav", *links, class_="pages") if links else Html("")
+    return items[:most], tag("nav", *links, class_="pages", aria_label="Pages") if links else Html(
+        ""
+    )
 
 
 def whole(name: object) -> Html:
@@ -138,8 +156,18 @@ def failed(error: GrailError) -> PageResponse:
 
 
 def content(sheet: PageResponse) -> Html:
-    """Render the toolbar, the title and the sections of a page."""
-    return Html("".join([*sheet.toolbar, tag("h1", sheet.title, id="title"), *sheet.sections]))
+    """Render what a live update replaces: the top bar's status, and the page below it."""
+    return Html(_render_status(sheet) + _render_main(sheet))
+
+
+def _render_status(sheet: PageResponse) -> Html:
+    return tag("div", *sheet.status, id="mining")
+
+
+def _render_main(sheet: PageResponse) -> Html:
+    title = tag("div", tag("h1", sheet.title, id="title"), tag("p", sheet.subtitle, class_="soft"))
+    heading = tag("div", sheet.heading or title, *sheet.toolbar, id="heading")
+    return tag("main", heading, *sheet.sections, id="main", tabindex="-1")
 
 
 def framed(
@@ -167,7 +195,7 @@ def framed(
             "input",
             type="search",
             name="q",
-            placeholder="Transaction, address or name",
+            placeholder="Search",
             aria_label="Search by txid, address, name or block",
         ),
         action="search",
@@ -185,14 +213,20 @@ def framed(
     header = (
         tag("a", "Skip to content", href=f"{path[1:]}#main", class_="skip"),
         tag(
-            "header", tag("b", f"network {network}"), tag("nav", *menu, aria_label="Views"), search
+            "header",
+            tag("a", render_icon(LOGO), "Grail Pro", href="", class_="brand"),
+            tag("span", network, class_="badge", title=f"network {network}"),
+            tag("nav", *menu, aria_label="Views"),
+            search,
+            _render_status(sheet),
+            class_="top",
         ),
         tag("p", id="news", role="status"),
     )
     body = tag(
         "body",
         *(header if menu else ()),
-        tag("main", content(sheet), id="main", tabindex="-1"),
+        _render_main(sheet),
         class_="grail",
     )
     return f"<!doctype html>{tag('html', head, body, lang='en')}"

@@ -17,7 +17,7 @@ from grail.contract import app_bytes
 from grail.contract.pooled_compiler import describe
 from grail.contract.values import text_number, text_of
 from grail.errors import InvalidInput, Unsatisfied, escaped
-from grail.page.app_state import render_state_section
+from grail.page.app_state import render_stale_warning
 from grail.payments import steps
 
 
@@ -298,7 +298,7 @@ def test_a_state_whose_before_fails_warns_and_names_the_field(played) -> None:
         state = app.state
     assert "per_token" in state.as_dict()["stale because"]
     assert "`before` fails" in str(state)
-    assert "`before` fails" in render_state_section(state, [], "id")
+    assert "`before` fails" in render_stale_warning(state)
     with pytest.warns(UserWarning, match="`before` fails"):
         assert app.positions[0].earned is None
     with pytest.raises(Unsatisfied, match="the field per_token"):

@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 import grail
 from grail import U64, Map, PooledApp, action
 from grail.client.app_coins import Positions
-from grail.page.app_state import render_chart_section
+from grail.page.app_overview import collect_series, render_chart_section
 
 
 class Lot(NamedTuple):
@@ -85,6 +85,6 @@ def test_a_plot_draws_the_fields_that_change(sale):
 @pytest.mark.parametrize("name", ["curve.price", "curve.last.units", "limit"])
 def test_the_web_chart_draws_fields_of_records_and_skips_none(sale, name):
     request = SimpleNamespace(asked={"chart": name}, path="/apps/sale")
-    steps = [(None, step) for step in sale.history()]
-    [chart] = render_chart_section(request, sale.state, steps, {})
-    assert f'aria-current="true">{name}<' in chart
+    series = collect_series(sale.history(), None, {})
+    chart = render_chart_section(request, series, {})
+    assert f'aria-current="true">{name}<' in chart.lower()

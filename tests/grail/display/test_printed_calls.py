@@ -100,13 +100,13 @@ def test_the_web_ui_names_the_caller_the_action_and_the_changes(chain):
         receipt = chain.wallet("alice").use(board.post(JOB))
         assert str(receipt).startswith("BOARD post: called by alice")
         page = served.http.get(f"{served.url}transactions/{receipt.txid}").text
-        assert re.search(r"<h1[^>]*>alice called BOARD\.post<", page)
+        assert re.search(r"<h1[^>]*>BOARD\.post</h1><p[^>]*>alice called BOARD\.post<", page)
 
         arguments = {"job": "1", "stars": "4"}
         rated = served.post("apps/BOARD/use/rate", wallet="alice", arguments=arguments)
         assert rated["summary"] == "BOARD rate"
         assert [name for name, _ in rated["change_rows"]] == ["stars[alice][1]"]
         page = html.unescape(served.http.get(f"{served.url}apps/BOARD").text)
-        assert "alice deployed BOARD" in page
+        assert re.search(r">Deploy</a></td><td[^>]*><a[^>]*>alice<", page)
         assert "Terms(pay=20000, urgent=False)" in page
         assert "stars[alice][1]</td>" in page

@@ -11,7 +11,7 @@ from any_token_apps import Swaps
 from map_apps import PrivatePool
 from page_world import Served, furnish
 from signed_apps import Channels, Voucher
-from tabs import expect
+from tabs import expect, open_form
 
 import grail
 from grail import I64, U64, U128, Owner, PooledApp, Token, action
@@ -19,7 +19,7 @@ from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
 from grail.page.api.apps import Coin
 from grail.page.app_forms import _iter_coin_options
-from grail.page.chart import format_figure
+from grail.page.widgets import format_figure
 
 HOSTILE = "<img src=x onerror=f()>"
 
@@ -70,14 +70,8 @@ def served(world):
         yield world
 
 
-def opened(tab, name):
-    form = tab.locator(f"form#{name}")
-    form.evaluate("form => form.closest('details').open = true")
-    return form
-
-
 def previewed(tab, action, **typed):
-    form = opened(tab, f"use-{action}")
+    form = open_form(tab, f"use-{action}")
     for name, value in typed.items():
         field = form.locator(f'[name="arguments.{name}"]')
         if value is True:
@@ -132,7 +126,7 @@ def test_a_key_and_a_signed_message_are_pasted_as_python_prints_them(served, tab
     tab.goto(served.url + "apps/CHANNELS")
     sent(previewed(tab, "fund", payee="bob", key=str(alice.public_key(app)), sats="50,000"))
     [channel] = app.positions
-    tab.get_by_label("Act as").select_option("bob")
+    tab.get_by_label("Acting as").select_option("bob")
     voucher = str(alice.sign(app, Voucher(channel.serial, 20_000)))
     form = previewed(tab, "cash", channel=str(channel.serial), voucher=voucher)
     expect(form).to_contain_text("bob gets20,000 sats")
@@ -197,10 +191,10 @@ def test_an_order_is_placed_and_cleared(served, tab):
     app = served.net.wallet("alice").deploy(Exchange, name="SWAPS", **terms)
     served.net.mine()
     tab.goto(served.url + "apps/SWAPS")
-    form = opened(tab, "place")
+    form = open_form(tab, "place")
     form.get_by_label("Amount").fill("1,000")
     form.get_by_label("least").fill("900")
-    form.get_by_role("button").click()
+    form.get_by_role("button", name="Place").click()
     expect(form).to_contain_text("Done")
     served.net.mine()
     [order] = app.positions

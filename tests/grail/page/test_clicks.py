@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 from page_world import Fund, Served, furnish
-from tabs import expect
+from tabs import expect, open_form, quote_swap
 
 import grail
 
@@ -56,7 +56,7 @@ def follow(tab, *names):
 
 def send(tab, name, button, **typed):
     """Fill a form by its labels, and press its button. Returns the form."""
-    form = tab.locator(f"form#{name}")
+    form = open_form(tab, name)
     for label, text in typed.items():
         form.get_by_label(re.compile(rf"^{label}\b")).fill(text)
     press(form, button)
@@ -97,14 +97,14 @@ def test_from_faucet_to_peg_out_by_clicks(new_tab):
         send(tab, "deposit", "Deposit", Amount="300000")
         press(tab, "Mine 6 blocks")
         press(tab, "Peg in")
-        expect(tab.locator("#holds")).to_contain_text("sats of zkBTC")
+        expect(tab.locator("#holds")).to_contain_text("zkBTC")
         press(tab, "Mine a block")
 
         follow(tab, "Apps", "POOL")
-        form = send(tab, "swap", "Get a quote", Amount="10000")
-        expect(form).to_contain_text("10,000 sats of zkBTC buy 39,486 TOK")
-        press(form, "Send as carol")
-        expect(tab.locator("#holds")).to_contain_text("39,486 TOK")
+        form = quote_swap(tab, "10000", "zkBTC")
+        expect(form.get_by_label("You receive")).to_have_text("39,486")
+        press(form, "Swap 10,000 sats of zkBTC as carol")
+        expect(tab.locator("#holds")).to_contain_text("TOK39,486")
 
         alice.deploy(Fund, name="FUND", money="TOK", goal=5_000)
         follow(tab, "Apps", "FUND")
@@ -114,10 +114,9 @@ def test_from_faucet_to_peg_out_by_clicks(new_tab):
             "more than the goal"
         )
         press(send(tab, "use-pledge", "Preview", amount="700"), "Send as carol")
-        expect(tab.locator("#uses")).to_contain_text("carol")
+        expect(tab.locator("#panel-activity")).to_contain_text("carol")
         expect(send(tab, "ask-missing", "Call")).to_contain_text("4,300")
         follow(tab, "Apps", "POOL")
-        tab.get_by_text("Simulate a theft", exact=True).click()
         expect(send(tab, "steal", "Try to steal").locator(".refused")).to_contain_text(
             "proof holds"
         )
@@ -167,12 +166,12 @@ def test_an_update_does_not_turn_the_chosen_token_into_sats(served, tab):
 @pytest.mark.nightly
 def test_the_toolbar_names_the_wallet_that_pays_after_going_back(served, tab):
     tab.goto(served.url + "wallets/alice")
-    tab.get_by_label("Act as").select_option("bob")
+    tab.get_by_label("Acting as").select_option("bob")
     expect(tab.locator("h1")).to_have_text("bob")
     tab.go_back()
     expect(tab.locator("h1")).to_have_text("alice")
     expect(tab.locator("#holds")).to_contain_text("sats")
-    assert tab.get_by_label("Act as").input_value() == "alice"
+    assert tab.get_by_label("Acting as").input_value() == "alice"
 
 
 @pytest.mark.nightly
@@ -181,7 +180,7 @@ def test_an_action_whose_answer_is_lost_is_not_called_undone(served, tab):
     tab.route("**/use/pledge", lose, times=1)
     form = send(tab, "use-pledge", "Preview", amount="3000")
     press(form, "Send as alice")
-    expect(form).to_contain_text("did not answer")
+    expect(form).to_contain_text("did not respond")
     assert "Not done" not in form.inner_text()
     press(form, "Preview")  # a second pledge would be more than the goal
     press(form, "Send again")
@@ -210,7 +209,7 @@ def test_a_lost_answer_and_a_second_click_pay_once(served, tab):
     tab.goto(served.url + "wallets/alice")
     tab.route("**/api/pay", lose, times=1)
     tab.locator("form#pay").get_by_role("combobox", name="Token").select_option(label="TOK")
-    expect(send(tab, "pay", "Pay", Amount="7", To="bob")).to_contain_text("did not answer")
+    expect(send(tab, "pay", "Pay", Amount="7", To="bob")).to_contain_text("did not respond")
     expect(send(tab, "pay", "Pay")).to_contain_text("not paid again")
     assert served.units("bob", "TOK") == 7
 
@@ -224,7 +223,7 @@ def test_a_double_click_acts_once_however_fast_the_first_call_is(served, tab):
     faucet.get_by_role("button").dblclick()
     expect(faucet).to_contain_text("Done")
     press(tab, "Mine a block")
-    expect(tab.locator("#tip")).to_have_text(f"block {height + 2}")
+    expect(tab.locator("#tip")).to_have_text(f"Block {height + 2}")
     posted = []
     tab.on("request", lambda request: posted.append(request.method == "POST"))
     tab.mouse.down(click_count=2)  # the second click comes after the answer to the first
@@ -241,7 +240,7 @@ def test_the_keyboard_suffices_and_updates_keep_what_is_typed(served, tab):
         tab.keyboard.press("Tab")
     tab.keyboard.type("12")
     served.post("apps/FUND/use/pledge", wallet="alice", arguments={"amount": "5"})
-    expect(tab.locator("#uses")).to_contain_text("pledge")
+    expect(tab.locator("#panel-activity")).to_contain_text("Pledge")
     tab.keyboard.type("3\n")
     expect(tab.get_by_role("button", name="Send as alice")).to_be_visible()
     for key in ("Tab", "Tab", "Enter"):

@@ -3,6 +3,7 @@
 import re
 
 import pytest
+import tabs
 from job_board import Board, Job, Phase, Skill, Terms
 from page_world import Served
 from tabs import expect
@@ -68,9 +69,7 @@ def test_a_form_has_a_control_for_each_field(served):
 
 def open_form(tab, served, name):
     tab.goto(served.url + "apps/BOARD")
-    form = tab.locator(f"form#{name}")
-    form.evaluate("form => form.closest('details').open = true")
-    return form
+    return tabs.open_form(tab, f"{name}")
 
 
 def send_form(form):

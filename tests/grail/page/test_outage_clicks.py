@@ -1,6 +1,7 @@
 """In Chromium, a user finishes or cancels the swaps that an outage has interrupted."""
 
 import pytest
+import tabs
 from page_world import Served
 from tabs import expect
 
@@ -28,18 +29,12 @@ def switch_zone(tab, served, command, zone):
 
 
 def quote_swap(tab):
-    form = tab.locator("form#swap")
-    form.get_by_role("combobox").select_option(label="TOK for GOLD")
-    form.get_by_label("Amount").fill("1,000")
-    form.get_by_role("button", name="Get a quote").click()
-    expect(form).to_contain_text("Nothing is sent yet")
-    return form
+    return tabs.quote_swap(tab, "1,000", "TOK")
 
 
 def send_swap(tab, outcome):
-    form = quote_swap(tab)
-    form.get_by_role("button", name="Send as alice").click()
-    expect(form).to_contain_text(outcome)
+    quote_swap(tab).get_by_role("button", name="Swap 1,000 TOK as alice").click()
+    expect(tab.locator("#last-swap")).to_contain_text(outcome)
 
 
 def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, tab, new_tab):
@@ -66,7 +61,7 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     pending.get_by_role("button", name="Retry: alice's").dblclick()
     expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
     expect(pending.locator("li")).to_have_count(0)
-    expect(tab.locator("form#swap output")).to_be_empty()
+    expect(tab.locator("#swap-notices")).to_be_empty()
     expect(pending).to_be_focused()
     stale_tab.get_by_role("button", name="Retry: alice's").click()
     expect(stale_tab.locator("#pending")).to_contain_text("not paid again")
@@ -83,7 +78,7 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     pending.get_by_role("button", name="Retry: alice's").click()
     expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
     expect(pending.locator("li")).to_have_count(0)  # or Cancel below could hit this call's row
-    send_swap(tab, "Done: alice paid 1,000 TOK")
+    send_swap(tab, "3 of 4 signed")
     assert served.units("alice", "TOK") == 7_000
 
     served.post("zones/zone-a/stop")
@@ -111,7 +106,7 @@ def test_a_form_without_a_preview_asks_before_a_second_payment(served, tab, monk
         served.post("deposit", 503, "before a reload", wallet="alice", sats="100000")
     tab.goto(served.url + "wallets/alice")
     tab.locator("form#deposit [name=sats]").fill("100000")
-    tab.locator("form#deposit button").click()
+    tab.locator("form#deposit > button").click()
     result = tab.locator("#pegged")
     expect(result).to_contain_text("100,000 sats")
     assert len(served.get("wallets/alice")["deposits"]) == 1

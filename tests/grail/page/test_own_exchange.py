@@ -6,7 +6,7 @@ import re
 
 import pytest
 from page_world import Amm, Served, furnish, with_amm
-from tabs import expect
+from tabs import expect, open_form, quote_swap
 
 import grail
 from grail import U64, Call, Map, Owner, PooledApp, Token, action
@@ -81,8 +81,8 @@ def test_it_has_a_price_a_fee_a_chart_a_curve_and_a_swap_form(served):
         "in GOLD: from 1 to 0.64128",
     ):
         assert text in html
-    assert re.search(r'(?s)id="curve".*?<svg.*?2,500,000.*?</svg>', html)
-    assert offered(html, "swap") == ["TOK for GOLD", "GOLD for TOK"]
+    assert "now 1,603,207 and 2,500,000" in view(served, "apps/AMM?chart=the curve")
+    assert offered(html, "swap") == ["TOK", "GOLD"]
     assert 'id="use-sell"' not in html
 
 
@@ -206,12 +206,6 @@ def test_D5_backticks_in_a_docstring_mark_code_and_nothing_else_is_markup(served
     assert "<code>amount</code>" in html
 
 
-def card(tab, name):
-    form = tab.locator(f"form#{name}")
-    form.evaluate("form => form.closest('details').open = true")
-    return form
-
-
 def press(form, name):
     form.get_by_role("button", name=name).click()
 
@@ -223,11 +217,11 @@ def test_a_form_keeps_its_choices_and_offers_the_new_result_after_a_missed_limit
     tab.goto(served.url + "apps/AMM")
     for token in ("TOK", "GOLD", "AMM"):
         expect(tab.locator("#holds")).to_contain_text(token)
-    form = card(tab, "use-buy")
+    form = open_form(tab, "use-buy")
     form.get_by_label("token").select_option("GOLD")
     form.get_by_label("amount").fill("10,000")
-    tab.get_by_role("link", name="holds GOLD").click()
-    expect(tab.locator("#chart [aria-current]")).to_have_text("holds GOLD")
+    tab.get_by_role("link", name="GOLD held").click()
+    expect(tab.locator("#chart [aria-current]")).to_have_text("GOLD held")
     assert not form.get_by_label("Slippage").is_visible()
     press(form, "Preview")
     form.get_by_label("Slippage").fill("1,5")
@@ -240,13 +234,11 @@ def test_a_form_keeps_its_choices_and_offers_the_new_result_after_a_missed_limit
     expect(form.locator("output.done")).to_contain_text("10,000 GOLD")
     kept = [form.get_by_label(name).input_value() for name in ("token", "amount", "Slippage")]
     assert kept == ["GOLD", "", "1,5"]
-    form = card(tab, "swap")
-    form.get_by_role("combobox").select_option(label="GOLD for TOK")
+    form = quote_swap(tab, "500", "TOK")  # the card begins with GOLD
     for amount in ("1,000", "2,000"):
-        form.get_by_label("Amount").fill(amount)
-        press(form, "Get a quote")
-        press(form, "Send as alice")
-        expect(form.locator("output.done")).to_contain_text(f"paid {amount} GOLD")
+        form.get_by_label("You pay").fill(amount)
+        press(form, f"Swap {amount} TOK as alice")
+        expect(tab.locator("#last-swap:has(a)")).to_contain_text(f"{amount} TOK →")
 
 
 @pytest.mark.nightly
@@ -256,12 +248,10 @@ def test_L12_the_swap_box_offers_no_more_than_its_quote_showed(served, new_tab):
     served.net.mine()
     tab = new_tab()
     tab.goto(served.url + "apps/TWO")
-    form = card(tab, "swap")
-    form.get_by_label("Amount").fill("1,000")
-    press(form, "Get a quote")
-    expect(form).to_contain_text("500 TOK buy 1,000 GOLD")
+    form = quote_swap(tab, "1,000", "TOK")
+    expect(form.get_by_label("You receive")).to_have_text("1,000")
     with tab.expect_response("**/swap") as sent:
-        press(form, "Send as alice")
+        press(form, "Swap 500 TOK as alice")
     assert sent.value.status == 409
 
 

@@ -22,7 +22,7 @@ from grail.thefts.attempt import NO_PROOF
 from grail.wallet.account import Account
 from grail.wallet.ledger import Ledger
 from grail.web.server import Page
-from grail.web.site import PageRequest, paged
+from grail.web.site import SCRIPTS, PageRequest, paged
 
 HOSTILE = (
     "<script>alert(1)</script>",
@@ -128,8 +128,8 @@ def test_a_refused_theft_names_the_rule_and_who_refused(net: Connection, page: P
 
 
 def test_a_deposit_is_drawn_as_guarded_from_the_start(net: Connection, page: Page) -> None:
-    net.wallet("alice").deposit(300_000)
-    shown = httpx.get(page.url, follow_redirects=True, timeout=30).text
+    deposit = net.wallet("alice").deposit(300_000)
+    shown = httpx.get(f"{page.url}transactions/{deposit.txid}", timeout=30).text
     (look,) = re.findall(r'class="coin (\w+)"[^>]*><b><a[^>]*>alice[^<]+ deposit<', shown)
     assert look == "kept"
 
@@ -202,11 +202,11 @@ def test_D5_text_from_others_stays_text_on_the_page(net: Connection, page: Page,
         *(get(page, f"{kind}/{quote(text, safe='')}", 404) for kind in ("wallets", "apps")),
     ]
     for tags in shown:
-        assert set(tags.scripts) <= {"page.js", "forms.js"}  # none where a path has no view
+        assert set(tags.scripts) <= set(SCRIPTS)  # none where a path has no view
         assert not tags.found & {"img", "iframe"}
         assert not {name for name in tags.attributes if name.startswith("on")}
         assert not any(link.startswith("javascript") for link in tags.links)
-    assert [tags.svg_count for tags in shown] == [1, 0, 0, 0, 0]  # only the picture of the zones
+    assert [tags.svg_count for tags in shown] == [2, 1, 1, 1, 1]  # the logo, and the zones
     assert all(text in tags.text for tags in shown[:3])
 
 

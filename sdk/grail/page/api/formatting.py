@@ -65,9 +65,10 @@ def format_named_values(values: Mapping[str, Any]) -> str:
     return ", ".join(f"{name} {format_inline(value)}" for name, value in values.items())
 
 
-def format_holdings(holds: Gets) -> str:
+def format_holdings(holds: Gets, *, in_btc: bool = False) -> str:
     """Units of tokens, as one line."""
-    return format_amounts(holds, get_denominations(holds))
+    tokens = get_denominations(holds)
+    return format_amounts(holds, tokens.with_btc() if in_btc else tokens)
 
 
 def format_amounts(units: Mapping[str, int], tokens: Denominations) -> str:
@@ -118,6 +119,23 @@ def format_change_rows(
     return rows + _format_write_rows(published)
 
 
+def format_brief_changes(
+    before: CoinView | None, after: CoinView, published: Published
+) -> list[tuple[str, str]]:
+    """The new values of an action's fields, items and entries, and then its events."""
+    rows = []
+    for name, old, new in iter_field_changes(before, after):
+        if name == "shares" or name.startswith("holds "):  # the payments show these
+            continue
+        items = [(name, old, new)]
+        if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+            items = [(f"{name}[{index}]", old[index], item) for index, item in enumerate(new)]
+        for item in items:
+            for path, _, value in iter_changed_parts(*item):
+                rows.append((path, f"{ARROW} {format_inline(value)}"))
+    return rows + _format_write_rows(published) + format_event_rows(published)
+
+
 def format_receipt_changes(result: ActionResult) -> list[tuple[str, str]]:
     """Format the fields and the entries of maps that a sent action has changed."""
     rows = [
@@ -148,20 +166,22 @@ def format_event_rows(published: Published) -> list[tuple[str, str]]:
     ]
 
 
-def format_coin_contents(coin: CoinView) -> str:
+def format_coin_contents(coin: CoinView, *, in_btc: bool = False) -> str:
     """A coin's fields and holdings, as one line."""
     fields = format_named_values(
         {name: value for name, value in coin.fields.items() if name != "serial"}
     )
-    holds = f"holds {format_holdings(coin.holds)}" if coin.holds else ""
+    holds = f"holds {format_holdings(coin.holds, in_btc=in_btc)}" if coin.holds else ""
     return ", ".join(filter(None, (fields, holds))) or "empty"
 
 
 def format_coin_rows(
-    coins: Iterable[CoinView], closed_coins: Iterable[CoinView]
+    coins: Iterable[CoinView], closed_coins: Iterable[CoinView], *, in_btc: bool = False
 ) -> list[tuple[str, str]]:
     """The guarded coins that an action leaves and closes, as names and texts."""
-    rows = [(f"{coin.what} {coin.serial}", format_coin_contents(coin)) for coin in coins]
+    rows = [
+        (f"{coin.what} {coin.serial}", format_coin_contents(coin, in_btc=in_btc)) for coin in coins
+    ]
     return rows + [(f"{coin.what} {coin.serial}", "is closed") for coin in closed_coins]
 
 

@@ -132,6 +132,27 @@ class Cancellation(Struct):
     pending: list[Pending]
 
 
+class ProgressQuery(Input):
+    """The idempotency key of a call."""
+
+    key: str
+
+
+class Progress(Struct):
+    """The step that a call began last: `build`, `prove`, `sign`, `publish` or `wait for a block`.
+
+    It is null if the call has not begun.
+    """
+
+    step: str | None
+
+
+async def get_progress(call: ApiCall, query: ProgressQuery) -> Progress:
+    """How far one of the wallet's recent calls has come."""
+    wallet = open_local_wallet(call.session, call.path_params["wallet"])
+    return Progress(call.session.last_steps.get((wallet.script, query.key)))
+
+
 def summarize_call(session: Session, job: Outgoing) -> str:
     """Say whose call this is, and what it would pay and get."""
     flow = flow_of(job.psbt.tx, session.ledger, session.labels)

@@ -22,6 +22,7 @@ ROUTES: Sequence[Endpoint | Stream] = (
     Endpoint("POST", "wallets", wallets.create_wallet),
     Endpoint("GET", "wallets/{wallet}", wallets.get_wallet),
     Endpoint("GET", "wallets/{wallet}/pending", pending.list_pending),
+    Endpoint("GET", "wallets/{wallet}/progress", pending.get_progress),
     Endpoint("POST", "retry", pending.retry),
     Endpoint("POST", "cancel", pending.cancel),
     Endpoint("POST", "dismiss", pending.dismiss),

@@ -143,8 +143,11 @@ def test_an_app_sells_and_buys_its_own_token(net):
 def test_the_page_quotes_and_swaps_them(chain):
     with chain.undo(), Served(chain) as served:
         basket, curve = (served.http.get(f"../apps/{name}").text for name in ("BASKET", "CURVE"))
-        assert all(part in basket for part in ("C for B", "1 A = 3 C", "The curve"))
-        assert ("A for CURVE" in curve, "The curve" in curve) == (True, False)
+        assert all(
+            part in basket
+            for part in ('<option value="C">C</option></select>', "1 A = 3 C", ">Curve<")
+        )
+        assert ('<form id="swap"' in curve, ">Curve<" in curve) == (True, False)
         wish = {"give": "B", "get": "C", "amount": "100000", "pool": "BASKET"}
         quote = served.http.get("quote", params=wish).json()
         shown = {name: quote[name] for name in ("give", "amount", "pools", "tokens", "least")}

@@ -1,0 +1,109 @@
+"""Amounts in a view: their units, and the fields for them. `web/amounts.js` reads these fields."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from fractions import Fraction
+
+from grail.display import Html, amount, tag
+from grail.display.amounts import Denomination, Denominations
+from grail.page.names import abbreviate_id, abbreviate_token
+from grail.page.widgets import format_figure, render_figure
+from grail.wallet.names import Labels
+
+
+@dataclass(frozen=True)
+class Unit:
+    """How a view counts the token `name`: it shows `label`, and sends a number with `suffix`."""
+
+    name: str
+    decimals: int
+    label: str
+    suffix: str
+    id: str
+
+    @property
+    def denomination(self) -> Denomination:
+        """The token's name and the decimals in this view."""
+        return Denomination(self.name, self.decimals)
+
+    def render_amount(self, units: int) -> Html:
+        """Render an exact amount."""
+        number = self.denomination.format_number(units)
+        return tag("div", number, " ", tag("span", self.label, class_="soft"))
+
+    def render_figure(self, label: str, units: int) -> Html:
+        """Render a rounded amount as a key figure."""
+        rounded = format_figure(Fraction(units, self.denomination.scale))
+        exact = amount(units, abbreviate_token(self.denomination))
+        return render_figure(label, rounded, self.label, exact)
+
+
+class ViewUnits:
+    """The units of a view about some tokens. zkBTC counts in BTC if one of them has decimals."""
+
+    def __init__(self, labels: Labels, names: Sequence[str] = ()) -> None:
+        self.denominations: Denominations = labels.denominations.for_display(names)
+        self._labels = labels
+
+    @property
+    def in_btc(self) -> bool:
+        """Whether zkBTC counts in BTC."""
+        return bool(self.denominations.of("zkBTC").decimals)
+
+    def of(self, name: str) -> Unit:
+        """Return the unit of the token with this name, or of plain `sats`."""
+        token = self.denominations.of(name)
+        token_id = str(self._labels.known(name) or name)
+        if name != "zkBTC":
+            suffix = name if token.decimals else ""
+            return Unit(name, token.decimals, abbreviate_id(name), suffix, token_id)
+        label = "BTC" if token.decimals and not self._labels.known("BTC") else token.symbol
+        return Unit(name, token.decimals, label, token.symbol, token_id)
+
+
+def render_unit_field(
+    name: str,
+    label: str,
+    units: Sequence[Unit],
+    *,
+    unit_from: str = "",
+    picker: str = "",
+    value: str = "",
+) -> Html:
+    """Render a field in which a bare number counts the unit beside it, with the wallet's balance.
+
+    That is the only one of `units`, or the one that the form's `unit_from` names. A `picker`
+    for the token replaces the unit's label.
+    """
+    control = tag(
+        "input",
+        name=name,
+        value=value,
+        required="",
+        placeholder="0",
+        inputmode="decimal",
+        aria_label=label,
+    )
+    return render_amount_box(label, control, units, unit_from, picker)
+
+
+def render_amount_box(
+    label: str, control: Html, units: Sequence[Unit], unit_from: str, picker: str
+) -> Html:
+    """Render the box around an amount's input or output. See `render_unit_field`."""
+    max_button = tag("button", "Max", type="button", class_="max")
+    balance = tag("small", tag("span", class_="balance"), " ", max_button)
+    unit_label = picker or tag("span", "" if unit_from else units[0].label, class_="symbol")
+    unit = tag("span", tag("span", aria_hidden="true"), unit_label, class_="unit")
+    return tag(
+        "div",
+        tag("div", tag("span", label, class_="label"), balance, class_="split"),
+        tag("div", control, unit, class_="split"),
+        class_="amount",
+        data_units=json.dumps([*map(asdict, units)]),
+        data_unit_from=unit_from,
+        data_own="",  # a live update must not change what a typed number means
+    )

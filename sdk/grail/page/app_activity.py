@@ -1,0 +1,143 @@
+"""An app's activity: one row for each call, and for each transfer of its shares."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from fractions import Fraction
+
+from grail.bitcoin.tx import Tx
+from grail.client.app_coins import CoinView
+from grail.client.app_history import AppEvent
+from grail.client.app_results import find_spent_coins
+from grail.display import Html, tag
+from grail.page.amounts import ViewUnits
+from grail.page.api.formatting import format_brief_changes
+from grail.page.exchanges import ExchangeSummary
+from grail.page.names import render_owner_link
+from grail.page.transaction_list import compute_fee, describe_transaction
+from grail.page.widgets import TxColumn, format_figure, format_label, render_tx_row, render_tx_table
+from grail.payments.flow import flow_of
+from grail.payments.session import Session
+from grail.protocol.charms import spell
+from grail.protocol.charms.app import Contract, units
+from grail.types import Txid
+from grail.web.site import link, render_icon
+
+MAX_CHANGES = 2
+"""Number of changes in a row. The transaction's view has all."""
+
+MAX_TOOLTIP_CHANGES = 10
+
+BUY_ICON = tag("span", render_icon("M4 12l8-8M6 4h6v6"), class_="good")
+SELL_ICON = tag("span", render_icon("M4 4l8 8M6 12h6V6"), class_="bad")
+CALL_ICON = tag("span", render_icon("M3 8h10M9 4l4 4-4 4"), class_="soft")
+
+
+@dataclass(frozen=True)
+class Activity:
+    """An app's newest calls, the oldest first, each with the state before it."""
+
+    session: Session
+    units: ViewUnits
+    steps: Mapping[Txid, tuple[CoinView | None, AppEvent]]
+    exchange: ExchangeSummary | None
+    prices: Mapping[Txid, Fraction]
+
+    def render_table(self, txs: Sequence[Tx]) -> Html:
+        """Render these transactions of the app."""
+        columns = [
+            TxColumn("Action"),
+            TxColumn("Wallet"),
+            TxColumn("Paid", "number"),
+            TxColumn("Received", "number"),
+            TxColumn("Price after", "number optional") if self.exchange else TxColumn("Changes"),
+        ]
+        rows = [
+            render_tx_row(tx.txid, self.session.ledger.confirmed_at(tx.txid), *self._iter_cells(tx))
+            for tx in txs
+        ]
+        return render_tx_table(columns, rows)
+
+    def find_last_swap_fee(self) -> int | None:
+        """Return the miners' fee of the newest swap. A quote has none."""
+        ledger = self.session.ledger
+        for _, event in reversed([*self.steps.values()]):
+            if self._is_swap(event) and (tx := ledger.ever_seen(event.txid)):
+                return compute_fee(flow_of(tx, ledger, self.session.labels))
+        return None
+
+    def _is_swap(self, event: AppEvent) -> bool:
+        names = self.exchange.names if self.exchange else []
+        is_received = [event.gets[name] > 0 for name in names if name in event.gets]
+        return sorted(is_received) == [False, True]
+
+    def _iter_cells(self, tx: Tx) -> Iterator[Html]:
+        if tx.txid not in self.steps:
+            flow = flow_of(tx, self.session.ledger, self.session.labels)
+            action, summary = describe_transaction(self.session, tx, flow)
+            yield tag("td", CALL_ICON, link(action, "transactions", str(tx.txid)), class_="action")
+            yield tag("td", summary, colspan=3, class_="detail")
+            yield tag("td", class_="optional" if self.exchange else "")
+            return
+        before, event = self.steps[tx.txid]
+        icon, action = self._describe_action(event)
+        yield tag("td", icon, link(action, "transactions", str(tx.txid)), class_="action")
+        sender = render_owner_link(self.session, event.sender) if event.sender else "unknown"
+        yield tag("td", sender, class_="sender")
+        for label, sign in (("Paid", -1), ("Received", 1)):
+            amounts = (
+                self.units.of(token).render_amount(abs(change))
+                for token, change in event.gets.items()
+                if change * sign > 0
+            )
+            yield tag("td", *amounts, class_="number detail", data_label=label)
+        if self.exchange:
+            price = self.prices.get(tx.txid)
+            yield tag("td", format_figure(price) if price else "", class_="number optional")
+        else:
+            yield tag("td", *_render_changes(before, event), class_="detail changes")
+
+    def _describe_action(self, event: AppEvent) -> tuple[Html, str]:
+        if self.exchange and self._is_swap(event):
+            for name, ticker in zip(self.exchange.names, self.exchange.tickers, strict=True):
+                if change := event.gets.get(name):
+                    icon, verb = (BUY_ICON, "Buy") if change > 0 else (SELL_ICON, "Sell")
+                    return icon, f"{verb} {ticker}"
+        return CALL_ICON, format_label(event.action)
+
+
+def _render_changes(before: CoinView | None, event: AppEvent) -> Iterator[Html]:
+    rows = format_brief_changes(before, event.state, event)
+    for name, text in rows[:MAX_CHANGES]:
+        yield tag("div", tag("span", name, class_="soft"), " ", text, title=f"{name} {text}")
+    if others := rows[MAX_CHANGES:]:
+        tooltip = "\n".join(map(" ".join, others[:MAX_TOOLTIP_CHANGES]))
+        yield link(
+            f"{len(others):,} more", "transactions", str(event.txid), class_="link", title=tooltip
+        )
+
+
+def iter_app_transactions(session: Session, contract: Contract) -> Iterator[Tx]:
+    """Yield the transactions of an app or a token, the newest first."""
+    return (tx for tx in session.ledger.newest() if _is_contract_involved(session, tx, contract))
+
+
+def _is_contract_involved(session: Session, tx: Tx, contract: Contract) -> bool:
+    """Whether the contract acts in the transaction, or its token changes hands.
+
+    Units that only return to their owner, in a coin that was spent for another token, do not
+    count.
+    """
+    tx_spell = spell.readable(tx) if session.ledger.verdict(tx.txid) else None
+    if tx_spell is None or contract not in tx_spell.contracts:
+        return False
+    if contract.nft in tx_spell.apps:
+        return True
+    gains = Counter[bytes]()
+    for coin in find_spent_coins(session, tx).values():
+        gains[coin.output.script] -= coin.units(contract.token)
+    for output, charms in zip(tx.outputs, tx_spell.outs, strict=False):
+        gains[output.script] += units(charms, contract.token)
+    return any(gains.values())

@@ -1,0 +1,147 @@
+"""Lays out the view of an app that has a description: overview, activity and actions."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+from grail.client.app_coins import CoinView
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.find_app import find_app
+from grail.contract.abi.composites import ForeignCoinType
+from grail.display import Html, tag
+from grail.page import app_overview, app_state, exchanges
+from grail.page.amounts import ViewUnits
+from grail.page.api.apps import App, fetch_recent_steps, to_api_app, to_api_coin
+from grail.page.api.apps import Coin as ApiCoin
+from grail.page.api.formatting import format_amounts
+from grail.page.api.units import list_app_token_names
+from grail.page.app_activity import Activity, iter_app_transactions
+from grail.page.app_forms import AppForms
+from grail.page.forms import render_docstring
+from grail.page.names import abbreviate_id, render_owner_link
+from grail.page.swap_card import LAST_SWAP, render_swap_form
+from grail.page.widgets import Tab, render_avatar, render_tabs
+from grail.web.site import PageRequest, PageResponse, facts, paged, read_page_number, section
+
+MAX_CHART_ACTIONS = 100
+"""Number of an app's newest actions in its charts."""
+
+ROWS_PER_PAGE = 6
+"""Number of rows of activity, with which an exchange fits one screen."""
+
+
+async def render_app_view(request: PageRequest, app: AsyncDeployedApp) -> PageResponse:
+    """Render an app from its description."""
+    state = await app.state()
+    positions = await app.positions()
+    api_app = to_api_app(app)
+    held_tokens = (token for coin in (state, *positions) for token in coin.holds)
+    own_token = app.labels.show(app.contract.token)
+    tokens = [*dict.fromkeys([*list_app_token_names(app), *held_tokens, own_token])]
+    units = ViewUnits(app.labels, tokens)
+    exchange = await exchanges.summarize_exchange(app, units)
+
+    depth = max(MAX_CHART_ACTIONS, read_page_number(request, ROWS_PER_PAGE) * ROWS_PER_PAGE)
+    steps = {event.txid: (before, event) for before, event in await fetch_recent_steps(app, depth)}
+    txs, pages = paged(request, iter_app_transactions(app.session, app.contract), ROWS_PER_PAGE)
+    events = [event for _, event in steps.values()]
+    prices = await exchanges.fetch_prices(app, exchange, events) if exchange else {}
+    activity = Activity(app.session, units, steps, exchange, prices)
+
+    events = events[-MAX_CHART_ACTIONS:]
+    field_units = app_overview.find_field_units(app, state, units)
+    if exchange:
+        figures, charts = exchanges.render_exchange_overview(exchange, events, prices)
+        last_fee = activity.find_last_swap_fee()
+        swap_form = render_swap_form(exchange.names, units, api_app.id, last_fee)
+    else:
+        figures = app_overview.render_app_figures(state, positions, units, field_units)
+        charts = {}
+        swap_form = None
+    series = app_overview.collect_series(events, units, field_units)
+    overview = tag(
+        "div",
+        tag("dl", *figures, class_="figures") if figures else "",
+        app_state.render_stale_warning(state),
+        app_overview.render_chart_section(request, series, charts),
+        await _render_related_apps(app, state, units),
+        id="summary",
+        class_="card",
+    )
+
+    tabs = [Tab("activity", "Activity", activity.render_table(txs))]
+    tabs += _list_data_tabs(app, api_app, [state, *positions], activity)
+    coins = [*map(to_api_coin, positions), *await _fetch_foreign_coins(app)]
+    has_tokens = bool(state.holds.keys() - {"sats"})
+    actions = AppForms(app, api_app, coins, units).render_card(swap_form, has_theft=has_tokens)
+    columns = tag(
+        "div",
+        tag("div", actions, LAST_SWAP if exchange else "", id="side"),
+        tag("div", overview, render_tabs("history", "Records", tabs, pages), id="records"),
+        id="columns",
+        data_tokens=json.dumps(tokens),
+        data_in_btc=json.dumps(units.in_btc),
+    )
+    heading = _render_heading(api_app, exchange)
+    return PageResponse(abbreviate_id(api_app.name), [columns], heading=heading)
+
+
+def _list_data_tabs(
+    app: AsyncDeployedApp, api_app: App, coins: list[CoinView], activity: Activity
+) -> list[Tab]:
+    state, *positions = coins
+    tokens = activity.units.denominations
+    tabs = [*app_state.iter_map_tabs(state), *app_state.iter_coin_tabs(positions, tokens)]
+    if holders := app_state.render_holders(app.session, app.contract):
+        tabs.append(Tab("holders", "Holders", section("holders", holders)))
+    rows = activity.exchange.rows if activity.exchange else ()
+    fields = app_state.render_state_section(state, positions, api_app.id, rows, tokens)
+    tabs.append(Tab("state", "State", fields))
+    if paragraphs := api_app.about.split("\n\n")[1:]:
+        texts = (tag("p", render_docstring(paragraph)) for paragraph in paragraphs)
+        tabs.append(Tab("about", "About", tag("div", *texts, class_="padded")))
+    return tabs
+
+
+def _render_heading(api_app: App, exchange: exchanges.ExchangeSummary | None) -> Html:
+    name = abbreviate_id(api_app.name)
+    if exchange:
+        avatars = [*map(render_avatar, exchange.names)]
+        badge = tag("span", name, class_="badge", id="title")
+        title = tag("h1", " / ".join(exchange.tickers), " ", badge)
+        fallback = f"An exchange of {' and '.join(map(abbreviate_id, exchange.names))}."
+    else:
+        avatars = [render_avatar(name, is_token=False)]
+        title = tag("h1", name, id="title")
+        fallback = f"An app of the class {api_app.class_name}."
+    intro = render_docstring(api_app.about.partition("\n\n")[0] or fallback)
+    texts = tag("div", title, tag("p", intro, class_="soft", id="about"))
+    return Html(tag("span", *avatars, class_="pair") + texts)
+
+
+async def _render_related_apps(app: AsyncDeployedApp, state: CoinView, units: ViewUnits) -> str:
+    """Links to the apps that fields name, and the payments that the app has yet to collect."""
+    names = [str(state.fields[field]) for field in app.description.apps]
+    links = [tag("div", render_owner_link(app.session, name)) for name in names]
+    uncollected = format_amounts(await app.waiting(), units.denominations)
+    rows = facts(("uses", Html("".join(links))), ("not collected", uncollected))
+    return section("others", rows) if links or uncollected else ""
+
+
+async def _fetch_foreign_coins(app: AsyncDeployedApp) -> list[ApiCoin]:
+    """The coins of the apps that fields name, if a method takes one, such as `box.Locker`."""
+    methods = app.description.methods.values()
+    coins = list[ApiCoin]()
+    app_fields = {
+        t.field
+        for method in methods
+        for t in method.types.values()
+        if isinstance(t, ForeignCoinType)
+    }
+    names = [name for name, _ in app.description.coins[0].fields]
+    for index, peer in app.now().peers.items():
+        if names[index] in app_fields:
+            for coin in await (await find_app(app.session, peer.contract)).positions():
+                coins.append(to_api_coin(replace(coin, what=f"{names[index]}.{coin.what}")))
+    return coins

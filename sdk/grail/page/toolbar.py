@@ -1,0 +1,33 @@
+"""What every view has at its top: the acting wallet, and the newest block."""
+
+from __future__ import annotations
+
+from grail.display import Html, tag
+from grail.page.forms import PAYEE_LIST_ID, render_mine_button
+from grail.payments.session import Session
+from grail.wallet.payee import wallet_names
+from grail.web.site import link
+
+
+def render_toolbar(session: Session, viewed_wallet: str = "") -> Html:
+    """Render the choice of a wallet. `viewed_wallet` is the wallet whose own view this is."""
+    options = [tag("option", name, value=name) for name in wallet_names(session.store)]
+    select = tag("select", *options, id="wallet", data_viewed=viewed_wallet, autocomplete="off")
+    parts = [
+        link("", "wallets", id="opener", class_="avatar", aria_label="Open wallet", data_own=""),
+        tag("label", tag("small", "Acting as"), select),
+        tag("dl", id="holds", data_own=""),
+        tag("datalist", *options, id=PAYEE_LIST_ID),
+    ]
+    if not options:
+        parts = [link("Create a wallet", "wallets", class_="link")]
+    return tag("section", *parts, id="toolbar", class_="wallet card", aria_label="Acting wallet")
+
+
+def render_chain_status(session: Session) -> list[Html]:
+    """Render the newest block, and a button that mines the next one."""
+    ledger = session.ledger
+    mempool = f" · {len(ledger.waiting):,} unconfirmed" if ledger.waiting else ""
+    height = tag("b", f"Block {ledger.height:,}")
+    tip = tag("span", height, tag("span", mempool, class_="soft"), id="tip")
+    return [tip, render_mine_button("mine", 1, "mined")] if session.mines else [tip]

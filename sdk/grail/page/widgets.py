@@ -1,0 +1,95 @@
+"""The parts that several views share: avatars, tabs, key figures and tables of transactions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from fractions import Fraction
+from typing import NamedTuple
+
+from grail.display import Html, tag
+from grail.types import Txid
+from grail.web.site import link
+
+
+class Tab(NamedTuple):
+    """A tab and its panel. By its `key`, a live update keeps it selected."""
+
+    key: str
+    label: str
+    panel: str
+
+
+def render_tabs(name: str, label: str, tabs: Iterable[Tab], aside: str = "") -> Html:
+    """Render a card with tabs. They are radio buttons, so they need no script."""
+    parts = list[Html]()
+    for tab in tabs:
+        checked = {} if parts else {"checked": ""}
+        button = tag("input", type="radio", name=name, **checked)
+        parts.append(tag("label", button, tab.label, class_="tab", id=f"tab-{tab.key}"))
+        parts.append(tag("div", tab.panel, class_="panel", id=f"panel-{tab.key}"))
+    return tag("section", *parts, aside, id=name, class_="card tabs", aria_label=label)
+
+
+def format_label(identifier: str) -> str:
+    """Turn a name such as `add_liquidity` into a label."""
+    words = identifier.replace("_", " ").strip()
+    return words[:1].upper() + words[1:]
+
+
+def format_figure(number: int | Fraction) -> str:
+    """Format an integer in full, and a fraction with about five significant digits."""
+    magnitude = abs(Fraction(number))
+    if magnitude.denominator == 1 or magnitude >= 10_000:
+        return f"{round(number):,}"
+    decimals = 4 + len(str(int(1 / magnitude))) if magnitude < 1 else 5 - len(str(int(magnitude)))
+    return f"{float(number):,.{decimals}f}".rstrip("0").rstrip(".")
+
+
+def render_avatar(name: str, *, is_token: bool = True) -> Html:
+    """Render a name's first letter, since tokens and apps have no logos."""
+    if name in ("zkBTC", "sats"):
+        return tag("span", "B", class_="avatar btc", aria_hidden="true")
+    css_class = "avatar token" if is_token else "avatar"
+    return tag("span", name[:1].upper(), class_=css_class, aria_hidden="true")
+
+
+def render_named_link(name: str, *path: str, is_token: bool = False) -> Html:
+    """Render an avatar and a link, for a list of apps or wallets."""
+    return tag("span", render_avatar(name, is_token=is_token), link(name, *path), class_="named")
+
+
+def render_figure(label: str, number: str, unit: str = "", exact: str = "", note: str = "") -> Html:
+    """Render a key figure. Its tooltip has the `exact` value."""
+    value = tag("dd", number, " ", tag("small", unit), note, title=exact)
+    return tag("div", tag("dt", label), value)
+
+
+class TxColumn(NamedTuple):
+    """A column's heading and CSS classes. Narrow screens omit an `optional` column."""
+
+    heading: str
+    css_class: str = ""
+
+
+def render_tx_row(txid: Txid, height: int | None, *cells: Html) -> Html:
+    """Render a row of `render_tx_table`: these cells, the block and the txid."""
+    block = tag("span", "Unconfirmed", class_="badge waiting")
+    if height is not None:
+        block = link(f"{height:,}", "blocks", str(height))
+    short_id = link(str(txid)[:8], "transactions", str(txid), class_="code soft")
+    return tag(
+        "tr",
+        *cells,
+        tag("td", block, class_="number block"),
+        tag("td", short_id, class_="number optional"),
+        id=f"tx-{txid}",
+    )
+
+
+def render_tx_table(columns: Sequence[TxColumn], rows: Sequence[Html]) -> Html:
+    """Render a table with one row for each transaction."""
+    if not rows:
+        return tag("p", "No transactions yet.", class_="empty")
+    columns = [*columns, TxColumn("Block", "number"), TxColumn("Transaction", "number optional")]
+    head = tag("tr", *(tag("th", column.heading, class_=column.css_class) for column in columns))
+    return tag("table", tag("thead", head), tag("tbody", *rows), class_="transactions")

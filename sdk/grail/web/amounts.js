@@ -1,0 +1,75 @@
+// Fields for amounts: their units, balances and Max. grail/page/amounts.py makes them.
+// An amount is a string or a BigInt, because a Number would round it.
+"use strict";
+
+// Thousands with one kind of separator. In 1 000,500 and 0,500 the comma is a decimal one.
+const GROUPED = /^-?[1-9]\d{0,2}([,'_ \u00a0\u202f])\d{3}(\1\d{3})*$/;
+
+function digits(text) {
+  return GROUPED.test(text.trim()) ? text.replace(/[^\d-]/g, "") : text.trim();
+}
+
+// Formats smallest units exactly, as Denomination.format_number does.
+function formatUnits(units, decimals) {
+  const scale = 10n ** BigInt(decimals);
+  const integer = (BigInt(units) / scale).toLocaleString("en-US");
+  if (!decimals) return integer;
+  const fraction = (BigInt(units) % scale).toString().padStart(decimals, "0");
+  return `${integer}.${fraction.slice(0, 2)}${fraction.slice(2).replace(/0+$/, "")}`;
+}
+
+function formatAmount(units, unit) {
+  return `${formatUnits(units, unit.decimals)} ${unit.label}`;
+}
+
+// The unit of the box around an element. It is undefined until the form names a known token.
+function unitOf(inner) {
+  const box = inner.closest(".amount");
+  const units = JSON.parse(box.dataset.units);
+  if (!box.dataset.unitFrom) return units[0];
+  const control = box.closest("form").elements[box.dataset.unitFrom];
+  const choice = control.value.trim() || ("optional" in control.dataset && "sats");
+  return units.find((unit) => unit.name === choice || unit.id === choice);
+}
+
+// A bare number gets the field's unit; a typed unit wins.
+function readAmount(field) {
+  const unit = unitOf(field);
+  // With decimals, 1,500 is ambiguous. The server rejects it, and offers both readings.
+  const text = unit?.decimals ? field.value.trim() : digits(field.value);
+  return unit?.suffix && !/[a-z]/i.test(text) ? `${text} ${unit.suffix}` : text;
+}
+
+// Long numbers get a smaller font, so that all digits stay visible.
+function fitDigits(field) {
+  field.style.setProperty("--length", field.value.length || 1);
+}
+
+function showUnits() {
+  for (const box of document.querySelectorAll(".amount")) {
+    const unit = unitOf(box);
+    const balance = unit ? balanceOf(unit.name) : null;
+    const isBitcoin = ["zkBTC", "sats"].includes(unit?.name);
+    const avatar = box.querySelector(".unit > span");
+    avatar.className = unit ? `avatar ${isBitcoin ? "btc" : "token"}` : "";
+    avatar.textContent = isBitcoin ? "B" : unit?.label[0].toUpperCase();
+    box.querySelector(".symbol")?.replaceChildren(unit?.label ?? "");
+    const label = unit?.name === "zkBTC" ? "zkBTC balance" : "Balance";
+    box.querySelector(".balance").textContent = balance === null ? "" : `${label} ${formatUnits(balance, unit.decimals)}`;
+    box.querySelector(".max").disabled = !balance || unit.name === "sats"; // the fee needs some
+    const field = box.querySelector("input, output");
+    field.ariaDescription = unit?.label ?? null;
+    box.classList.toggle("typed-unit", /[a-z]/i.test(field.value));
+    fitDigits(field);
+  }
+}
+
+document.addEventListener("input", showUnits);
+document.addEventListener("click", (event) => {
+  if (!event.target.matches(".max")) return;
+  const field = event.target.closest(".amount").querySelector("input");
+  const unit = unitOf(field);
+  field.value = formatUnits(balanceOf(unit.name), unit.decimals);
+  field.dispatchEvent(new Event("input", { bubbles: true }));
+  field.focus();
+});

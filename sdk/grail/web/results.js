@@ -1,0 +1,123 @@
+// Calls the JSON API, and turns its results and errors into elements.
+"use strict";
+
+const NO_ANSWER = {
+  error: "NoAnswer",
+  message: "The server did not respond.",
+  hint: "try again",
+};
+
+// Builds an element. Strings become text, never markup.
+function element(name, attributes, ...inside) {
+  const made = document.createElement(name);
+  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, value);
+  made.append(...inside.filter((each) => each));
+  return made;
+}
+
+function facts(rows) {
+  const filled = rows.filter(([, said]) => said);
+  return element("dl", {}, ...filled.flatMap(([name, said]) => [element("dt", {}, name), element("dd", {}, said)]));
+}
+
+function headline(text) {
+  return element("b", {}, text);
+}
+
+async function call(path, body, key) {
+  const headers = { "Content-Type": "application/json", ...(key && { "Idempotency-Key": key }) };
+  let answer, said;
+  try {
+    answer = await fetch(`api/${path}`, body && { method: "POST", headers, body: JSON.stringify(body) });
+    said = await answer.json();
+  } catch {
+    throw NO_ANSWER;
+  }
+  if (!answer.ok) throw said;
+  return said;
+}
+
+// ---- answers
+
+function warnings(said) {
+  return said.warnings.map((each) => element("p", { class: "bad" }, inPageTerms(each)));
+}
+
+function receipt(said) {
+  const link = element("a", { href: `transactions/${said.txid}` }, "See the transaction");
+  const again = said.earlier ? "Done before, and not paid again" : "Done";
+  return [headline(`${again}: ${said.summary}`), facts([...said.change_rows, ...said.rows]), ...warnings(said), link];
+}
+
+function cancellation({ receipt: sent }) {
+  if (!sent) return [headline("No further cancellation is needed. Nothing was sent.")];
+  const link = element("a", { href: `transactions/${sent.txid}` }, "See the transaction");
+  return [headline("The cancellation is sent."), facts(sent.rows), link];
+}
+
+function preview(said) {
+  return [headline("Preview. Nothing is sent yet."), facts(said.rows), ...warnings(said)];
+}
+
+function theft(said) {
+  const gates = said.checks.map((each) =>
+    element("li", { class: each.passed ? "passed" : "refused", title: each.asks }, each.passed ? `✓ ${each.name}` : `✗ ${each.name}? No.`));
+  const stopped = said.checks.find((each) => !each.passed);
+  return [
+    headline(said.summary),
+    element("ol", { class: "gates" }, ...gates),
+    facts([["failed check", stopped?.asks], ["rule", said.rule], ["reason", said.why]]),
+  ];
+}
+
+const REFUSALS = {
+  Unsatisfied: "Refused by a rule of the app",
+  Refused: "Refused",
+  LimitMissed: "Not done: the result is now worse than the one you saw",
+  QuorumNotReached: "Not signed by enough operators",
+  AlreadyPaid: "Too late to cancel",
+};
+
+// Advice that the page's own buttons and fields make shorter.
+const HINTS = {
+  LimitMissed: "preview it again, or allow more slippage",
+  WarningNotAccepted: "preview it again, and read the warning",
+};
+
+// The page has buttons for the API's routes, and its forms keep their keys themselves.
+function inPageTerms(text = "") {
+  return text.replace(/ \(POST \w+\)/g, "").replaceAll("with the same Idempotency-Key", "from this form, without leaving or reloading the page");
+}
+
+function problem(said, hint = HINTS[said.error] ?? said.hint) {
+  const rule = said.error === "LimitMissed" ? "" : said.rule;
+  const prefix = `${rule || said.error}: `;
+  const message = said.message.startsWith(prefix) ? said.message.slice(prefix.length) : said.message;
+  const title = said.paid ? "Paid, but the response failed" : (REFUSALS[said.error] ?? "Not done");
+  return [
+    element("b", { class: "bad" }, title),
+    element("p", {}, message.replace(/^not done: /, "")),
+    said.source && element("p", {}, element("code", {}, said.source)),
+    facts([["rule", rule], ["what to do", inPageTerms(hint)]]),
+  ];
+}
+
+// A call without an answer may have paid. Only sending it again, with its key, can tell.
+function unanswered(form) {
+  const again = form.dataset.answer === "receipt" ? "Send the same form again to find out: it pays only once." : "";
+  return [
+    headline("This may have been done"),
+    element("p", {}, `${NO_ANSWER.message} ${again}`),
+    form.dataset.preview && element("button", { class: "main", "data-confirm": "" }, "Send again"),
+  ];
+}
+
+const ANSWERS = {
+  receipt,
+  retry: receipt,
+  cancellation,
+  theft,
+  answer: (said) => [headline(`Result: ${said.text}`)],
+  wallet: (said) => [element("a", { href: `wallets/${encodeURIComponent(said.name)}` }, `Open the wallet ${said.name}`)],
+  nothing: () => [],
+};

@@ -1,0 +1,265 @@
+// The swap card: a live quote, the swap with that quote's limit, and its steps.
+// grail/page/swap_card.py makes the card.
+"use strict";
+
+const TYPING_PAUSE_MS = 250;
+const PROGRESS_POLL_MS = 150;
+const HIGH_IMPACT_PERCENT = 3;
+const STEPS = ["prove", "sign", "publish"];
+
+const card = {
+  offer: null, // the quote on display, with the attempt that it belongs to
+  requests: 0, // only the answer to the newest request for a quote is shown
+  timer: null,
+  lastTxid: null,
+};
+
+function swapForm() {
+  return document.querySelector("form#swap");
+}
+
+// ---- the quote
+
+// A rounded price, stated for the more valuable token.
+function formatRate({ quote, give, get }) {
+  const paid = Number(quote.amount) / 10 ** give.decimals;
+  const received = Number(quote.gets) / 10 ** get.decimals;
+  const [base, other, rate] = paid > received ? [get, give, paid / received] : [give, get, received / paid];
+  const precision = rate < 10_000 ? { maximumSignificantDigits: 5 } : { maximumFractionDigits: 0 };
+  return `1 ${base.label.replace("sats of", "sat of")} = ${rate.toLocaleString("en-US", precision)} ${other.label}`;
+}
+
+// The only place that sets `card.offer`, so that the card always shows what it would send.
+function showOffer(form, offer, notices = []) {
+  card.offer = offer;
+  const quote = offer?.quote;
+  const texts = offer && {
+    gets: formatUnits(quote.gets, offer.get.decimals),
+    route: quote.pools.join(" → "),
+    rate: formatRate(offer),
+    impact: `${quote.price_impact_percent} %`,
+    fee: quote.pool_fees.join(", then "),
+    minimum: formatAmount(quote.min_out, offer.get),
+  };
+  for (const cell of form.querySelectorAll("[id^=quote-]")) cell.textContent = texts?.[cell.id.replace("quote-", "")] ?? "";
+  form.querySelector("#quote-impact").className = Number(quote?.price_impact_percent) < HIGH_IMPACT_PERCENT ? "good" : "bad";
+  fitDigits(form.querySelector("output"));
+  keepingFocus(() => show(form.querySelector("#swap-notices"), "", notices));
+  showSwapButton();
+}
+
+// The button's text, and whether it can be pressed.
+function describeSwapButton(form) {
+  if (form.ariaBusy) return ["Swapping…", false];
+  if (!form.elements.amount.value.trim()) return ["Enter an amount", false];
+  if (!card.offer) return [form.querySelector("#swap-notices > *") ? "No quote" : "Getting a quote…", false];
+  const { quote, attempt, wallet, give } = card.offer;
+  if (attempt.unanswered) return ["Send again", true];
+  const balance = balanceOf(give.name);
+  // A repeat may already have paid from the balance.
+  if (!attempt.wasSent && balance !== null && balance < BigInt(quote.amount)) {
+    return [`${wallet} has only ${formatAmount(balance, give)}`, false];
+  }
+  if (hasPriceMoved(card.offer)) return ["The price moved. Accept the new quote", true];
+  return [`Swap ${formatAmount(quote.amount, give)} as ${wallet}`, true];
+}
+
+function showSwapButton() {
+  const form = swapForm();
+  if (!form) return;
+  const [text, isEnabled] = describeSwapButton(form);
+  // With `disabled`, the button would lose the keyboard's focus.
+  Object.assign(form.querySelector(".main"), { textContent: text, ariaDisabled: String(!isEnabled) });
+}
+
+// A live update may arrive just before a click. It must not worsen the swap unnoticed.
+function hasPriceMoved({ quote, accepted }) {
+  return BigInt(quote.gets) < BigInt(accepted.min_out) || quote.amount !== accepted.amount;
+}
+
+async function fetchQuote() {
+  const form = swapForm();
+  if (!form || form.ariaBusy) return;
+  const request = ++card.requests;
+  if (!form.elements.amount.value.trim()) return showOffer(form, null);
+  try {
+    const fields = fieldsOf(form);
+    const attempt = attemptOf(form, fields);
+    if (attempt.unanswered) return showOffer(form, attempt.offer); // it is repeated unchanged
+    const { wallet, ...wish } = fields;
+    const give = unitOf(form.elements.give);
+    const get = unitOf(form.elements.get);
+    wish.in_btc = [give, get].some((unit) => unit.name === "zkBTC" && unit.decimals);
+    const [quote, notices] = await Promise.all([call(`quote?${new URLSearchParams(wish)}`), pendingNotices(wallet, attempt, "button")]);
+    if (request !== card.requests) return;
+    const accepted = card.offer?.attempt === attempt ? card.offer.accepted : quote;
+    const warning = quote.warning && element("p", { class: "bad" }, quote.warning);
+    showOffer(form, { quote, accepted, attempt, wallet, give, get }, [warning, ...notices]);
+  } catch (error) {
+    if (request !== card.requests) return;
+    const source = error.source && element("p", {}, element("code", {}, error.source));
+    const hint = error.hint && element("p", { class: "soft" }, inPageTerms(error.hint));
+    showOffer(form, null, [element("p", { class: "bad" }, error.message), source, hint]);
+  }
+}
+
+function discardQuote() {
+  const form = swapForm();
+  if (!form) return;
+  card.requests++;
+  showOffer(form, null);
+  clearTimeout(card.timer);
+  card.timer = setTimeout(fetchQuote, TYPING_PAUSE_MS);
+}
+
+// ---- the swap
+
+function renderSteps(current, { receipt, hasFailed } = {}) {
+  const signed = receipt?.operators ? `${receipt.signers} of ${receipt.operators} signed` : "Signed";
+  const names = [["Proving", "Proved"], ["Signing", signed], ["Broadcasting", "Broadcast"]];
+  const steps = names.map(([running, done], index) => {
+    const step = element("li", {}, element("span", { class: "name" }, index < current ? done : running));
+    if (index < current) step.className = "done";
+    else if (index === current && hasFailed) step.className = "failed";
+    else if (index === current) step.ariaCurrent = "step";
+    return step;
+  });
+  if (receipt?.operators) {
+    const marks = Array.from({ length: receipt.operators }, (_, index) => element("i", { class: index < receipt.signers ? "signed" : "" }));
+    steps[1].prepend(element("span", { class: "signers" }, ...marks));
+  }
+  return element("ol", { class: "steps" }, ...steps);
+}
+
+function showLastSwap(summary, parts, txid = null) {
+  card.lastTxid = txid;
+  const link = txid && element("a", { href: `transactions/${txid}` }, element("small", { class: "link" }, "View transaction"));
+  const title = element("div", { class: "split" }, element("h2", {}, "Your last swap"), link);
+  const box = document.getElementById("last-swap");
+  show(box, "card padded", [element("div", {}, title, element("p", {}, summary)), ...parts]);
+  box.scrollIntoView({ block: "nearest" });
+}
+
+function showSwapReceipt({ give, get }, receipt) {
+  const paid = receipt.gets[give.name];
+  const received = receipt.gets[get.name];
+  const summary = paid && received ? `${formatAmount(-BigInt(paid), give)} → ${formatAmount(received, get)}` : receipt.summary;
+  const repeat = receipt.earlier && headline("Done before, and not paid again");
+  const status = element("div", { class: "split", id: "swap-status" });
+  showLastSwap(summary, [repeat, renderSteps(STEPS.length, { receipt }), ...warnings(receipt), status], receipt.txid);
+}
+
+async function showConfirmation() {
+  const txid = card.lastTxid;
+  const tx = txid && (await call(`transactions/${txid}`).catch(() => null));
+  const status = document.getElementById("swap-status");
+  if (!tx || !status || txid !== card.lastTxid) return;
+  const isWaiting = tx.state === "waiting";
+  const states = { waiting: "Waiting for a block", confirmed: tx.final ? "Final" : "Confirmed" };
+  const text = states[tx.state] ?? `Not on the chain: ${tx.state}`;
+  if (status.firstChild?.textContent === text) return;
+  const mine = isWaiting && document.getElementById("mine") && element("button", { form: "mine" }, "Mine a block");
+  keepingFocus(() => show(status, "split", [element("span", { class: "soft" }, text), mine]));
+}
+
+// The index of the step that the server has reached; -1 before the first.
+async function fetchStep({ wallet, attempt }) {
+  const progress = await call(`wallets/${encodeURIComponent(wallet)}/progress?key=${attempt.key}`).catch(() => null);
+  return STEPS.indexOf(progress?.step);
+}
+
+async function followSteps(offer, response, onStep) {
+  const ended = response.then(() => null, () => null);
+  const poll = () => new Promise((resolve) => setTimeout(resolve, PROGRESS_POLL_MS)).then(() => fetchStep(offer));
+  let shown = null;
+  for (let step = -1; step !== null; step = await Promise.race([ended, poll()])) {
+    if (step !== shown) onStep(step);
+    shown = step;
+  }
+}
+
+async function sendSwap(form, offer) {
+  const { quote, attempt, wallet, give, get } = offer;
+  const body = { wallet, give: give.id, amount: quote.amount, pools: quote.pools, tokens: quote.tokens, min_out: quote.min_out };
+  const summary = `${formatAmount(quote.amount, give)} → at least ${formatAmount(quote.min_out, get)}`;
+  const typed = form.elements.amount.value;
+  Object.assign(attempt, { wasSent: true, offer });
+  document.getElementById("pending-result")?.replaceChildren();
+  const response = call("swap", body, attempt.key);
+  await followSteps(offer, response, (step) => showLastSwap(summary, [renderSteps(step)]));
+  await response.then(
+    (receipt) => {
+      attempts.delete(form);
+      if (form.elements.amount.value === typed) empty(form);
+      showSwapReceipt(offer, receipt);
+    },
+    async (error) => {
+      attempt.unanswered = error === NO_ANSWER;
+      if (attempt.unanswered) {
+        const advice = `${error.message} Send it again to find out: it pays only once.`;
+        return showLastSwap(summary, [headline("This may have been done"), element("p", {}, advice)]);
+      }
+      const step = await fetchStep(offer);
+      const hint = error.error === "LimitMissed" ? "check the new quote, or allow more slippage" : error.hint;
+      showLastSwap(summary, [step >= 0 && renderSteps(step, { hasFailed: true }), ...problem(error, hint)]);
+    },
+  );
+}
+
+document.addEventListener("submit", async (event) => {
+  const form = event.target;
+  if (form !== swapForm()) return;
+  event.preventDefault();
+  const offer = card.offer;
+  if (!describeSwapButton(form)[1]) return;
+  // Scripts and the Back button change fields without an input event.
+  if (attemptOf(form, fieldsOf(form)) !== offer.attempt) return discardQuote();
+  if (hasPriceMoved(offer)) {
+    offer.accepted = offer.quote;
+    return showSwapButton();
+  }
+  card.requests++;
+  form.ariaBusy = "true";
+  showSwapButton();
+  try {
+    await sendSwap(form, offer);
+  } finally {
+    form.ariaBusy = null;
+    discardQuote();
+    document.dispatchEvent(new Event("acted"));
+  }
+});
+
+// ---- the controls
+
+// A number must not stay in the field when its token changes.
+function choosePair(form, give, get) {
+  form.elements.give.value = give;
+  form.elements.get.value = get;
+  form.elements.amount.value = "";
+  showUnits();
+}
+
+document.addEventListener("input", ({ target }) => {
+  const form = swapForm();
+  if (!form || (target.form !== form && target.id !== "wallet")) return;
+  const { give, get } = form.elements;
+  const other = [...give.options].find((option) => option.value !== target.value).value;
+  if (target === give) choosePair(form, give.value, give.value === get.value ? other : get.value);
+  else if (give.value === get.value) choosePair(form, other, get.value);
+  discardQuote();
+});
+
+document.addEventListener("click", ({ target }) => {
+  const button = target.closest("#swap .flip, #swap [data-separate]");
+  if (!button || button.form.ariaBusy) return;
+  const form = button.form;
+  if (button.matches(".flip")) choosePair(form, form.elements.get.value, form.elements.give.value);
+  else attempts.delete(form);
+  discardQuote();
+});
+
+document.addEventListener("balances", showSwapButton);
+document.addEventListener("updated", fetchQuote);
+document.addEventListener("updated", showConfirmation);
+window.addEventListener("pageshow", discardQuote);
