@@ -8,12 +8,14 @@ with an empty cache. The table has the shortest time of the runs:
 
 - story: that function in a simulation, with the quick check of each deploy;
 - first check, repeated check: `sim.check()`;
+- after an edit: `sim.check()` once the file's first action has another `tx.require`;
 - limit known: in place of these, the time until the first `DeployWarning` or compile error.
 """
 
 from __future__ import annotations
 
 import argparse
+import ast
 import importlib
 import json
 import os
@@ -37,15 +39,48 @@ TIMEOUT_SECONDS = 900
 Times = dict[str, float]
 
 
+def add_rule(text: str) -> str:
+    """Return a module's source with one more rule in its first action."""
+    tree = ast.parse(text)
+    functions = (node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef))
+    for function in functions:
+        if {"action", "grail.action"}.intersection(map(ast.unparse, function.decorator_list)):
+            tx = function.args.args[1].arg
+            last = function.body[-1]
+            rule = f"{tx}.require({tx}.height != 123_456, 'edited')\n"
+            lines = text.splitlines(keepends=True)
+            lines.insert(last.lineno - 1, " " * last.col_offset + rule)
+            return "".join(lines)
+    sys.exit("the file defines no action to edit")
+
+
+def import_story(file: Path) -> Callable[[object], object]:
+    """Import a file anew, and return the function that deploys its app."""
+    sys.path.insert(0, str(file.parent))
+    sys.modules.pop(file.stem, None)
+    module = importlib.import_module(file.stem)
+    story: Callable[[object], object] = getattr(module, "story", None) or module.main
+    return story
+
+
+def measure_edit(file: Path) -> float:
+    """Time the check of an edited copy of a file."""
+    with TemporaryDirectory() as folder, redirect_stdout(sys.stderr):
+        copy = Path(folder, file.name)
+        copy.write_text(add_rule(file.read_text(encoding="utf-8")), encoding="utf-8")
+        sim = grail.simulate()
+        import_story(copy)(sim)
+        start = time.process_time()
+        sim.check()
+        return time.process_time() - start
+
+
 def measure_here(file: Path) -> Times:
     """Time each stage in this process."""
-    sys.path.insert(0, str(file.parent))
-    module = importlib.import_module(file.stem)
-    story = getattr(module, "story", None) or module.main
     sim = grail.simulate()
     warnings.simplefilter("error", grail.DeployWarning)
     stages: dict[str, Callable[[], object]] = {
-        "story": partial(story, sim),
+        "story": partial(import_story(file), sim),
         "first check": sim.check,
         "repeated check": sim.check,
     }
@@ -58,7 +93,7 @@ def measure_here(file: Path) -> Times:
         except (grail.DeployWarning, InvalidInput):
             return {"limit known": sum(times.values()) + time.process_time() - start}
         times[stage] = time.process_time() - start
-    return times
+    return times | {"after an edit": measure_edit(file)}
 
 
 def measure_in_new_process(python: str, file: Path) -> Times:

@@ -6,6 +6,7 @@ ignores no value that it does not understand, because the compiler skips checks 
 
 from __future__ import annotations
 
+import builtins
 import hashlib
 import marshal
 import sys
@@ -141,7 +142,7 @@ class _DependencyWalk:
         self._names.update(summary.names, code.co_freevars)
         if "MATCH_CLASS" in summary.opnames:  # a pattern has its attributes among the constants
             self._names.update(dir(self._app))
-        scope = function.__builtins__ | function.__globals__
+        scope = vars(builtins) | function.__globals__
         variables = tuple((name, scope[name]) for name in summary.globals if name in scope)
         defaults = function.__defaults__, function.__kwdefaults__
         return code, cells, variables, defaults, vars(function)
