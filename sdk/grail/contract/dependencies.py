@@ -10,15 +10,26 @@ import builtins
 import hashlib
 import marshal
 import sys
+from abc import ABCMeta
 from collections.abc import Collection, Iterable, Iterator
 from enum import Enum
-from types import BuiltinFunctionType, CodeType, FunctionType, MappingProxyType, ModuleType
+from types import (
+    BuiltinFunctionType,
+    CodeType,
+    FunctionType,
+    MappingProxyType,
+    MethodType,
+    ModuleType,
+)
 from typing import Any, NamedTuple
 
 from grail.contract import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_text import unwrap_code
 from grail.runtime.code_origin import LANGUAGE, SDK, Origin, find_module_origin
+
+MAX_OBJECTS = 2_000
+"""To hash more containers and objects for each method would take longer than the cache saves."""
 
 _SCALARS = bool, int, float, str, bytes, type(None), type(...)
 
@@ -36,6 +47,10 @@ _REFLECTION = frozenset(
     }
 )
 """Functions that can reach what no code names. So can special attributes, such as `__dict__`."""
+
+_INTROSPECTING_MODULES = frozenset({"abc", "dataclasses", "types", "typing"})
+_HARMLESS_FUNCTIONS = frozenset({"asdict", "assert_never", "astuple", "cast", "replace"})
+"""Other public functions of these modules may read annotations, which the hash leaves out."""
 
 _HARMLESS_SPECIAL_NAMES = frozenset({"__class__", "__init__", "__name__", "__post_init__"})
 
@@ -63,7 +78,7 @@ class _DependencyWalk:
     def __init__(self, app: type, names: Iterable[str]) -> None:
         self._app = app
         self._modules = source.find_defining_modules([app])
-        self._names = set(names)
+        self._names = {*names, "keys"}  # `dict(x)` calls `x.keys`
         self._functions: list[FunctionType] = []
         self._numbers: dict[int, int] = {}
         self._values: list[object] = []
@@ -74,6 +89,8 @@ class _DependencyWalk:
         hasher = hashlib.sha256()
         self._values.append(roots)
         for count, value in enumerate(self._values, 1):  # the list grows meanwhile
+            if count > MAX_OBJECTS:
+                raise UnknownDependency("too much data")
             # Up to version 2, equal data has equal bytes, whatever else refers to its parts.
             hasher.update(marshal.dumps(self._make_reference(self._describe(value)), 2))
             if count == len(self._values):
@@ -92,6 +109,8 @@ class _DependencyWalk:
         return [self._numbers[id(value)]]
 
     def _describe(self, value: Any) -> object:
+        if type(value) is list:
+            return list, *value
         if isinstance(value, ModuleType):
             if self._is_authors(value.__name__) and "__getattr__" in vars(value):
                 raise UnknownDependency(value.__name__)
@@ -135,6 +154,9 @@ class _DependencyWalk:
         if not source.is_generated(function):
             module = function.__globals__["__name__"]  # `functools.wraps` changes `__module__`
             if not self._is_authors(module):
+                is_harmless = code.co_name in _HARMLESS_FUNCTIONS or code.co_name.startswith("_")
+                if module in _INTROSPECTING_MODULES and not is_harmless:
+                    raise UnknownDependency(code.co_name)
                 return module, code.co_qualname, cells
             _check_readable(function, code)
             self._functions.append(function)
@@ -145,7 +167,7 @@ class _DependencyWalk:
         scope = vars(builtins) | function.__globals__
         variables = tuple((name, scope[name]) for name in summary.globals if name in scope)
         defaults = function.__defaults__, function.__kwdefaults__
-        return code, cells, variables, defaults, vars(function)
+        return function.__name__, code, cells, variables, defaults, vars(function)
 
     def _describe_class(self, class_: type) -> object:
         if not self._is_authors(class_.__module__):
@@ -153,6 +175,8 @@ class _DependencyWalk:
             if class_.__module__ in {"abc", "builtins", "types"} and _is_made_at_run_time(class_):
                 raise UnknownDependency(class_.__name__)
             return self._name_foreign(class_.__module__, class_.__qualname__)
+        if isinstance(class_, ABCMeta) and class_ not in self._app.__mro__:
+            raise UnknownDependency(class_.__name__)  # `isinstance` reads its hidden registry
         members = []
         for name, member in vars(class_).items():
             is_function = source.unwrap_function(member) is not None
@@ -161,7 +185,8 @@ class _DependencyWalk:
                 self._deferred.append((name, class_, member))
             elif _may_affect_calls(name, member):
                 members.append((name, member))
-        return class_.__qualname__, type(class_), class_.__bases__, *members
+        names = class_.__name__, class_.__qualname__, *getattr(class_, "__dataclass_fields__", ())
+        return names, type(class_), class_.__bases__, *members
 
     def _describe_state(self, value: Any) -> object:
         kind = type(value)
@@ -171,16 +196,24 @@ class _DependencyWalk:
             return value.fget, value.fset, value.fdel
         if kind in (staticmethod, classmethod):
             return value.__func__
-        if kind is MappingProxyType:
+        if kind is MethodType:
+            return value.__func__, value.__self__
+        if kind in (dict, MappingProxyType):
             return tuple(value.items())
         if kind in (set, frozenset):
-            return tuple(sorted(value, key=repr))
+            # The order of strings differs between processes, and `watching.set_order` checks it.
+            return tuple(sorted(value) if {*map(type, value)} == {str} else value)
         if isinstance(value, Enum):
             return tuple(item for item in vars(value).items() if item[0] != "_inverted_")
         attributes = tuple(source.get_instance_attributes(value).items())
         if find_module_origin(kind.__module__) in LANGUAGE and not isinstance(value, Collection):
             return attributes
-        self._is_authors(kind.__module__)  # it raises before a library's code would run
+        for base in kind.__mro__:
+            if self._is_authors(base.__module__) and vars(base).keys() & {
+                "__reduce__",
+                "__reduce_ex__",
+            }:
+                raise UnknownDependency(kind.__qualname__)
         # Pickle's protocol also shows the state that a built-in type keeps outside of attributes.
         if isinstance(value, Iterator) or isinstance(reduced := value.__reduce_ex__(4), str):
             raise UnknownDependency(kind.__qualname__)
@@ -190,6 +223,7 @@ class _DependencyWalk:
 def _check_readable(function: FunctionType, code: CodeType) -> None:
     summary = summarize_bytecode(code)
     special_names = {name for name in summary.names if name.startswith("__")}
+    special_names |= summary.attributes & {"format", "format_map"}  # as in "{0.fee}".format(self)
     has_source = source.parse_function(function) is not None
     if summary.imports or special_names - _HARMLESS_SPECIAL_NAMES or not has_source:
         raise UnknownDependency(code.co_qualname)

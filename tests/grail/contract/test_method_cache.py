@@ -220,6 +220,9 @@ def load_with_limit(load, setup, expression):
 @pytest.mark.parametrize(
     ("setup", "expression"),
     [
+        ("def g(_): return VALUE\nf = g.__get__(1)", "f()"),
+        ("def f(): pass\nf.__name__ = 'f' * VALUE", "len(f.__name__)"),
+        ("s = set([8, 0, 8][VALUE - 1 :])", "next(iter(s))"),
         ("def f(n=VALUE): return n", "f()"),
         ("def f(): return f.n\nf.n = VALUE", "f()"),
         ("def make(n): return lambda: n\nf = make(VALUE)", "f()"),
@@ -249,6 +252,12 @@ def test_the_hash_covers_an_indirect_dependency(load, setup, expression):
         ("", "len(RULES.__dict__)"),
         ("", "len(open('limit').read())"),
         ("import operator", "operator.attrgetter('total')(self)"),
+        ("from dataclasses import fields", "len(fields(RULES))"),
+        ("import typing", "len(typing.get_type_hints(Rules))"),
+        ("import abc\nclass K(abc.ABC): pass", "isinstance(1, K)"),
+        ("", "len('{0.__doc__}'.format(RULES))"),
+        ("class D(dict):\n    def __reduce__(self): return D, ()\nd = D(a=1)", "d['a']"),
+        ("table = [[i] for i in range(3_000)]", "table[0][0]"),
         ("import os", "len(os.environ)"),
         ("import cbor2", "len(cbor2.dumps(1))"),
         ("import functools\nf = functools.cache(lambda: 1)", "f()"),
