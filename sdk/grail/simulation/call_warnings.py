@@ -20,10 +20,10 @@ from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import get_map_reads, get_map_writes
 from grail.errors import Unsatisfied
 from grail.simulation.arguments import Coins
-from grail.simulation.history import is_sender_hidden
 from grail.simulation.log import Log
 from grail.simulation.plans import Plan, QuotePlan
 from grail.simulation.receipts import format_size_warning
+from grail.simulation.rows import JOURNAL, SENDER, read_journal
 from grail.simulation.views import Views
 from grail.simulation.world import AppState, Deployed, Order, World
 from grail.types import OutPoint, Txid
@@ -149,7 +149,8 @@ _senders_by_log: WeakKeyDictionary[Log, _Senders] = WeakKeyDictionary()
 def _collect_senders(log: Log) -> _Senders:
     senders = _senders_by_log.setdefault(log, _Senders())
     for index in range(senders.rows, len(log)):
-        _, _, sender, journal, *_ = log[index]
-        (senders.hidden if is_sender_hidden(journal) else senders.public).add(sender)
+        row = log[index]
+        is_hidden = read_journal(row[JOURNAL]).is_sender_hidden
+        (senders.hidden if is_hidden else senders.public).add(row[SENDER])
     senders.rows = len(log)
     return senders

@@ -11,7 +11,6 @@ from typing import Any
 
 from grail.calls import user_warnings
 from grail.client.maps.first_entries import check_entries_alone, compress_with_entries
-from grail.contract.call import DEPLOY
 from grail.contract.checks import ignored_code, pitfalls, record_writes
 from grail.contract.checks.budget import OutOfBudget, limit_work, may_loop_forever
 from grail.contract.checks.edited_source import warn_if_source_differs
@@ -39,6 +38,7 @@ from grail.runtime.code_origin import (
     Origin,
     find_origin,
 )
+from grail.simulation.rows import iter_deploys
 from grail.simulation.world import Deployed, World
 
 Row = tuple[str, str, str]
@@ -273,7 +273,7 @@ def find_deploy_error(world: World, app: Deployed) -> InvalidInput | None:
 
 
 def _collect_first_entries(world: World) -> dict[bytes, FirstEntries]:
-    return {step[1]: step[4] for step in world.steps if step[0] == DEPLOY}
+    return {deploy.key: deploy.first_entries for deploy in iter_deploys(world.steps)}
 
 
 def _check_first_entries(app: Deployed, entries: FirstEntries, description: Description) -> None:

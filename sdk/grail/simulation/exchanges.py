@@ -22,7 +22,6 @@ from grail.client.exchanges.market import (
 from grail.client.exchanges.prices import PricePoint, Prices
 from grail.client.exchanges.trade_fees import TradeFee, report_trade_fee
 from grail.client.together.receipts import SwapReceipt
-from grail.contract.call import DEPLOY
 from grail.contract.description_checks.sales import OWN_TOKEN, Sale, has_declared_trades
 from grail.contract.held import CARRIER
 from grail.contract.own_tokens.fields import list_own_token_fields
@@ -37,6 +36,7 @@ from grail.simulation.history import read_logged_call
 from grail.simulation.log import Log
 from grail.simulation.other_apps import build_call_context, find_state_by_token, get_field_app_state
 from grail.simulation.plans import Plan, QuotePlan
+from grail.simulation.rows import find_first_entries
 from grail.simulation.together import SimulatedSum
 from grail.simulation.world import AppState, Deployed, World
 from grail.types import TxOut
@@ -302,9 +302,8 @@ def _iter_writes_backwards(
     fork = world.directory.fork
     if fork is not None and state.app.is_forked:
         first_entries = fork.exchange_maps[state.app.key]
-    else:  # a child has no deploy step, and no first entries
-        deploys = (step for step in world.steps if step[:2] == (DEPLOY, state.app.key))
-        first_entries = next((step[4] for step in deploys), {})
+    else:
+        first_entries = find_first_entries(world.steps, state.app.key)
     yield first_entries.get(state.app.plain.maps[map_index].name, {})
 
 

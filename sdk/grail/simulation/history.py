@@ -1,11 +1,4 @@
-"""The past of a simulation: the histories of its apps, its receipts, and traces.
-
-A row of an app's log has the call's height, the action, the sender and the journal; then
-the pool's fields and holdings after the call; then what the sender got; then the arguments. The
-journal is None, or has the writes to each map, the events, the answer, and what the sender got of
-tokens that the pool does not name. A fifth part says that a chain would not show the sender. A
-sixth has the pool's shares of the apps in its fields.
-"""
+"""The past of a simulation: the histories of its apps, its receipts, and traces."""
 
 from __future__ import annotations
 
@@ -44,10 +37,19 @@ from grail.protocol.charms.app import Contract
 from grail.simulation.log import Log
 from grail.simulation.plans import Plan
 from grail.simulation.receipts import Simulated, SimulatedPayment
+from grail.simulation.rows import (
+    ACTION,
+    EMPTY_JOURNAL,
+    FIRST_FIELD,
+    HEIGHT,
+    JOURNAL,
+    SENDER,
+    DeployStep,
+    Journal,
+    read_journal,
+)
 from grail.simulation.views import Views, Writes
 from grail.simulation.world import CHEAT, AppState, World
-
-FIRST_FIELD = 4
 
 
 class LoggedCall(NamedTuple):
@@ -63,11 +65,13 @@ class LoggedCall(NamedTuple):
     gets: Sequence[int]
     arguments: Sequence[Any]
     tokens: Sequence[int]
+    is_sender_hidden: bool = False
 
 
 def read_logged_call(state: AppState, index: int) -> LoggedCall:
     """Return a row of an app's log."""
-    height, action, sender, journal, *rest = state.log[index]
+    height, action, sender, stored_journal, *rest = state.log[index]
+    journal = read_journal(stored_journal)
     field_count = len(state.pool.fields)
     token_count = len(state.tokens)
     main_utxo = Coin(
@@ -75,26 +79,24 @@ def read_logged_call(state: AppState, index: int) -> LoggedCall:
     )
     gets = rest[field_count + token_count : field_count + 2 * token_count]
     arguments = rest[field_count + 2 * token_count :]
-    writes, events, answer, other_gets = (
-        journal[:4] if journal else ([{}] * len(state.maps), (), None, {})
-    )
     main_utxo = main_utxo._replace(
-        holds=state.app.plain.amounts.holding(main_utxo, _get_held_shares(journal))
+        holds=state.app.plain.amounts.holding(main_utxo, journal.held_shares)
     )
     count = len(state.app.plain.methods[action].types)
-    all_gets = insert_before_sats(gets, other_gets.values())
-    all_tokens = insert_before_sats(state.tokens, other_gets)
+    all_gets = insert_before_sats(gets, journal.other_gets.values())
+    all_tokens = insert_before_sats(state.tokens, journal.other_gets)
     return LoggedCall(
         height,
         action,
         sender,
-        writes,
-        events,
-        answer,
+        journal.writes or [{}] * len(state.maps),
+        journal.events,
+        journal.answer,
         main_utxo,
         all_gets,
         arguments[:count],
         all_tokens,
+        journal.is_sender_hidden,
     )
 
 
@@ -105,15 +107,6 @@ class SimulatedEvent(Simulated, AppEvent):
         return {}
 
 
-def _get_held_shares(journal: Sequence[Any] | None) -> dict[int, int]:
-    return journal[5] if journal and journal[5:] else {}
-
-
-def is_sender_hidden(journal: Sequence[Any] | None) -> bool:
-    """Whether the journal of a row says that a chain would not show the sender."""
-    return journal is not None and any(journal[4:5])
-
-
 def list_receipts(world: World, *, is_funded: bool) -> Receipts:
     """Return a receipt for each transaction so far. As on a chain, these lack actions' results."""
     receipts = Receipts()
@@ -122,18 +115,22 @@ def list_receipts(world: World, *, is_funded: bool) -> Receipts:
     def label_next_action(key: bytes) -> str:
         state = world.apps[key]
         action_counts[key] += 1
-        return f"{world.app_name(state.app)} {state.log[action_counts[key] - 1][1]}"
+        return f"{world.app_name(state.app)} {state.log[action_counts[key] - 1][ACTION]}"
 
-    for kind, *parts in world.steps:
+    for step in world.steps:
+        kind, *parts = step
         if kind == DEPLOY:
-            action_counts[parts[0]] += 1
-            receipts.append(SimulatedPayment(f"{world.apps[parts[0]].app.outline.name} {DEPLOY}"))
+            key = DeployStep.from_row(step).key
+            action_counts[key] += 1
+            receipts.append(SimulatedPayment(f"{world.apps[key].app.outline.name} {DEPLOY}"))
         elif kind == "use":
             first, *_ = (label_next_action(key) for key in parts if type(key) is bytes)
             action_counts.update(key for part in parts if type(part) is tuple for key in part)
-            receipts.append(SimulatedPayment(parts[-1] if type(parts[-1]) is str else first))
+            *_, label = parts
+            receipts.append(SimulatedPayment(label if type(label) is str else first))
         elif kind == "order":
-            app = world.apps[parts[2]].app
+            _height, _owner, key, *_ = parts
+            app = world.apps[key].app
             assert app.outline.escrow is not None
             receipts.append(SimulatedPayment(f"{world.app_name(app)} {app.outline.escrow.name}"))
         elif kind != CHEAT and (kind != "wallet" or is_funded):
@@ -174,7 +171,7 @@ class LoggedRows:
             height=row.height + 1,
             action=row.action,
             state=views.coin(row.pool),
-            sender=None if is_sender_hidden(self._state.log[index][3]) else views.owner(row.sender),
+            sender=None if row.is_sender_hidden else views.owner(row.sender),
             gets=views.units(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
             _entry_labels=views.label_writes(row.writes),
@@ -186,23 +183,22 @@ class LoggedRows:
         """The columns of a real network's history, without `txid`."""
         log = self._state.log
         tokens = self._views.token_names
-        leading_columns: dict[str, Any] = {"height": [height + 1 for height in log.read_column(0)]}
-        senders = zip(
-            self._decode_column(OWNER, log.read_column(2)), log.read_column(3), strict=True
-        )
-        leading_columns |= {
-            "action": log.read_column(1),
-            "sender": [
-                None if is_sender_hidden(journal) else sender for sender, journal in senders
-            ],
+        journals = list(map(read_journal, log.read_column(JOURNAL)))
+        leading_columns: dict[str, Any] = {
+            "height": [height + 1 for height in log.read_column(HEIGHT)]
         }
-        published, events = self._journal(log.read_column(3))
+        senders = zip(self._decode_column(OWNER, log.read_column(SENDER)), journals, strict=True)
+        leading_columns |= {
+            "action": log.read_column(ACTION),
+            "sender": [None if journal.is_sender_hidden else sender for sender, journal in senders],
+        }
+        published, events = self._journal(journals)
         holdings_start = FIRST_FIELD + len(self._state.pool.fields)
         holdings = {
             f"holds {name}": log.read_column(holdings_start + i) for i, name in enumerate(tokens)
         }
-        for row, journal in enumerate(log.read_column(3)):
-            for token, units in _get_held_shares(journal).items():
+        for row, journal in enumerate(journals):
+            for token, units in journal.held_shares.items():
                 if (name := f"holds {self._views.format_token_name(token)}") not in holdings:
                     holdings[name] = [0] * len(log)
                 holdings[name][row] = units
@@ -214,8 +210,8 @@ class LoggedRows:
         flows = {
             name: log.read_column(i) for i, name in enumerate(tokens, holdings_start + len(tokens))
         }
-        for row, journal in enumerate(log.read_column(3)):
-            for token, units in journal[3].items() if journal else ():
+        for row, journal in enumerate(journals):
+            for token, units in journal.other_gets.items():
                 if (name := self._views.format_token_name(token)) not in flows:
                     flows[name] = [0] * len(log)
                 flows[name][row] = units
@@ -244,9 +240,9 @@ class LoggedRows:
             for name, column in fields.items()
         }
 
-    def _journal(self, journals: list[Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+    def _journal(self, journals: list[Journal]) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the columns `wrote` and `events`, and those with the values of events."""
-        if not any(journal and any(journal[:3]) for journal in journals):
+        if not any(journal.writes or journal.events or journal.answer for journal in journals):
             return {}, {}
         views = self._views.with_cached_names()
         published = list[Any]()
@@ -254,7 +250,9 @@ class LoggedRows:
         cells = list[Any]()
         for journal in journals:
             wrote, events = (
-                (views.wrote(journal[0]), views.events(journal[1])) if journal else ({}, ())
+                ({}, ())
+                if journal is EMPTY_JOURNAL
+                else (views.wrote(journal.writes), views.events(journal.events))
             )
             published.append(Published(wrote=wrote, events=events)._journal_as_dict())  # noqa: SLF001
             counts.append(Counter(f"emits {event.name}" for event in events) if events else {})
@@ -274,7 +272,7 @@ class LogBookmark(NamedTuple):
 def count_actions_up_to(log: Log, height: int, minimum: int = 0) -> int:
     """Return the number of actions in the blocks up to a height. It reads only the later rows."""
     count = len(log) if height >= 0 else minimum
-    while count > minimum and log[count - 1][0] >= height:
+    while count > minimum and log[count - 1][HEIGHT] >= height:
         count -= 1
     return count
 

@@ -8,7 +8,6 @@ from typing import Any, TypeVar
 
 from grail.calls import block_hooks
 from grail.contract.abi.message_shape import SIGNATURE_INPUTS
-from grail.contract.call import DEPLOY
 from grail.payments.operation import (
     check_has_idempotency_key,
     make_key_reused_error,
@@ -18,6 +17,7 @@ from grail.payments.operation import (
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import DEFERRED_COMMITS, DeferredCommit, commit
 from grail.simulation.compiling import has_same_rules
+from grail.simulation.rows import find_first_entries
 from grail.simulation.world import Deployed, World
 
 T = TypeVar("T")
@@ -117,9 +117,7 @@ def find_earlier_deploy(
         difference = "whose class, or a constant that it reads, was edited since"
     elif old_arguments != arguments:
         difference = "with other arguments"
-    elif entries and entries != next(
-        step[4] for step in world.steps if step[:2] == (DEPLOY, old.key)
-    ):
+    elif entries and entries != find_first_entries(world.steps, old.key):
         difference = "with other first entries"
     else:
         if name is not None and name != old_name:

@@ -16,7 +16,6 @@ from typing import Any
 
 from grail.connection.connection import Connection
 from grail.connection.minting import can_mint
-from grail.contract.call import DEPLOY
 from grail.display import Cell, Renderable, amount
 from grail.display.progress import showing
 from grail.errors import (
@@ -26,6 +25,7 @@ from grail.simulation.cheats.replayed_mints import collect_mints
 from grail.simulation.compiling import find_deploy_error, is_edited, is_replaced
 from grail.simulation.log import Row
 from grail.simulation.replayer import Replayer, TwinReplayer
+from grail.simulation.rows import KIND, iter_deploys
 from grail.simulation.world import ZKBTC, Deployed, World
 
 
@@ -78,7 +78,7 @@ def replay_history(
             "nothing was sent",
             hint="replay it on grail.local(), or on your own devnet",
         )
-    deployed = [world.apps[step[1]].app for step in steps if step[0] == DEPLOY]
+    deployed = [world.apps[deploy.key].app for deploy in iter_deploys(steps)]
     left_out = {app.key for app in deployed if _is_left_out(world, app)}
     replayer = Replayer(world, net, left_out)
     is_complete = len(steps) == len(world.steps)
@@ -142,7 +142,7 @@ def _is_left_out(world: World, app: Deployed) -> bool:
 def _iter_first_steps(world: World, calls: int | None) -> Iterator[Row]:
     """Yield the steps up to this many calls of actions."""
     for step in world.steps:
-        if calls is not None and step[0] == "use":
+        if calls is not None and step[KIND] == "use":
             if calls <= 0:
                 return
             calls -= 1

@@ -10,6 +10,7 @@ from grail.contract.call import DEPLOY
 from grail.display import amount
 from grail.simulation.history import LoggedRows
 from grail.simulation.log import Row
+from grail.simulation.rows import KIND, DeployStep
 from grail.simulation.views import get_owner_name
 from grail.simulation.world import CHEAT, AppState, World
 
@@ -19,9 +20,9 @@ def summarize_steps(world: World, first: int) -> Iterator[str]:
     call_counts = Counter[bytes]()  # a step names only its apps, whose logs have the calls
     for index, step in enumerate(world.steps):
         called_keys = []
-        if step[0] == DEPLOY:
-            called_keys = [step[1]]
-        elif step[0] == "use":
+        if step[KIND] == DEPLOY:
+            called_keys = [DeployStep.from_row(step).key]
+        elif step[KIND] == "use":
             called_keys = [part for part in step if type(part) is bytes]
             call_counts.update(key for part in step if type(part) is tuple for key in part)
         if index >= first:
@@ -38,8 +39,9 @@ def _describe_call(world: World, state: AppState, index: int) -> str:
 
 
 def _describe_other_step(world: World, step: Row) -> str:
-    if step[0] == CHEAT:
-        return str(step[1])
+    if step[KIND] == CHEAT:
+        _kind, summary, *_ = step
+        return str(summary)
     kind, _height, owner, *arguments = step
     wallet = get_owner_name(world, owner)
     match kind, arguments:

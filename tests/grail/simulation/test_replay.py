@@ -8,6 +8,7 @@ import grail
 from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput, SimulationDiffers
+from grail.simulation.history import read_logged_call
 from grail.simulation.replayer import PICKLED_HINT
 
 
@@ -118,7 +119,7 @@ def test_sats_for_another_owner_are_found(sim, alice, net, monkeypatch):
 def test_a_write_under_another_owner_is_found(sim, alice, net):
     notes, bob = alice.deploy(Notes()), sim.wallet("bob")
     alice.use(notes.vote(bob))
-    [writes] = sim.world.apps[notes.contract.identity].log[1][3][0]
+    [writes] = read_logged_call(sim.world.apps[notes.contract.identity], 1).writes
     writes[alice.number,] = writes.pop((bob.number,))
     with pytest.raises(SimulationDiffers, match="weights"):
         sim.replay(net)

@@ -13,6 +13,7 @@ from grail.simulation.arguments import Owned
 from grail.simulation.history import LoggedRows, count_actions_up_to
 from grail.simulation.invariants.errors import InvariantBroken
 from grail.simulation.keeping.event_names import check_event_name
+from grail.simulation.rows import HEIGHT
 from grail.simulation.unsupported_features import raise_needs_chain
 from grail.simulation.world import AppState, Deployed
 
@@ -35,7 +36,7 @@ class SimulatedFeed:
         log = self._state.log
         first = int(call) + 1 if call else count_actions_up_to(log, height)
         end = count_actions_up_to(log, self._simulation.world.height + 1 - confirmations)
-        return [(str(index), log[index][0] + 1) for index in range(first, end)]
+        return [(str(index), log[index][HEIGHT] + 1) for index in range(first, end)]
 
     def find_newest_call(self) -> str:
         """See `Feed.find_newest_call`."""
@@ -44,7 +45,7 @@ class SimulatedFeed:
 
     def get_confirmations(self, call: str) -> int | None:
         """See `Feed.get_confirmations`."""
-        return self._simulation.world.height - int(self._state.log[int(call)][0])
+        return self._simulation.world.height - int(self._state.log[int(call)][HEIGHT])
 
     def load_action(self, call: str) -> AppEvent:
         """See `Feed.load_action`."""
