@@ -1,1 +1,35 @@
-"""`grail.simulate()`: a network without chain, operators or circuits, whose apps run as Python."""
+"""`grail.simulate()`: a network without chain, operators or circuits, whose apps run as Python.
+
+Start at `use` in `wallet`: it reads a call's arguments, makes a `Plan`, and commits it.
+
+What a user holds:
+
+- `network`, `wallet`, `apps`: the simulation, its wallets, and the handles of its apps.
+- `receipts`, `views`: results and states, in the classes that a chain returns.
+- `together`, `once`, `keeping`, `signers`: atomic calls, `once=`, keepers, signed messages.
+- `shipped`, `exchanges`: the calls for zkBTC and pools; markets and price histories.
+- `options`, `unsupported_features`: what needs a real chain. `typed`: the type that editors see.
+
+Running a call:
+
+- `arguments`: converts them to numbers. `other_apps`: finds the apps that the call may use.
+- `plans`: runs the method, and changes nothing. `changes`: applies all of its effects, or none.
+- `payees`, `call_warnings`, `old_handles`: the checks and warnings of a real wallet.
+
+The state and its past:
+
+- `world`: balances and apps, in plain numbers. `log`, `rows`: the logs, and their columns.
+- `history`, `summaries`: read the logs for a user, and for the report of a failed test.
+
+What only a simulation can do:
+
+- `cheats`, `impersonation`, `forks`: set any state, act as any address, start from a network.
+- `invariants`: checks each change. `compiling`: checks that a class could be deployed.
+- `replay`, `replayer`: send the history to a real network, and compare the results.
+
+What does not belong here:
+
+- The meaning of an app's code. That is in `contract.plain`, which the audit also runs.
+- Checks, messages and result classes that a chain needs too. They are in `client`.
+- Backtests, which are in `comparison`, and `grail.local()`, which is in `grail_devnet`.
+"""
