@@ -7,6 +7,7 @@ deployed app changes.
 from __future__ import annotations
 
 import ast
+import builtins
 from collections.abc import Callable
 from operator import index
 from types import FunctionType, ModuleType
@@ -81,7 +82,7 @@ def _is_pure_helper(function: object, code: Code, visited: set[FunctionType]) ->
         return False
     if summary.imports or summary.has_handler or {"IS_OP", "DELETE_ATTR"} & {*summary.opnames}:
         return False
-    scope = function.__builtins__ | function.__globals__
+    scope = vars(builtins) | function.__globals__
     for name, *attributes in {*summary.paths, *((name,) for name in summary.globals)}:
         is_global = name in summary.globals
         value = scope.get(name) if is_global else None
