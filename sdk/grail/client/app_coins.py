@@ -198,7 +198,7 @@ class Positions(Table, list[CoinView]):
 
     def to_frame(self) -> Any:
         """A pandas DataFrame with a row for each coin. Raises `Unavailable` without pandas."""
-        return frame(self._head(), self._rows(), build_record_columns(self))
+        return frame(self._head(), self._format_rows(), build_record_columns(self))
 
     def _title(self) -> str:
         return f"positions\n{format_units_note(*self)}".rstrip()
@@ -207,12 +207,18 @@ class Positions(Table, list[CoinView]):
         return ("what", *dict.fromkeys(name for coin in self for name in coin.fields), "holds")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
+        tokens = Denominations(
+            {token.name: token.decimals for token in list_displayed_tokens(self)}
+        )
+        return self._format_rows(tokens)
+
+    def _format_rows(self, tokens: Denominations | None = None) -> Sequence[Sequence[Cell]]:
         names = self._head()[1:-1]
         return [
             (
                 coin.what,
                 *(_to_table_cell(coin.fields.get(name)) for name in names),
-                units_told(coin.holds),
+                units_told(coin.holds, tokens),
             )
             for coin in self
         ]
@@ -493,9 +499,9 @@ def beside(
     return {**first, **app_fields, **(last or {})}
 
 
-def units_told(held: Gets) -> str:
+def units_told(held: Gets, tokens: Denominations | None = None) -> str:
     """Format amounts of tokens as one line."""
-    tokens = get_denominations(held)
+    tokens = tokens or get_denominations(held)
     return ", ".join(amount(units, tokens.of(token)) for token, units in held.items())
 
 

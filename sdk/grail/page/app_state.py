@@ -22,7 +22,7 @@ from grail.page.api.formatting import (
     format_inline,
     is_map,
 )
-from grail.page.names import abbreviate_id, render_owner_link
+from grail.page.names import abbreviate_token, render_owner_link
 from grail.page.widgets import Tab, format_label
 from grail.payments.flow import Outputs
 from grail.payments.session import Session
@@ -138,7 +138,7 @@ def render_holders(session: Session, contract: Contract) -> str:
         (render_owner_link(session, holder), amount_cell(n, token))
         for holder, n in total.most_common(MAX_HOLDERS)
     ]
-    table = html_table(("holder", abbreviate_id(token.name) if token.decimals else "units"), rows)
+    table = html_table(("holder", abbreviate_token(token).symbol), rows)
     omitted = len(total) - len(rows)
     return Html(table + tag("p", f"{omitted:,} more", class_="soft")) if omitted else table
 
@@ -153,8 +153,7 @@ def render_responsive_table(head: Sequence[str], rows: Sequence[Sequence[Cell]])
         return tag("tr", *(tag("td", text_of(cell), data_label=name) for name, cell in cells))
 
     thead = tag("thead", tag("tr", *(tag("th", name) for name in head)))
-    css_class = "stacking many" if len(head) > 5 else "stacking"
-    return tag("div", tag("table", thead, tag("tbody", *map(render_row, rows))), class_=css_class)
+    return tag("div", tag("table", thead, tag("tbody", *map(render_row, rows))), class_="stacking")
 
 
 def _render_long_table(

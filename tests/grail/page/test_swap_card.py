@@ -1,0 +1,157 @@
+"""The swap card sends what it shows, and a field has a unit only if that is certain."""
+
+import html
+import json
+import re
+from typing import Annotated
+
+import pytest
+from page_world import Served
+from tabs import expect, open_form, quote_swap
+
+import grail
+from grail import SATS, U64, AmountOf, PooledApp, Token, action
+
+
+class Locker(PooledApp):
+    usd: Token
+    btc: Token
+    cap: Annotated[U64, AmountOf("usd")]
+    delay: U64 = 144
+
+    @action
+    def lock(self, tx, amount: U64, blocks: U64, sats: Annotated[U64, AmountOf("sats")]):
+        tx.pay_in(self.usd, amount)
+        tx.pay_in(SATS, sats)
+        self.delay = blocks
+
+    @action
+    def give(self, tx, token: Token, amount: Annotated[U64, AmountOf("token")]):
+        tx.pay_in(token, amount)
+
+
+@pytest.fixture(scope="module")
+def world():
+    with grail.local(1, 1, proofs=False, automine=True) as net, Served(net) as served:
+        alice = net.wallet("alice")
+        alice.issue(2**60 + 1, "USD", decimals=6)
+        net.mint(net.zkbtc, "3 BTC", to=alice)
+        alice.create_pool("zkBTC", "2 BTC", "USD", "120_000 USD", name="POOL")
+        alice.deploy(Locker, usd="USD", btc="zkBTC", cap=2_500_000, name="LOCKER")
+        yield served
+
+
+@pytest.fixture
+def served(world):
+    with world.net.undo():
+        yield world
+
+
+@pytest.fixture
+def card(served, tab):
+    tab.goto(served.url + "apps/POOL")
+    return tab.locator("#swap")
+
+
+def test_only_declared_and_certain_units_are_shown(served):
+    page = served.http.get("../apps/LOCKER").text
+    form = re.search(r'<form id="use-lock".*?</form>', page)[0]
+    boxes = re.findall(r'data-units="(.*?)".*?name="arguments\.(\w+)"', form)
+    labels = {name: [u["label"] for u in json.loads(html.unescape(units))] for units, name in boxes}
+    assert labels == {"amount": ["USD"], "sats": ["sats"]}
+    figures = re.findall(r"<dt>(\w+)</dt><dd title[^>]*>(\S+) <small>(\w*)<", page)
+    assert figures == [("Cap", "2.5", "USD"), ("Delay", "144", "")]
+
+
+def test_the_api_counts_btc_in_its_texts_only_on_request(served):
+    wish = {"give": "zkBTC", "get": "USD", "amount": "2000000"}
+    plain, scaled = served.get("quote", **wish), served.get("quote", in_btc=True, **wish)
+    assert plain["texts"]["amount"] == "2,000,000 sats of zkBTC"
+    assert scaled["texts"]["amount"] == "0.02 BTC of zkBTC"
+    assert (scaled["amount"], scaled["price_impact_percent"]) == ("2000000", "0.99")
+
+
+def test_progress_is_the_step_at_which_the_call_is(served):
+    swap = {"wallet": "alice", "give": "USD", "amount": "5 USD", "pools": ["POOL"]}
+    assert served.get("wallets/alice/progress", key="k") == {"step": None}
+    served.post("operators/operator-01/stop")
+    try:
+        served.post("swap", 503, "k", **swap)
+        assert served.get("wallets/alice/progress", key="k") == {"step": "sign"}
+    finally:
+        served.post("operators/operator-01/start")
+    receipt = served.post("swap", key="k", **swap)
+    assert (receipt["signers"], receipt["operators"]) == (1, 1)
+    assert served.get("wallets/alice/progress", key="k") == {"step": "publish"}
+
+
+@pytest.mark.ext
+def test_the_keyboard_swaps_a_bare_number_with_the_limit_on_the_card(served, tab, card):
+    before = served.units("alice", "USD")
+    while tab.evaluate("document.activeElement.name") != "amount":
+        tab.keyboard.press("Tab")
+    tab.keyboard.type("100")
+    expect(card.locator(".main")).to_have_text("Swap 100.00 USD as alice")
+    minimum = served.net.parse_units(tab.inner_text("#quote-minimum"))
+    with tab.expect_request("**/api/swap") as sent:
+        tab.keyboard.type("\n\n")
+    assert sent.value.post_data_json["min_out"] == str(minimum)
+    expect(tab.locator("#last-swap")).to_contain_text("1 of 1 signed")
+    expect(tab.locator("#panel-activity tbody tr").first).to_contain_text("Buy BTCalice100.00 USD")
+    assert served.units("alice", "USD") == before - 100 * 10**6
+
+
+@pytest.mark.ext
+def test_a_late_quote_is_dropped_and_a_worse_price_needs_consent(served, tab, card):
+    held = []
+    tab.route("**/api/quote?amount=1+USD*", lambda route: held.append(route))
+    with tab.expect_request("**/api/quote?*"):
+        card.get_by_label("You pay").fill("1")
+    quote_swap(tab, "200", "USD")
+    with tab.expect_event("requestfinished", lambda request: request == held[0].request):
+        for route in held:
+            route.continue_()
+    tab.evaluate("fetch('api/network').then((response) => response.text())")
+    assert card.locator(".main").inner_text() == "Swap 200.00 USD as alice"
+
+    served.net.wallet("alice").swap("POOL", "USD", "2000 USD")
+    before = served.units("alice", "USD")
+    card.get_by_role("button", name="Accept the new quote").dblclick()
+    card.get_by_role("button", name="Swap 200.00 USD").dblclick()
+    expect(tab.locator("#last-swap")).to_contain_text("Confirmed")
+    assert served.units("alice", "USD") == before - 200 * 10**6
+
+
+@pytest.mark.nightly
+def test_max_is_exact_a_comma_is_ambiguous_and_a_typed_unit_wins(served, tab, card):
+    field = card.get_by_label("You pay")
+    card.get_by_role("button", name="Max").click()
+    assert served.net.parse_units(f"{field.input_value()} USD") == served.units("alice", "USD")
+    field.fill("1,500")
+    expect(card).to_contain_text("1_500 USD")
+    card.get_by_role("button", name="Flip").click()
+    expect(field).to_have_value("")
+    field.fill("5000 sats")
+    expect(card.locator(".main")).to_have_text("Swap 0.00005 BTC as alice")
+    field.fill("1.5")
+    expect(card.get_by_role("button", name="alice has only 1.00 BTC")).to_be_disabled()
+
+    tab.goto(served.url + "apps/LOCKER")
+    form = open_form(tab, "use-give")
+    form.get_by_label("token").select_option("zkBTC")
+    form.get_by_label("amount").fill("0.25")
+    form.get_by_role("button", name="Preview").click()
+    expect(form).to_contain_text("alice pays0.25 BTC of zkBTC")
+
+
+@pytest.mark.nightly
+def test_a_swap_whose_answer_is_lost_is_repeated_and_pays_once(served, tab, card):
+    def lose_answer(route):
+        route.fetch()
+        route.abort()
+
+    tab.route("**/api/swap", lose_answer, times=1)
+    quote_swap(tab, "0.6", "zkBTC").locator(".main").click()
+    card.get_by_role("button", name="Send again").click()
+    expect(tab.locator("#last-swap")).to_contain_text("not paid again")
+    assert served.units("alice", "zkBTC") == 40_000_000
