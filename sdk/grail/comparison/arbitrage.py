@@ -36,12 +36,19 @@ def minimize_payment(market: Market, side: int, fill: Fill) -> Fill:
 
 
 def find_best_trade(
-    market: Market, side: int, unit_value: float, guess: float, probe: Fill | None
+    market: Market,
+    side: int,
+    unit_value: float,
+    guess: float,
+    probe: Fill | None,
+    *,
+    is_guess_close: bool = False,
 ) -> Fill | None:
     """Return the most profitable trade, or None. An output unit is worth `unit_value` inputs.
 
     With the small trade `probe`, a constant product takes two runs of the action, and another
     smooth curve about four. Kinks, limits and coarse units need the slower general search.
+    So does a strongly bent curve, unless `is_guess_close`.
     """
 
     def compute_profit(fill: Fill | None) -> float | None:
@@ -65,9 +72,10 @@ def find_best_trade(
             quotes += fill, large_fill
             amount = fill.offered
             is_nearly_linear = error < profit / 10
-    if probe is not None:
-        if not is_nearly_linear:  # the guess may be closer than the estimate
-            quotes.append(market.tried(side, _clamp_amount(guess)))
+    # A curve that fits no line may have a second peak, as where large trades pay a lower fee.
+    if probe is not None and (is_nearly_linear or is_guess_close):
+        if not is_nearly_linear:
+            quotes += (market.tried(side, _clamp_amount(n * guess)) for n in (1, 2))
         if best_fill := interpolate_best_trade(market, side, unit_value, quotes):
             return minimize_payment(market, side, best_fill)
 

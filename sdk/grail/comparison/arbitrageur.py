@@ -165,9 +165,9 @@ class Arbitrageur:
                     execute(side, call)
             scale = min(max(margin, rate.error / 4), 1) * self.compute_reserves_value(side)
             market = self.venue.market
-            fill = find_best_trade(
-                market, side, unit_value, self._size_factors[side] * scale, rate.probe
-            )
+            guess = self._size_factors[side] * scale
+            # Each measurement of the depth repeats the last one, at the same margin.
+            fill = find_best_trade(market, side, unit_value, guess, rate.probe, is_guess_close=once)
             if fill is None:
                 return True
             if margin > 10 * rate.error and fill.paid > scale / 10_000:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from grail.client.exchanges.market import Fill, Market
+from grail.client.exchanges.market import ROUNDING_UNITS, Fill, Market
 
 PRECISION = 0.001
 """A search ends when it knows the amount or the profit to within this share."""
@@ -41,7 +41,7 @@ def interpolate_best_trade(
     for _ in range(MAX_QUOTES):
         profits = {paid: fill.taken * unit_value - paid for paid, fill in fills.items()}
         best = max(profits, key=profits.__getitem__)
-        if profits[best] < MIN_PROFIT_UNITS * rounding:
+        if profits[best] < MIN_PROFIT_UNITS * rounding or not _is_concave(profits, rounding):
             return None
         amount = _predict_best_amount(fills, best, unit_value)
         if abs(amount / best - 1) <= PREDICTION_TOLERANCE:
@@ -63,6 +63,16 @@ def interpolate_best_trade(
             return None
         fills[amount] = fill
     return None
+
+
+def _is_concave(profits: dict[int, float], rounding: float) -> bool:
+    """Whether no profit is below the line between its neighbors, as one before a discount is."""
+    amounts = sorted(profits)
+    for low, middle, high in zip(amounts, amounts[1:], amounts[2:], strict=False):
+        slope = (profits[high] - profits[low]) / (high - low)
+        if profits[middle] + ROUNDING_UNITS * rounding < profits[low] + slope * (middle - low):
+            return False
+    return True
 
 
 def _predict_best_amount(fills: dict[int, Fill], start: int, unit_value: float) -> int:

@@ -57,7 +57,9 @@ def cache_pure_helpers(action: Callable[..., Any], code: Code) -> Callable[..., 
 def _may_change_globals(function: FunctionType) -> bool:
     summary = summarize_bytecode(function.__code__)
     has_assignment = bool(summary.stored_globals) or "DELETE_GLOBAL" in summary.opnames
-    return has_assignment or not _REFLECTION.isdisjoint(summary.names)
+    variables = map(function.__globals__.get, summary.globals)
+    has_namespace = any(type(value) is dict and "__builtins__" in value for value in variables)
+    return has_assignment or has_namespace or not _REFLECTION.isdisjoint(summary.names)
 
 
 def _is_only_called(name: str, action: FunctionType) -> bool:

@@ -103,7 +103,9 @@ def test_a_smooth_curve_takes_few_quotes(factor):
     size = 10**12
     curve = Curve(lambda units: size * math.tanh(units / size))
     best = size * math.acosh(math.sqrt(1.02))
-    fill = find_best_trade(curve, 0, 1.02, factor * best, curve.tried(0, PROBE))
+    fill = find_best_trade(
+        curve, 0, 1.02, factor * best, curve.tried(0, PROBE), is_guess_close=True
+    )
     assert fill.paid == pytest.approx(best, rel=0.003)
     assert len(curve.offers - {PROBE}) <= 7
 
@@ -114,3 +116,18 @@ def test_a_fee_that_jumps_before_the_predicted_peak_is_noticed():
     curve = Curve(lambda n: size * n / (size + n) * (1 if n <= threshold else 0.999))
     quotes = curve.tried(0, PROBE), curve.tried(0, 7 * 10**9)
     assert interpolate_best_trade(curve, 0, 1.02, quotes) is None
+
+
+def test_quotes_that_show_a_discount_for_large_trades_end_the_quick_search():
+    size = 10**12
+    curve = Curve(lambda n: size * n / (size + n) * (0.997 if n < 15 * 10**9 else 1))
+    quotes = [curve.tried(0, n) for n in (PROBE, 8 * 10**9, 14 * 10**9, 16 * 10**9)]
+    assert interpolate_best_trade(curve, 0, 1.02, quotes[:-1]) is not None
+    assert interpolate_best_trade(curve, 0, 1.02, quotes) is None
+
+
+def test_a_waived_fee_above_the_guess_is_found():
+    size = 10**12
+    curve = Curve(lambda n: size * n / (size + n) * (0.997 if n < 1.4 * 10**9 else 1))
+    fill = find_best_trade(curve, 0, 1.0046, 10**9, curve.tried(0, PROBE))
+    assert fill.paid == pytest.approx(size * (math.sqrt(1.0046) - 1), rel=0.01)

@@ -118,3 +118,8 @@ def test_a_backtest_is_the_same_without_caches(monkeypatch):
     cached = grail.compare([pool], prices, progress=False)
     monkeypatch.setattr(venue, "cache_pure_helpers", lambda action, _code: action)
     assert grail.compare([pool], prices, progress=False).to_frame().equals(cached.to_frame())
+
+
+def test_nothing_is_cached_if_the_action_reaches_its_modules_namespace(tmp_path):
+    helper = "NAMES = globals()\ndef helper(n): return n * RATE"
+    assert not is_cached(tmp_path, helper, "NAMES['RATE'] = n")
