@@ -28,7 +28,7 @@ from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_text import unwrap_code
 from grail.runtime.code_origin import LANGUAGE, SDK, Origin, find_module_origin
 
-MAX_OBJECTS = 2_000
+MAX_REFERENCES = 8_000
 """To hash more containers and objects for each method would take longer than the cache saves."""
 
 _SCALARS = bool, int, float, str, bytes, type(None), type(...)
@@ -47,6 +47,9 @@ _REFLECTION = frozenset(
     }
 )
 """Functions that can reach what no code names. So can special attributes, such as `__dict__`."""
+
+_FORMAT_METHODS = frozenset({"format", "format_map"})
+"""They read the attributes that a string names, as in `"{0.fee}".format(self)`."""
 
 _INTROSPECTING_MODULES = frozenset({"abc", "dataclasses", "types", "typing"})
 _HARMLESS_FUNCTIONS = frozenset({"asdict", "assert_never", "astuple", "cast", "replace"})
@@ -80,6 +83,7 @@ class _DependencyWalk:
         self._modules = source.find_defining_modules([app])
         self._names = {*names, "keys"}  # `dict(x)` calls `x.keys`
         self._functions: list[FunctionType] = []
+        self._reference_count = 0
         self._numbers: dict[int, int] = {}
         self._values: list[object] = []
         self._deferred: list[tuple[str, object, object]] = []
@@ -89,8 +93,6 @@ class _DependencyWalk:
         hasher = hashlib.sha256()
         self._values.append(roots)
         for count, value in enumerate(self._values, 1):  # the list grows meanwhile
-            if count > MAX_OBJECTS:
-                raise UnknownDependency("too much data")
             # Up to version 2, equal data has equal bytes, whatever else refers to its parts.
             hasher.update(marshal.dumps(self._make_reference(self._describe(value)), 2))
             if count == len(self._values):
@@ -101,6 +103,9 @@ class _DependencyWalk:
     def _make_reference(self, value: object) -> Any:
         if type(value) in _SCALARS:
             return value
+        self._reference_count += 1
+        if self._reference_count > MAX_REFERENCES:
+            raise UnknownDependency("too much data")
         if type(value) is tuple:
             return tuple(map(self._make_reference, value))
         if id(value) not in self._numbers:
@@ -129,6 +134,8 @@ class _DependencyWalk:
         if isinstance(value, BuiltinFunctionType):
             if isinstance(value.__self__, ModuleType):
                 return self._name_foreign(value.__self__.__name__, value.__name__)
+            if value.__name__ in _FORMAT_METHODS:
+                raise UnknownDependency(value.__name__)
             return value.__name__, value.__self__
         return type(value), self._describe_state(value)
 
@@ -223,7 +230,7 @@ class _DependencyWalk:
 def _check_readable(function: FunctionType, code: CodeType) -> None:
     summary = summarize_bytecode(code)
     special_names = {name for name in summary.names if name.startswith("__")}
-    special_names |= summary.attributes & {"format", "format_map"}  # as in "{0.fee}".format(self)
+    special_names |= summary.attributes & _FORMAT_METHODS
     has_source = source.parse_function(function) is not None
     if summary.imports or special_names - _HARMLESS_SPECIAL_NAMES or not has_source:
         raise UnknownDependency(code.co_qualname)

@@ -258,6 +258,8 @@ def test_the_hash_covers_an_indirect_dependency(load, setup, expression):
         ("", "len('{0.__doc__}'.format(RULES))"),
         ("class D(dict):\n    def __reduce__(self): return D, ()\nd = D(a=1)", "d['a']"),
         ("table = [[i] for i in range(3_000)]", "table[0][0]"),
+        ("table = [(i,) for i in range(10_000)]", "table[0][0]"),
+        ("f = '{0.__doc__}'.format", "len(f(RULES))"),
         ("import os", "len(os.environ)"),
         ("import cbor2", "len(cbor2.dumps(1))"),
         ("import functools\nf = functools.cache(lambda: 1)", "f()"),
