@@ -171,16 +171,25 @@ class ExecutionPath:
 
     def find_tokens_moved_by(self, name: str) -> set[AppRef | TokenOf]:
         """Return the tokens, or "sats", whose outputs have a named number as a term."""
-        wires = {
+        wires = self._find_named_wires(name)
+        outputs: list[CoinAfter | PaymentOut | Payout] = [*self.coins, *self.payments]
+        outputs += self.payouts
+        amounts = [pair for output in outputs for pair in (*output.units, ("sats", output.sats))]
+        return {token for token, terms in amounts if any(wire in wires for wire, _ in terms)}
+
+    def is_paid_in(self, name: str) -> bool:
+        """Return whether a named number itself is added to one of the app's coins, or burned."""
+        wires = self._find_named_wires(name)
+        amounts = [self.burned, *(terms for coin in self.coins for _, terms in coin.units)]
+        return any(wire in wires and factor == 1 for terms in amounts for wire, factor in terms)
+
+    def _find_named_wires(self, name: str) -> set[int]:
+        return {
             terms[0][0]
             for claim in self.claims
             for _, side_name, terms in claim.sides
             if side_name == name and len(terms) == 1
         }
-        outputs: list[CoinAfter | PaymentOut | Payout] = [*self.coins, *self.payments]
-        outputs += self.payouts
-        amounts = [pair for output in outputs for pair in (*output.units, ("sats", output.sats))]
-        return {token for token, terms in amounts if any(wire in wires for wire, _ in terms)}
 
     def is_private(self, outcome: Outcome, maps: Sequence[MapShape]) -> bool:
         """Return whether a call proves map membership with a note, and hides its sender."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from fractions import Fraction
 
@@ -46,6 +46,7 @@ class ViewUnits:
 
     def __init__(self, labels: Labels, names: Sequence[str] = ()) -> None:
         self.denominations: Denominations = labels.denominations.for_display(names)
+        self.names = names
         self._labels = labels
 
     @property
@@ -64,6 +65,12 @@ class ViewUnits:
         return Unit(name, token.decimals, label, token.symbol, token_id)
 
 
+def render_holdings(labels: Labels, holdings: Mapping[str, int]) -> Html:
+    """Render one amount on each line."""
+    units = ViewUnits(labels, [*holdings])
+    return Html("".join(units.of(name).render_amount(held) for name, held in holdings.items()))
+
+
 def render_unit_field(
     name: str,
     label: str,
@@ -72,6 +79,7 @@ def render_unit_field(
     unit_from: str = "",
     picker: str = "",
     value: str = "",
+    has_max: bool = True,
 ) -> Html:
     """Render a field in which a bare number counts the unit beside it, with the wallet's balance.
 
@@ -87,14 +95,27 @@ def render_unit_field(
         inputmode="decimal",
         aria_label=label,
     )
-    return render_amount_box(label, control, units, unit_from, picker)
+    return render_amount_box(label, control, units, unit_from, picker, has_max=has_max)
+
+
+def render_number_field(name: str, label: str, units: Sequence[Unit], value: str) -> Html:
+    """Render a field for a number of unknown meaning. It is plain until the user picks a unit."""
+    choices = [Unit("", 0, "number", "units", ""), *units]
+    picker = tag("select", *(tag("option", unit.label) for unit in choices), aria_label="Unit")
+    return render_unit_field(name, label, choices, picker=picker, value=value, has_max=False)
 
 
 def render_amount_box(
-    label: str, control: Html, units: Sequence[Unit], unit_from: str, picker: str
+    label: str,
+    control: Html,
+    units: Sequence[Unit],
+    unit_from: str,
+    picker: str,
+    *,
+    has_max: bool = False,
 ) -> Html:
     """Render the box around an amount's input or output. See `render_unit_field`."""
-    max_button = tag("button", "Max", type="button", class_="max")
+    max_button = tag("button", "Max", type="button", class_="max") if has_max else ""
     balance = tag("small", tag("span", class_="balance"), " ", max_button)
     unit_label = picker or tag("span", "" if unit_from else units[0].label, class_="symbol")
     unit = tag("span", tag("span", aria_hidden="true"), unit_label, class_="unit")

@@ -10,25 +10,29 @@ from fractions import Fraction
 from grail.bitcoin.tx import Tx
 from grail.client.app_coins import CoinView
 from grail.client.app_history import AppEvent
-from grail.client.app_results import find_spent_coins
+from grail.client.app_results import find_spent_coins, opened_by
+from grail.client.async_app import AsyncDeployedApp
 from grail.display import Html, tag
+from grail.draft.draft import CARRIER
 from grail.page.amounts import ViewUnits
 from grail.page.api.formatting import format_brief_changes
 from grail.page.exchanges import ExchangeSummary
 from grail.page.names import render_owner_link
 from grail.page.transaction_list import compute_fee, describe_transaction
 from grail.page.widgets import TxColumn, format_figure, format_label, render_tx_row, render_tx_table
-from grail.payments.flow import flow_of
+from grail.payments.flow import NOBODY, flow_of
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract, units
 from grail.types import Txid
 from grail.web.site import link, render_icon
 
-MAX_CHANGES = 2
-"""Number of changes in a row. The transaction's view has all."""
+MAX_CHANGES = 3
+"""Number of lines for changes in a row. The transaction's view has all."""
 
 MAX_TOOLTIP_CHANGES = 10
+
+CARRIER_NOTE = f"Each new coin needs {CARRIER:,} sats. They are paid out when it is closed."
 
 BUY_ICON = tag("span", render_icon("M4 12l8-8M6 4h6v6"), class_="good")
 SELL_ICON = tag("span", render_icon("M4 4l8 8M6 12h6V6"), class_="bad")
@@ -39,7 +43,7 @@ CALL_ICON = tag("span", render_icon("M3 8h10M9 4l4 4-4 4"), class_="soft")
 class Activity:
     """An app's newest calls, the oldest first, each with the state before it."""
 
-    session: Session
+    app: AsyncDeployedApp
     units: ViewUnits
     steps: Mapping[Txid, tuple[CoinView | None, AppEvent]]
     exchange: ExchangeSummary | None
@@ -55,17 +59,19 @@ class Activity:
             TxColumn("Price after", "number optional") if self.exchange else TxColumn("Changes"),
         ]
         rows = [
-            render_tx_row(tx.txid, self.session.ledger.confirmed_at(tx.txid), *self._iter_cells(tx))
+            render_tx_row(
+                tx.txid, self.app.session.ledger.confirmed_at(tx.txid), *self._iter_cells(tx)
+            )
             for tx in txs
         ]
         return render_tx_table(columns, rows)
 
     def find_last_swap_fee(self) -> int | None:
         """Return the miners' fee of the newest swap. A quote has none."""
-        ledger = self.session.ledger
+        ledger = self.app.session.ledger
         for _, event in reversed([*self.steps.values()]):
             if self._is_swap(event) and (tx := ledger.ever_seen(event.txid)):
-                return compute_fee(flow_of(tx, ledger, self.session.labels))
+                return compute_fee(flow_of(tx, ledger, self.app.session.labels))
         return None
 
     def _is_swap(self, event: AppEvent) -> bool:
@@ -75,8 +81,8 @@ class Activity:
 
     def _iter_cells(self, tx: Tx) -> Iterator[Html]:
         if tx.txid not in self.steps:
-            flow = flow_of(tx, self.session.ledger, self.session.labels)
-            action, summary = describe_transaction(self.session, tx, flow)
+            flow = flow_of(tx, self.app.session.ledger, self.app.session.labels)
+            action, summary = describe_transaction(self.app.session, tx, flow)
             yield tag("td", CALL_ICON, link(action, "transactions", str(tx.txid)), class_="action")
             yield tag("td", summary, colspan=3, class_="detail")
             yield tag("td", class_="optional" if self.exchange else "")
@@ -84,20 +90,42 @@ class Activity:
         before, event = self.steps[tx.txid]
         icon, action = self._describe_action(event)
         yield tag("td", icon, link(action, "transactions", str(tx.txid)), class_="action")
-        sender = render_owner_link(self.session, event.sender) if event.sender else "unknown"
+        sender = render_owner_link(self.app.session, event.sender) if event.sender else "unknown"
         yield tag("td", sender, class_="sender")
-        for label, sign in (("Paid", -1), ("Received", 1)):
-            amounts = (
-                self.units.of(token).render_amount(abs(change))
-                for token, change in event.gets.items()
-                if change * sign > 0
-            )
-            yield tag("td", *amounts, class_="number detail", data_label=label)
+        yield from self._iter_payment_cells(tx, event)
         if self.exchange:
             price = self.prices.get(tx.txid)
             yield tag("td", format_figure(price) if price else "", class_="number optional")
         else:
-            yield tag("td", *_render_changes(before, event), class_="detail changes")
+            yield tag("td", *_render_changes(self.app, tx, before, event), class_="detail changes")
+
+    def _iter_payment_cells(self, tx: Tx, event: AppEvent) -> Iterator[Html]:
+        sats = event.gets.get("sats", 0)
+        carriers = self._compute_carrier_gain(tx, event) if sats else 0
+        if not min(sats, 0) <= carriers <= max(sats, 0):
+            carriers = 0
+        gets = {**event.gets, "sats": sats - carriers}
+        for label, sign in (("Paid", -1), ("Received", 1)):
+            amounts = [
+                self.units.of(token).render_amount(abs(change))
+                for token, change in gets.items()
+                if change * sign > 0
+            ]
+            if carriers * sign > 0:
+                text = f"{'+ ' if amounts else ''}{abs(carriers):,} sats for coins"
+                amounts.append(tag("small", text, title=CARRIER_NOTE))
+            yield tag("td", *amounts, class_="number detail", data_label=label)
+
+    def _compute_carrier_gain(self, tx: Tx, event: AppEvent) -> int:
+        """Return the sender's gain of the sats that each coin of the app or of a payee needs."""
+        flow = flow_of(tx, self.app.session.ledger, self.app.labels)
+        if flow is None:
+            return 0
+        spent, created = (
+            sum(part.whose not in (event.sender, NOBODY) for part in parts)
+            for parts in (flow.spent, flow.made)
+        )
+        return CARRIER * (spent - created)
 
     def _describe_action(self, event: AppEvent) -> tuple[Html, str]:
         if self.exchange and self._is_swap(event):
@@ -108,11 +136,16 @@ class Activity:
         return CALL_ICON, format_label(event.action)
 
 
-def _render_changes(before: CoinView | None, event: AppEvent) -> Iterator[Html]:
-    rows = format_brief_changes(before, event.state, event)
-    for name, text in rows[:MAX_CHANGES]:
+def _render_changes(
+    app: AsyncDeployedApp, tx: Tx, before: CoinView | None, event: AppEvent
+) -> Iterator[Html]:
+    opened = opened_by(app.session, app.views(app.now()), app.contract.nft, tx)
+    rows = [("opened", f"{coin.what} {coin.serial}") for coin in opened]
+    rows += format_brief_changes(before, event.state, event)
+    visible = len(rows) if len(rows) <= MAX_CHANGES else MAX_CHANGES - 1
+    for name, text in rows[:visible]:
         yield tag("div", tag("span", name, class_="soft"), " ", text, title=f"{name} {text}")
-    if others := rows[MAX_CHANGES:]:
+    if others := rows[visible:]:
         tooltip = "\n".join(map(" ".join, others[:MAX_TOOLTIP_CHANGES]))
         yield link(
             f"{len(others):,} more", "transactions", str(event.txid), class_="link", title=tooltip

@@ -29,6 +29,11 @@ class Series(NamedTuple):
     caption: str
     points: list[ChartPoint]
 
+    @property
+    def variety(self) -> int:
+        """The number of distinct values."""
+        return len({number for _, number in self.points})
+
 
 def find_field_units(app: AsyncDeployedApp, state: CoinView, units: ViewUnits) -> dict[str, Unit]:
     """Return the units of the app's shares, and of the fields that declare one."""
@@ -49,14 +54,20 @@ def _label_numeric_fields(state: CoinView) -> dict[str, str]:
 
 
 def render_app_figures(
-    state: CoinView, coins: Sequence[CoinView], units: ViewUnits, field_units: Mapping[str, Unit]
+    state: CoinView,
+    coins: Sequence[CoinView],
+    units: ViewUnits,
+    field_units: Mapping[str, Unit],
+    series: Mapping[str, Series],
 ) -> list[Html]:
     """Render what the app holds in all of its coins, and then its numeric fields."""
     holdings = Counter[str]()
     for coin in (state, *coins):
         holdings.update(coin.holds)
+    variety = {key.removeprefix("holds "): each.variety for key, each in series.items()}
     figures = []
-    for name, held in holdings.items():
+    # The first figure stands above the chart, which begins with the liveliest number.
+    for name, held in sorted(holdings.items(), key=lambda item: -variety.get(item[0], 0)):
         label = "Bitcoin" if name == "sats" else abbreviate_id(name)
         figures.append(units.of(name).render_figure(f"{label} held", held))
     for name, label in _label_numeric_fields(state).items():
@@ -107,12 +118,13 @@ def render_chart_section(
     """
     selected = request.asked.get("chart", "")
     labels = {key: label for key, (label, _) in leading.items()}
-    variety = {key: len({number for _, number in each.points}) for key, each in series.items()}
-    labels |= {key: series[key].label for key in series if key == selected or variety[key] > 1}
+    labels |= {
+        key: series[key].label for key in series if key == selected or series[key].variety > 1
+    }
     if not labels:
         return ""
     if selected not in labels:
-        selected = next(iter(leading), None) or max(labels, key=variety.__getitem__)
+        selected = next(iter(leading), None) or max(labels, key=lambda key: series[key].variety)
     links = []
     for key, label in labels.items():
         href = f"{quote(request.path[1:])}?chart={quote(key)}#chart"

@@ -47,19 +47,20 @@ async def render_app_view(request: PageRequest, app: AsyncDeployedApp) -> PageRe
     txs, pages = paged(request, iter_app_transactions(app.session, app.contract), ROWS_PER_PAGE)
     events = [event for _, event in steps.values()]
     prices = await exchanges.fetch_prices(app, exchange, events) if exchange else {}
-    activity = Activity(app.session, units, steps, exchange, prices)
+    activity = Activity(app, units, steps, exchange, prices)
 
     events = events[-MAX_CHART_ACTIONS:]
     field_units = app_overview.find_field_units(app, state, units)
+    series = app_overview.collect_series(events, units, field_units)
     if exchange:
         figures, charts = exchanges.render_exchange_overview(exchange, events, prices)
         last_fee = activity.find_last_swap_fee()
-        swap_form = render_swap_form(exchange.names, units, api_app.id, last_fee)
+        base, quote, *_ = exchange.names
+        swap_form = render_swap_form(exchange.names, (quote, base), units, api_app.id, last_fee)
     else:
-        figures = app_overview.render_app_figures(state, positions, units, field_units)
+        figures = app_overview.render_app_figures(state, positions, units, field_units, series)
         charts = {}
         swap_form = None
-    series = app_overview.collect_series(events, units, field_units)
     overview = tag(
         "div",
         tag("dl", *figures, class_="figures") if figures else "",
@@ -74,7 +75,10 @@ async def render_app_view(request: PageRequest, app: AsyncDeployedApp) -> PageRe
     tabs += _list_data_tabs(app, api_app, [state, *positions], activity)
     coins = [*map(to_api_coin, positions), *await _fetch_foreign_coins(app)]
     has_tokens = bool(state.holds.keys() - {"sats"})
-    actions = AppForms(app, api_app, coins, units).render_card(swap_form, has_theft=has_tokens)
+    last_action = events[-1].action if events else ""
+    actions = AppForms(app, api_app, coins, units).render_card(
+        swap_form, last_action, has_theft=has_tokens
+    )
     columns = tag(
         "div",
         tag("div", actions, LAST_SWAP if exchange else "", id="side"),

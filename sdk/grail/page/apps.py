@@ -7,19 +7,21 @@ from collections.abc import Iterable
 
 from grail.client.find_app import find_app
 from grail.client.rosters import books
-from grail.display import Cell, Html, inside, tag
-from grail.display.amounts import amount_cell
+from grail.display import Html, amount, html_table, inside, tag
+from grail.draft.draft import CARRIER
 from grail.errors import GrailError
+from grail.markup import NumberText
 from grail.page import app_forms, app_state
+from grail.page.amounts import ViewUnits, render_holdings
 from grail.page.api.apps import (
     classify_contract,
     fetch_exchange_tokens,
 )
-from grail.page.api.formatting import format_amounts
 from grail.page.api.values import format_app_id, format_app_name, resolve_contract
 from grail.page.app_activity import iter_app_transactions
 from grail.page.app_view import render_app_view
-from grail.page.names import abbreviate_id
+from grail.page.forms import render_card, render_docstring
+from grail.page.names import abbreviate_id, abbreviate_token
 from grail.page.transaction_list import render_tx_list
 from grail.page.transactions import render_coin_table
 from grail.page.widgets import render_named_link
@@ -30,39 +32,54 @@ from grail.views.views import pool_view
 from grail.wallet.coins import Coin
 from grail.web.site import PageRequest, PageResponse, facts, section, whole
 
-KIND_LABELS = {"zkBTC": "bitcoin as a token"}
-
 
 async def render_apps_page(request: PageRequest) -> PageResponse:
     """All apps and tokens of the network. The apps come first."""
     session = request.session
     pools = await fetch_exchange_tokens(session)
-    rows: list[tuple[bool, str, str, str, Cell]] = []
-    for contract in session.ledger.contracts():
-        supply = sum(
-            units(coin.charms, contract.token) for coin in session.ledger.holders(contract.token)
-        )
-        kind = classify_contract(session, contract, pools)
-        name = format_app_name(session, contract)
-        holdings = _format_coin_totals(session, _list_guarded_coins(session, contract))
-        pair = " and ".join(map(abbreviate_id, pools.get(contract, ())))
-        kind_label = f"exchange of {pair}" if pair else KIND_LABELS.get(kind, kind)
-        issued = supply and amount_cell(supply, session.labels.denomination(contract.token))
-        rows.append((kind == "token", name, kind_label, holdings, issued))
-    table_rows = [
-        (
-            render_named_link(abbreviate_id(name), "apps", name, is_token=is_token),
-            kind,
-            holdings,
-            supply or "",
-        )
-        for is_token, name, kind, holdings, supply in sorted(rows)
-    ]
-    head = ("name", "type", "holdings", "issued")
+    cards = []
+    token_rows = []
+    names = {
+        contract: format_app_name(session, contract) for contract in session.ledger.contracts()
+    }
+    for contract, name in sorted(names.items(), key=lambda item: item[1].lower()):
+        is_token = classify_contract(session, contract) in ("zkBTC", "token")
+        title = render_named_link(abbreviate_id(name), "apps", name, is_token=is_token)
+        supply = _count_supply(session, contract)
+        if supply or is_token:
+            token = abbreviate_token(session.labels.denomination(contract.token))
+            token_rows.append((title, NumberText(amount(supply, token))))
+        if not is_token:
+            pair = " and ".join(map(abbreviate_id, pools.get(contract, ())))
+            docstring = session.known_apps.get_docstring(contract.vk).partition("\n\n")[0]
+            about = f"An exchange of {pair}." if pair else render_docstring(docstring)
+            holdings = _render_coin_totals(session, _list_guarded_coins(session, contract))
+            cards.append(
+                render_card(title, facts(("Holds", holdings or "nothing")), description=about)
+            )
+    empty = tag(
+        "p", "No apps yet. Deploy one from Python, and it appears here.", class_="card empty"
+    )
     return PageResponse(
         "Apps",
-        [section("apps", app_state.render_responsive_table(head, table_rows))],
+        [
+            tag("div", *cards, id="apps", class_="cards") if cards else empty,
+            section("issued", html_table(("name", "issued"), token_rows), title="Tokens"),
+        ],
         subtitle="The apps, exchanges and tokens of this network.",
+    )
+
+
+def _count_supply(session: Session, contract: Contract) -> int:
+    return sum(
+        units(coin.charms, contract.token) for coin in session.ledger.holders(contract.token)
+    )
+
+
+def _render_supply(session: Session, contract: Contract) -> Html:
+    unit = ViewUnits(session.labels).of(session.labels.show(contract.token))
+    return tag(
+        "dl", unit.render_figure("Supply", _count_supply(session, contract)), class_="figures"
     )
 
 
@@ -71,15 +88,13 @@ def _list_guarded_coins(session: Session, contract: Contract) -> list[Coin]:
     return session.ledger.at(session.ledger.record.guarded(contract, session.network))
 
 
-def _format_coin_totals(session: Session, coins: Iterable[Coin]) -> str:
-    """The total of some coins as text. Sats that only carry tokens are left out."""
+def _render_coin_totals(session: Session, coins: Iterable[Coin]) -> str:
+    """The total of some coins. Sats that only carry tokens are left out."""
     total = Counter[str]()
     for coin in coins:
         tokens = {token: n for token, n in named(coin.charms, session.labels).items() if n}
-        total.update(tokens if coin.charms else {"sats": coin.sats})
-    return format_amounts(
-        dict(sorted(total.items())), session.labels.denominations.for_display(total)
-    )
+        total.update(tokens, sats=max(0, coin.sats - CARRIER) if coin.charms else coin.sats)
+    return render_holdings(session.labels, dict(sorted((+total).items())))
 
 
 async def render_app_page(request: PageRequest) -> PageResponse:
@@ -90,7 +105,9 @@ async def render_app_page(request: PageRequest) -> PageResponse:
     kind = classify_contract(session, contract)
     parts: list[Html] = []
     if kind == "zkBTC":
-        parts.append(section("state", inside(await books(session))))
+        parts.append(
+            section("state", _render_supply(session, contract), inside(await books(session)))
+        )
         parts.append(
             render_coin_table(
                 session, _list_guarded_coins(session, contract), "Guarded coins", "None."
@@ -100,7 +117,7 @@ async def render_app_page(request: PageRequest) -> PageResponse:
     elif kind == "token":
         intro = tag("p", "A token. To send some, open a wallet that holds it.")
         ids = tag("details", tag("summary", "Token id"), facts(("id", whole(contract.token))))
-        parts.append(section("about", intro, ids))
+        parts.append(section("about", _render_supply(session, contract), intro, ids))
     elif contract.vk == session.apps.first_pool.vk:
         parts.append(section("state", inside(await pool_view(session, contract))))
     else:

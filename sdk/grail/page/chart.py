@@ -32,8 +32,11 @@ class Axis:
     @classmethod
     def from_values(cls, values: Sequence[Number]) -> Axis:
         """Choose a step of 1, 2 or 5 times a power of ten."""
-        low = min(values)
-        high = max(values)
+        low = Fraction(min(values))
+        high = Fraction(max(values))
+        if low == high:  # a flat line runs through the middle
+            low -= abs(low) / 50
+            high += abs(high) / 50
         # Labels have few digits, so they could not tell the ticks of a smaller range apart.
         span = Fraction(max(high - low, Fraction(abs(high), 1_000)) or 1)
         power = Fraction(10) ** math.floor(math.log10(span / 4))
@@ -43,7 +46,6 @@ class Axis:
         first = math.floor(low / step)
         last = math.ceil(high / step)
         if first == last:
-            first -= bool(low)
             last += 1
         return cls([index * step for index in range(first, last + 1)])
 

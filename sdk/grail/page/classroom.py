@@ -7,6 +7,7 @@ from datetime import datetime
 
 from grail.display import Cell, Html, html_table, markup, tag
 from grail.errors import InvalidInput
+from grail.page.forms import render_docstring
 from grail.page.names import find_view_path
 from grail.payments.session import Session
 from grail.storage import class_list
@@ -21,7 +22,7 @@ async def render_class_page(request: PageRequest) -> PageResponse:
     """The students of a shared network."""
     session = request.session
     if not class_list.is_shared_with_class(session.store):
-        return PageResponse("Class", [section("students", tag("p", NOT_SHARED))])
+        return PageResponse("Class", [section("students", tag("p", render_docstring(NOT_SHARED)))])
     await session.refresh()
     students = sorted(
         class_list.read_students(session.store).values(), key=lambda student: student.name
@@ -40,6 +41,7 @@ async def render_class_page(request: PageRequest) -> PageResponse:
                 title=f"Joined: {len(students)}",
             ),
         ],
+        subtitle="Who has joined, and what they have solved.",
     )
 
 

@@ -8,6 +8,7 @@ from grail.display import Html, html_table, inside, tag
 from grail.page.api.network import get_operator_controls
 from grail.page.forms import render_form, render_form_output
 from grail.page.requests import render_request_log
+from grail.page.widgets import render_figure
 from grail.views.operators_view import OperatorsView, fetch_operators, format_quorum_status
 from grail.views.replicas import ReplicaState, list_zones
 from grail.views.roster_picture import NetworkGraph
@@ -32,7 +33,13 @@ async def render_operators_page(request: PageRequest) -> PageResponse:
     table = _render_operator_table(view, roster, has_buttons=has_buttons)
     overview = tag("div", zones, table, id="overview")
     sections = [
-        section("roster", _render_quorum(view), render_form_output(id=OUTPUT_ID), overview),
+        section(
+            "roster",
+            _render_figures(view),
+            _render_quorum(view),
+            render_form_output(id=OUTPUT_ID),
+            overview,
+        ),
         render_request_log(request),
     ]
     if roster is not None:
@@ -42,6 +49,15 @@ async def render_operators_page(request: PageRequest) -> PageResponse:
     return PageResponse(
         "Operators", sections, subtitle="Who can sign, and what they were asked to sign."
     )
+
+
+def _render_figures(view: OperatorsView) -> Html:
+    figures = (
+        render_figure("Can sign", str(view.available), f"of {len(view.clusters)}"),
+        render_figure("Quorum", str(view.quorum)),
+        render_figure("May still fail", str(max(0, view.margin))),
+    )
+    return tag("dl", *figures, class_="figures")
 
 
 def _render_quorum(view: OperatorsView) -> Html:

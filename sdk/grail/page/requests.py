@@ -37,9 +37,8 @@ def render_request_log(request: PageRequest) -> Html:
             tag("p", "None yet. A payment between wallets needs no operator."),
             title="Requests",
         )
-    return section(
-        "requests", html_table(("time", "request", "outcome"), rows), pages, title="Requests"
-    )
+    caption = tag("div", tag("h2", "Requests"), pages, class_="split caption")
+    return section("requests", caption, html_table(("time", "request", "outcome"), rows))
 
 
 def _render_outcome(entry: LoggedRequest) -> str:
@@ -120,8 +119,7 @@ def _render_operator_answers(session: Session, entry: LoggedRequest) -> Html:
         entry.signatures
     ) < len(names)
     return Html(
-        html_table(("", "operators", ""), rows)
-        + (legend if has_nonsigners and entry.signatures else "")
+        html_table(("", "", ""), rows) + (legend if has_nonsigners and entry.signatures else "")
     )
 
 

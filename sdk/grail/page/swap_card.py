@@ -16,9 +16,16 @@ LAST_SWAP = tag("div", id="last-swap", role="status", data_own="")
 
 
 def render_swap_form(
-    names: Sequence[str], view_units: ViewUnits, pool: str = "", last_fee: int | None = None
+    names: Sequence[str],
+    direction: tuple[str, str],
+    view_units: ViewUnits,
+    pool: str = "",
+    last_fee: int | None = None,
 ) -> Html:
-    """Render a form that swaps these tokens in `pool`, or else on the best route."""
+    """Render a form that swaps these tokens in `pool`, or else on the best route.
+
+    `direction` has the tokens to pay and to receive at first.
+    """
     units = [*map(view_units.of, names)]
 
     def render_picker(name: str, label: str, selected: str) -> Html:
@@ -31,8 +38,8 @@ def render_swap_form(
     def render_quote_row(label: str, name: str) -> Html:
         return Html(tag("dt", label) + tag("dd", id=f"quote-{name}", data_own=""))
 
-    give = render_picker("give", "Token to pay", names[1])
-    get = render_picker("get", "Token to receive", names[0])
+    give = render_picker("give", "Token to pay", direction[0])
+    get = render_picker("get", "Token to receive", direction[1])
     output = tag("output", id="quote-gets", aria_label="You receive")
     icon = render_icon(FLIP_ICON)
     pair = tag(

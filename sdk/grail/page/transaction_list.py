@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 
 from grail.bitcoin.tx import Tx
@@ -25,7 +26,7 @@ ROWS_PER_PAGE = 12
 COLUMNS = (
     TxColumn("Action"),
     TxColumn("What happened"),
-    TxColumn("Signed by", "optional"),
+    TxColumn("Signed by", "optional signed-by"),
     TxColumn("Fee", "number optional"),
 )
 
@@ -45,16 +46,22 @@ def _render_row(session: Session, tx: Tx) -> Html:
     doubt = ""
     if flow and flow.doubt:
         doubt = tag("div", f"tokens not shown: {flow.doubt}", class_="bad")
+    signers = flow.signed if flow else ""
     fee = compute_fee(flow)
     fee_parts = [f"{fee:,} ", tag("span", "sats", class_="soft")] if fee else []
     return render_tx_row(
         tx.txid,
         session.ledger.confirmed_at(tx.txid),
         tag("td", render_mark(session, tx.txid), action_link, class_="action"),
-        tag("td", summary, doubt, class_="detail"),
-        tag("td", flow.signed if flow else "", class_="optional soft signed-by"),
+        tag("td", *_emphasize_amounts(summary), doubt, class_="detail"),
+        tag("td", tag("div", signers, title=signers), class_="optional soft signed-by"),
         tag("td", *fee_parts, class_="number optional"),
     )
+
+
+def _emphasize_amounts(text: str) -> list[str]:
+    parts = re.split(r"(?<!\S)(\d[\d,.]* [\w.@-]+)", text)
+    return [tag("b", part) if index % 2 else part for index, part in enumerate(parts)]
 
 
 def compute_fee(flow: Flow | None) -> int:

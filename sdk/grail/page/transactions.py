@@ -113,9 +113,9 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
     has_trace = bool(list_actions_in_tx(session, tx))
     summary = facts(
         ("txid", whole(txid)),
-        ("what", ", ".join(_format_app_actions(session, tx, flow))),
+        ("calls", ", ".join(_format_app_actions(session, tx, flow))),
         ("trace", link("trace of each app", "traces", str(txid)) if has_trace else ""),
-        ("in", location),
+        ("status", location),
         ("fee", rate),
         ("size", f"{tx.vsize:,} virtual bytes"),
         ("rules", format_verdict(ledger.verdict(txid))),

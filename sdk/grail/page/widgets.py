@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -19,11 +19,15 @@ class Tab(NamedTuple):
     panel: str
 
 
-def render_tabs(name: str, label: str, tabs: Iterable[Tab], aside: str = "") -> Html:
+def render_tabs(
+    name: str, label: str, tabs: Sequence[Tab], aside: str = "", selected: str = ""
+) -> Html:
     """Render a card with tabs. They are radio buttons, so they need no script."""
+    if tabs and all(tab.key != selected for tab in tabs):
+        selected = tabs[0].key
     parts = list[Html]()
     for tab in tabs:
-        checked = {} if parts else {"checked": ""}
+        checked = {"checked": ""} if tab.key == selected else {}
         button = tag("input", type="radio", name=name, **checked)
         parts.append(tag("label", button, tab.label, class_="tab", id=f"tab-{tab.key}"))
         parts.append(tag("div", tab.panel, class_="panel", id=f"panel-{tab.key}"))

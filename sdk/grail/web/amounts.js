@@ -26,7 +26,7 @@ function formatAmount(units, unit) {
 function unitOf(inner) {
   const box = inner.closest(".amount");
   const units = JSON.parse(box.dataset.units);
-  if (!box.dataset.unitFrom) return units[0];
+  if (!box.dataset.unitFrom) return units[box.querySelector("select")?.selectedIndex ?? 0];
   const control = box.closest("form").elements[box.dataset.unitFrom];
   const choice = control.value.trim() || ("optional" in control.dataset && "sats");
   return units.find((unit) => unit.name === choice || unit.id === choice);
@@ -37,26 +37,28 @@ function readAmount(field) {
   const unit = unitOf(field);
   // With decimals, 1,500 is ambiguous. The server rejects it, and offers both readings.
   const text = unit?.decimals ? field.value.trim() : digits(field.value);
+  if (unit?.suffix === "sats of zkBTC" && text.includes(".")) return text; // the error then suggests BTC
   return unit?.suffix && !/[a-z]/i.test(text) ? `${text} ${unit.suffix}` : text;
 }
 
-// Long numbers get a smaller font, so that all digits stay visible.
+// Long numbers get a line of their own, and a smaller font, so that all digits stay visible.
 function fitDigits(field) {
   field.style.setProperty("--length", field.value.length || 1);
+  field.parentElement.classList.toggle("stacked", field.value.length > 14);
 }
 
 function showUnits() {
   for (const box of document.querySelectorAll(".amount")) {
     const unit = unitOf(box);
-    const balance = unit ? balanceOf(unit.name) : null;
+    const balance = unit?.name ? balanceOf(unit.name) : null;
     const isBitcoin = ["zkBTC", "sats"].includes(unit?.name);
     const avatar = box.querySelector(".unit > span");
-    avatar.className = unit ? `avatar ${isBitcoin ? "btc" : "token"}` : "";
-    avatar.textContent = isBitcoin ? "B" : unit?.label[0].toUpperCase();
+    avatar.className = unit?.name ? `avatar ${isBitcoin ? "btc" : "token"}` : "";
+    avatar.textContent = isBitcoin ? "B" : unit?.name && unit.label[0].toUpperCase();
     box.querySelector(".symbol")?.replaceChildren(unit?.label ?? "");
     const label = unit?.name === "zkBTC" ? "zkBTC balance" : "Balance";
     box.querySelector(".balance").textContent = balance === null ? "" : `${label} ${formatUnits(balance, unit.decimals)}`;
-    box.querySelector(".max").disabled = !balance || unit.name === "sats"; // the fee needs some
+    box.querySelector(".max")?.toggleAttribute("disabled", !balance || unit.name === "sats"); // the fee needs some
     const field = box.querySelector("input, output");
     field.ariaDescription = unit?.label ?? null;
     box.classList.toggle("typed-unit", /[a-z]/i.test(field.value));
@@ -64,7 +66,13 @@ function showUnits() {
   }
 }
 
-document.addEventListener("input", showUnits);
+document.addEventListener("input", ({ target }) => {
+  // Without a preview, a number that was typed for one token must not be sent in another.
+  for (const box of target.form?.querySelectorAll("[data-post]:not([data-preview], [data-answer=answer]) .amount") ?? []) {
+    if (box.dataset.unitFrom === target.name) box.querySelector("input").value = "";
+  }
+  showUnits();
+});
 document.addEventListener("click", (event) => {
   if (!event.target.matches(".max")) return;
   const field = event.target.closest(".amount").querySelector("input");

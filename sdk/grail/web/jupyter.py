@@ -22,7 +22,7 @@ SOCKET_FOLDER_ENV = "GRAIL_JUPYTER_SOCKETS"
 URL_PREFIX_ENV = "GRAIL_JUPYTER_PATH"
 """The variable with the path below which Jupyter serves pages, such as `/user/ann/grail/`."""
 
-HEIGHT = 800
+HEIGHT = 900
 
 UNREACHABLE = (
     "If the frame is empty, your browser cannot reach the machine that runs this notebook. Install "

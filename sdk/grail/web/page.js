@@ -7,7 +7,7 @@ let stream = null;
 const LOST = "The server does not respond. If it has stopped, open the page again: grail page in a shell, or net.page() in Python.";
 
 // Attributes that the user or a form's script sets. An update leaves them alone.
-const OWN = new Set(["open", "aria-busy", "tabindex"]);
+const OWN = new Set(["open", "checked", "aria-busy", "tabindex"]);
 
 function identity(node) {
   return `${node.nodeName} ${node.getAttribute?.(node.nodeName === "OPTION" ? "value" : "id") ?? ""}`;

@@ -61,7 +61,7 @@ function preview(said) {
 
 function theft(said) {
   const gates = said.checks.map((each) =>
-    element("li", { class: each.passed ? "passed" : "refused", title: each.asks }, each.passed ? `✓ ${each.name}` : `✗ ${each.name}? No.`));
+    element("li", { class: each.passed ? "passed" : "refused", title: each.asks }, each.passed ? `✓ ${each.name}` : `✗ ${each.name}`));
   const stopped = said.checks.find((each) => !each.passed);
   return [
     headline(said.summary),
@@ -71,8 +71,8 @@ function theft(said) {
 }
 
 const REFUSALS = {
-  Unsatisfied: "Refused by a rule of the app",
-  Refused: "Refused",
+  Unsatisfied: "Rejected by a rule of the app",
+  Refused: "Rejected",
   LimitMissed: "Not done: the result is now worse than the one you saw",
   QuorumNotReached: "Not signed by enough operators",
   AlreadyPaid: "Too late to cancel",

@@ -235,4 +235,5 @@ def framed(
 def _mark_current_menu_entry(view_path: str, path: str) -> dict[str, str]:
     """The attributes that mark the menu entry of the current view."""
     is_current = path == view_path or (view_path != "/" and path.startswith(f"{view_path}/"))
+    is_current |= view_path == "/" and path.startswith(("/blocks/", "/transactions/", "/traces/"))
     return {"aria_current": "page" if path == view_path else "true"} if is_current else {}

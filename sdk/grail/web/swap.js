@@ -10,6 +10,8 @@ const STEPS = ["prove", "sign", "publish"];
 const card = {
   offer: null, // the quote on display, with the attempt that it belongs to
   requests: 0, // only the answer to the newest request for a quote is shown
+  unanswered: new Map(), // the attempts that may have paid, by the text of their fields
+  accepted: null, // the newest quote for this input that needs no further consent
   timer: null,
   lastTxid: null,
 };
@@ -60,7 +62,7 @@ function describeSwapButton(form) {
   if (!attempt.wasSent && balance !== null && balance < BigInt(quote.amount)) {
     return [`${wallet} has only ${formatAmount(balance, give)}`, false];
   }
-  if (hasPriceMoved(card.offer)) return ["The price moved. Accept the new quote", true];
+  if (hasPriceMoved(quote)) return ["The price moved. Accept the new quote", true];
   return [`Swap ${formatAmount(quote.amount, give)} as ${wallet}`, true];
 }
 
@@ -73,7 +75,8 @@ function showSwapButton() {
 }
 
 // A live update may arrive just before a click. It must not worsen the swap unnoticed.
-function hasPriceMoved({ quote, accepted }) {
+function hasPriceMoved(quote) {
+  const accepted = card.accepted ?? quote;
   return BigInt(quote.gets) < BigInt(accepted.min_out) || quote.amount !== accepted.amount;
 }
 
@@ -84,7 +87,8 @@ async function fetchQuote() {
   if (!form.elements.amount.value.trim()) return showOffer(form, null);
   try {
     const fields = fieldsOf(form);
-    const attempt = attemptOf(form, fields);
+    const attempt = card.unanswered.get(JSON.stringify(fields)) ?? attemptOf(form, fields);
+    attempts.set(form, attempt);
     if (attempt.unanswered) return showOffer(form, attempt.offer); // it is repeated unchanged
     const { wallet, ...wish } = fields;
     const give = unitOf(form.elements.give);
@@ -92,9 +96,19 @@ async function fetchQuote() {
     wish.in_btc = [give, get].some((unit) => unit.name === "zkBTC" && unit.decimals);
     const [quote, notices] = await Promise.all([call(`quote?${new URLSearchParams(wish)}`), pendingNotices(wallet, attempt, "button")]);
     if (request !== card.requests) return;
-    const accepted = card.offer?.attempt === attempt ? card.offer.accepted : quote;
     const warning = quote.warning && element("p", { class: "bad" }, quote.warning);
-    showOffer(form, { quote, accepted, attempt, wallet, give, get }, [warning, ...notices]);
+    const partial = quote.amount !== quote.offered && element("p", { class: "bad" }, `The exchange takes only ${formatAmount(quote.amount, give)}. You keep the rest.`);
+    for (const { offer } of card.unanswered.values()) {
+      const earlier = `${offer.wallet}'s swap of ${formatAmount(offer.quote.amount, offer.give)}`;
+      notices.push(element("p", { class: "bad" }, `This is a new swap, in addition to ${earlier}, which may have paid.`));
+    }
+    card.accepted ??= quote;
+    if (!hasPriceMoved(quote)) {
+      // While the minimum that the user has read can be met, it does not sink with the price.
+      if (BigInt(quote.min_out) < BigInt(card.accepted.min_out)) quote.min_out = card.accepted.min_out;
+      card.accepted = quote;
+    }
+    showOffer(form, { quote, attempt, wallet, give, get }, [warning, partial, ...notices]);
   } catch (error) {
     if (request !== card.requests) return;
     const source = error.source && element("p", {}, element("code", {}, error.source));
@@ -107,6 +121,7 @@ function discardQuote() {
   const form = swapForm();
   if (!form) return;
   card.requests++;
+  card.accepted = null;
   showOffer(form, null);
   clearTimeout(card.timer);
   card.timer = setTimeout(fetchQuote, TYPING_PAUSE_MS);
@@ -144,7 +159,7 @@ function showSwapReceipt({ give, get }, receipt) {
   const paid = receipt.gets[give.name];
   const received = receipt.gets[get.name];
   const summary = paid && received ? `${formatAmount(-BigInt(paid), give)} → ${formatAmount(received, get)}` : receipt.summary;
-  const repeat = receipt.earlier && headline("Done before, and not paid again");
+  const repeat = receipt.earlier && headline("The earlier swap is done, and was not paid again");
   const status = element("div", { class: "split", id: "swap-status" });
   showLastSwap(summary, [repeat, renderSteps(STEPS.length, { receipt }), ...warnings(receipt), status], receipt.txid);
 }
@@ -183,7 +198,9 @@ async function sendSwap(form, offer) {
   const body = { wallet, give: give.id, amount: quote.amount, pools: quote.pools, tokens: quote.tokens, min_out: quote.min_out };
   const summary = `${formatAmount(quote.amount, give)} → at least ${formatAmount(quote.min_out, get)}`;
   const typed = form.elements.amount.value;
+  const isRepeat = attempt.wasSent;
   Object.assign(attempt, { wasSent: true, offer });
+  card.unanswered.delete(attempt.text);
   document.getElementById("pending-result")?.replaceChildren();
   const response = call("swap", body, attempt.key);
   await followSteps(offer, response, (step) => showLastSwap(summary, [renderSteps(step)]));
@@ -196,11 +213,14 @@ async function sendSwap(form, offer) {
     async (error) => {
       attempt.unanswered = error === NO_ANSWER;
       if (attempt.unanswered) {
-        const advice = `${error.message} Send it again to find out: it pays only once.`;
+        card.unanswered.set(attempt.text, attempt);
+        const advice = `${error.message} To find out, keep this page and its fields, and press “Send again”. That button pays only once.`;
         return showLastSwap(summary, [headline("This may have been done"), element("p", {}, advice)]);
       }
       const step = await fetchStep(offer);
-      const hint = error.error === "LimitMissed" ? "check the new quote, or allow more slippage" : error.hint;
+      let hint = error.hint;
+      if (error.error === "LimitMissed") hint = "check the new quote, or allow more slippage";
+      else if (isRepeat && error.error === "InvalidInput") hint = "if the earlier swap is under Pending calls, retry or cancel it there";
       showLastSwap(summary, [step >= 0 && renderSteps(step, { hasFailed: true }), ...problem(error, hint)]);
     },
   );
@@ -214,8 +234,8 @@ document.addEventListener("submit", async (event) => {
   if (!describeSwapButton(form)[1]) return;
   // Scripts and the Back button change fields without an input event.
   if (attemptOf(form, fieldsOf(form)) !== offer.attempt) return discardQuote();
-  if (hasPriceMoved(offer)) {
-    offer.accepted = offer.quote;
+  if (hasPriceMoved(offer.quote)) {
+    card.accepted = offer.quote;
     return showSwapButton();
   }
   card.requests++;

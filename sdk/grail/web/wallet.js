@@ -30,13 +30,14 @@ function renderHoldings({ tokens, sats }) {
   const view = document.querySelector("[data-tokens]")?.dataset;
   const names = view ? JSON.parse(view.tokens) : [document.getElementById("title").textContent, "zkBTC"];
   const relevant = names.flatMap((name) => tokens.filter((each) => each.name === name));
-  const listed = view ? relevant : [...new Set([...relevant, ...tokens])].slice(0, 3);
+  const ranked = [...new Set([...relevant, ...tokens.filter((each) => each.decimals), ...tokens])];
+  const listed = view ? relevant : ranked.slice(0, tokens.length > 4 ? 3 : 4);
   const inBtc = view ? JSON.parse(view.inBtc) : tokens.some((each) => each.decimals);
   const rows = listed.map(({ name, amount, decimals }) => {
     if (name !== "zkBTC") return [name, formatUnits(amount, decimals)];
     return [name, inBtc ? `${formatUnits(amount, 8)} BTC` : `${formatUnits(amount, 0)} sats`];
   });
-  if (!view && tokens.length > listed.length) rows.push(["Others", `${tokens.length - listed.length}`]);
+  if (!view && tokens.length > listed.length) rows.push(["Other tokens", `${tokens.length - listed.length} more`]);
   rows.push(["Bitcoin, for fees", `${formatUnits(sats, 0)} sats`]);
   return rows.map(([name, text]) => element("div", {}, element("dt", { title: name }, name), element("dd", {}, text)));
 }

@@ -218,7 +218,7 @@ def test_a_lost_answer_and_a_second_click_pay_once(served, tab):
 def test_a_double_click_acts_once_however_fast_the_first_call_is(served, tab):
     tab.goto(served.url + "wallets/bob")
     before, height = served.get("wallets/bob")["sats"], served.net.height
-    faucet = tab.locator("form#faucet")
+    faucet = open_form(tab, "faucet")
     faucet.get_by_label("Amount").fill("5000")
     faucet.get_by_role("button").dblclick()
     expect(faucet).to_contain_text("Done")

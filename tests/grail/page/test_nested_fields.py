@@ -117,7 +117,7 @@ def test_a_list_keeps_its_rows_through_an_update_and_within_its_lengths(served, 
         form.locator("[name$='.to']").nth(index).fill("alice")
         form.get_by_label("points").nth(index).fill(points)
     served.net.wallet("alice").use(served.net.app("BOARD", Board).rate(1, 4))
-    expect(tab.locator("#events")).to_contain_text("Rated")
+    expect(tab.locator("#panel-activity")).to_contain_text("Rated")
 
     form.get_by_role("button", name="Preview").click()
     expect(form.locator("output")).to_contain_text("1,023")

@@ -105,7 +105,7 @@ def test_a_form_without_a_preview_asks_before_a_second_payment(served, tab, monk
         patch.setattr(served.net.session, "publish", lose_answer)
         served.post("deposit", 503, "before a reload", wallet="alice", sats="100000")
     tab.goto(served.url + "wallets/alice")
-    tab.locator("form#deposit [name=sats]").fill("100000")
+    tabs.open_form(tab, "deposit").get_by_label("Amount").fill("100000")
     tab.locator("form#deposit > button").click()
     result = tab.locator("#pegged")
     expect(result).to_contain_text("100,000 sats")

@@ -83,7 +83,7 @@ def test_it_has_a_price_a_fee_a_chart_a_curve_and_a_swap_form(served):
         assert text in html
     assert "now 1,603,207 and 2,500,000" in view(served, "apps/AMM?chart=the curve")
     assert offered(html, "swap") == ["TOK", "GOLD"]
-    assert 'id="use-sell"' not in html
+    assert 'id="use-sell"' in html.partition('id="panel-more"')[2]
 
 
 def test_it_is_listed_quoted_and_routed_as_a_pool(served):
@@ -256,9 +256,9 @@ def test_L12_the_swap_box_offers_no_more_than_its_quote_showed(served, new_tab):
 
 
 @pytest.mark.nightly
-def test_on_a_phone_the_first_form_is_open_and_on_the_first_screen(served, new_tab):
+def test_on_a_phone_the_swaps_amounts_are_on_the_first_screen(served, new_tab):
     served.net.wallet("alice").use(served.net.app("AMM").sell("TOK", 1_000))
     tab = new_tab(width=360)
     tab.goto(served.url + "apps/AMM")
-    box = tab.locator("#actions form").first.bounding_box()
+    box = tab.locator("#quote-gets").bounding_box()
     assert box["y"] + box["height"] < 800

@@ -11,6 +11,7 @@ from tabs import expect, open_form, quote_swap
 
 import grail
 from grail import SATS, U64, AmountOf, PooledApp, Token, action
+from grail.client.app_coins import Positions
 
 
 class Locker(PooledApp):
@@ -18,12 +19,21 @@ class Locker(PooledApp):
     btc: Token
     cap: Annotated[U64, AmountOf("usd")]
     delay: U64 = 144
+    rate: U64 = 1
 
     @action
     def lock(self, tx, amount: U64, blocks: U64, sats: Annotated[U64, AmountOf("sats")]):
         tx.pay_in(self.usd, amount)
         tx.pay_in(SATS, sats)
         self.delay = blocks
+
+    @action
+    def rent(self, tx, blocks: U64):
+        tx.pay_in(self.usd, blocks * self.rate)
+
+    @action
+    def extend(self, tx, blocks: U64):
+        tx.pay_in(self.usd, blocks * 5)
 
     @action
     def give(self, tx, token: Token, amount: Annotated[U64, AmountOf("token")]):
@@ -58,9 +68,31 @@ def test_only_declared_and_certain_units_are_shown(served):
     form = re.search(r'<form id="use-lock".*?</form>', page)[0]
     boxes = re.findall(r'data-units="(.*?)".*?name="arguments\.(\w+)"', form)
     labels = {name: [u["label"] for u in json.loads(html.unescape(units))] for units, name in boxes}
-    assert labels == {"amount": ["USD"], "sats": ["sats"]}
+    assert labels == {
+        "amount": ["USD"],
+        "blocks": ["number", "USD", "BTC", "LOCKER"],
+        "sats": ["sats"],
+    }
     figures = re.findall(r"<dt>(\w+)</dt><dd title[^>]*>(\S+) <small>(\w*)<", page)
-    assert figures == [("Cap", "2.5", "USD"), ("Delay", "144", "")]
+    assert figures == [("Cap", "2.5", "USD"), ("Delay", "144", ""), ("Rate", "1", "")]
+
+
+def test_blocks_that_cost_a_token_do_not_count_that_token(served):
+    served.net.wallet("alice").use(served.net.app("LOCKER").give("USD", "50 USD"))
+    forms = re.findall(r'<form id="use-(\w+)"(.*?)</form>', served.http.get("../apps/LOCKER").text)
+    assert [name for name, fields in forms if 'class="symbol"' not in fields] == ["rent", "extend"]
+
+
+def test_positions_show_btc_beside_decimals_and_their_frame_keeps_sats(served):
+    positions = Positions([served.net.app("POOL").state])
+    assert "2.00 BTC of zkBTC" in positions._repr_html_()
+    assert "200,000,000 sats of zkBTC" in positions.to_frame()["holds"][0]
+
+
+def test_max_is_offered_only_for_what_the_wallet_pays(served):
+    pages = "".join(served.http.get(f"../apps/{name}").text for name in ("POOL", "LOCKER"))
+    forms = dict(re.findall(r'<form id="use-(\w+)"(.*?)</form>', pages))
+    assert [">Max<" in forms[name] for name in ("add", "remove", "lock")] == [False, True, True]
 
 
 def test_the_api_counts_btc_in_its_texts_only_on_request(served):
@@ -114,6 +146,11 @@ def test_a_late_quote_is_dropped_and_a_worse_price_needs_consent(served, tab, ca
     tab.evaluate("fetch('api/network').then((response) => response.text())")
     assert card.locator(".main").inner_text() == "Swap 200.00 USD as alice"
 
+    gets, minimum = tab.inner_text("#quote-gets"), tab.inner_text("#quote-minimum")
+    served.net.wallet("alice").swap("POOL", "USD", "100 USD")
+    expect(tab.locator("#quote-gets")).not_to_have_text(gets)
+    assert tab.inner_text("#quote-minimum") == minimum
+
     served.net.wallet("alice").swap("POOL", "USD", "2000 USD")
     before = served.units("alice", "USD")
     card.get_by_role("button", name="Accept the new quote").dblclick()
@@ -142,6 +179,16 @@ def test_max_is_exact_a_comma_is_ambiguous_and_a_typed_unit_wins(served, tab, ca
     form.get_by_label("amount").fill("0.25")
     form.get_by_role("button", name="Preview").click()
     expect(form).to_contain_text("alice pays0.25 BTC of zkBTC")
+    form = open_form(tab, "use-rent")
+    form.get_by_label("blocks").fill("144")
+    form.get_by_role("button", name="Preview").click()
+    expect(form).to_contain_text("alice pays0.000144 USD")
+
+    tab.goto(served.url + "wallets/alice")
+    form = open_form(tab, "pay")
+    form.get_by_label("Amount").fill("50000")
+    form.get_by_label("Token").select_option(label="USD")
+    expect(form.get_by_label("Amount")).to_have_value("")
 
 
 @pytest.mark.nightly
@@ -152,6 +199,8 @@ def test_a_swap_whose_answer_is_lost_is_repeated_and_pays_once(served, tab, card
 
     tab.route("**/api/swap", lose_answer, times=1)
     quote_swap(tab, "0.6", "zkBTC").locator(".main").click()
-    card.get_by_role("button", name="Send again").click()
+    expect(card.locator(".main")).to_have_text("Send again")
+    expect(quote_swap(tab, "0.1", "zkBTC")).to_contain_text("This is a new swap")
+    quote_swap(tab, "0.6", "zkBTC").get_by_role("button", name="Send again").click()
     expect(tab.locator("#last-swap")).to_contain_text("not paid again")
     assert served.units("alice", "zkBTC") == 40_000_000
