@@ -34,6 +34,7 @@ PYTHON = re.compile(r"```python\n(.*?)```", re.DOTALL)
 
 ELSEWHERE = {
     "README.md": "test_readme.py",
+    "docs/index.md": "test_readme.py",
     "docs/reference/json-api.md": "grail/page/test_api.py",
     "docs/how-to/write-an-app.md": "test_readme.py",
     "docs/explanation/attestation.md": "e2e/processes/test_measured.py",

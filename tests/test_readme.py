@@ -39,6 +39,10 @@ def test_python_of_the_readme_runs(capsys: pytest.CaptureFixture[str]) -> None:
     assert drawn in readme_picture.PICTURE.read_bytes(), "run tests/support/readme_picture.py"
 
 
+def test_the_first_page_of_the_site_has_the_example_of_the_readme():
+    assert PYTHON.findall((ROOT / "docs/index.md").read_text()) == PYTHON.findall(README)[:1]
+
+
 @pytest.mark.docs
 def test_python_of_the_quickstart_runs(capsys: pytest.CaptureFixture[str]) -> None:
     run("docs/tutorials/quickstart.md")["net"].close()
