@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from fractions import Fraction
 
 from grail.display import Html, amount, tag
@@ -99,8 +99,13 @@ def render_unit_field(
 
 
 def render_number_field(name: str, label: str, units: Sequence[Unit], value: str) -> Html:
-    """Render a field for a number of unknown meaning. It is plain until the user picks a unit."""
-    choices = [Unit("", 0, "number", "units", ""), *units]
+    """Render a field for a number of unknown meaning. The user must pick or type its unit.
+
+    No choice is a safe default: 144 may count blocks, and 100 may be a price in whole tokens.
+    """
+    choices = [Unit("", 0, "Choose a unit", "", ""), Unit("", 0, "plain number", "units", "")]
+    choices += [replace(unit, suffix=unit.suffix or unit.name) for unit in units]
+    value = value and f"{value} units"  # so that no choice scales a default
     picker = tag("select", *(tag("option", unit.label) for unit in choices), aria_label="Unit")
     return render_unit_field(name, label, choices, picker=picker, value=value, has_max=False)
 

@@ -37,6 +37,10 @@ function readAmount(field) {
   const unit = unitOf(field);
   // With decimals, 1,500 is ambiguous. The server rejects it, and offers both readings.
   const text = unit?.decimals ? field.value.trim() : digits(field.value);
+  if (unit && !unit.name && !unit.suffix && !/[a-z]|^0$/i.test(text)) {
+    const hint = "beside the field, choose a token, or “plain number” for a count, a height or smallest units";
+    throw { message: `${field.ariaLabel}: the app does not say what ${text} counts.`, hint };
+  }
   if (unit?.suffix === "sats of zkBTC" && text.includes(".")) return text; // the error then suggests BTC
   return unit?.suffix && !/[a-z]/i.test(text) ? `${text} ${unit.suffix}` : text;
 }

@@ -24,6 +24,9 @@ URL_PREFIX_ENV = "GRAIL_JUPYTER_PATH"
 
 HEIGHT = 900
 
+FULL_WIDTH = tag("style", ".grail:has(iframe){max-width:none}")
+"""Other results are at most 800 pixels wide, which is too narrow for an app's two columns."""
+
 UNREACHABLE = (
     "If the frame is empty, your browser cannot reach the machine that runs this notebook. Install "
     "grail-pro where Jupyter's server runs, and restart the server: it then shows the web UI on "
@@ -72,4 +75,4 @@ class JupyterSocket:
             advice = ""
         frame = tag("iframe", src=url, width="100%", height=HEIGHT, title="the network")
         link = tag("a", "in a new tab", href=url, target="_blank")
-        return page(frame, tag("div", "Open it ", link, ". ", advice))
+        return page(FULL_WIDTH, frame, tag("div", "Open it ", link, ". ", advice))

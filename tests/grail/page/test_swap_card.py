@@ -32,7 +32,7 @@ class Locker(PooledApp):
         tx.pay_in(self.usd, blocks * self.rate)
 
     @action
-    def extend(self, tx, blocks: U64):
+    def extend(self, tx, blocks: U64 = 6):
         tx.pay_in(self.usd, blocks * 5)
 
     @action
@@ -70,7 +70,7 @@ def test_only_declared_and_certain_units_are_shown(served):
     labels = {name: [u["label"] for u in json.loads(html.unescape(units))] for units, name in boxes}
     assert labels == {
         "amount": ["USD"],
-        "blocks": ["number", "USD", "BTC", "LOCKER"],
+        "blocks": ["Choose a unit", "plain number", "USD", "BTC", "LOCKER"],
         "sats": ["sats"],
     }
     figures = re.findall(r"<dt>(\w+)</dt><dd title[^>]*>(\S+) <small>(\w*)<", page)
@@ -81,6 +81,7 @@ def test_blocks_that_cost_a_token_do_not_count_that_token(served):
     served.net.wallet("alice").use(served.net.app("LOCKER").give("USD", "50 USD"))
     forms = re.findall(r'<form id="use-(\w+)"(.*?)</form>', served.http.get("../apps/LOCKER").text)
     assert [name for name, fields in forms if 'class="symbol"' not in fields] == ["rent", "extend"]
+    assert 'value="6 units"' in dict(forms)["extend"]
 
 
 def test_positions_show_btc_beside_decimals_and_their_frame_keeps_sats(served):
@@ -181,6 +182,9 @@ def test_max_is_exact_a_comma_is_ambiguous_and_a_typed_unit_wins(served, tab, ca
     expect(form).to_contain_text("alice pays0.25 BTC of zkBTC")
     form = open_form(tab, "use-rent")
     form.get_by_label("blocks").fill("144")
+    form.get_by_role("button", name="Preview").click()
+    expect(form.locator("output.failed")).to_be_visible()
+    form.get_by_label("Unit").select_option("plain number")
     form.get_by_role("button", name="Preview").click()
     expect(form).to_contain_text("alice pays0.000144 USD")
 
