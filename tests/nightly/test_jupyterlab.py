@@ -98,7 +98,7 @@ def test_the_page_works_in_a_cell_with_only_jupyters_port(lab, new_tab):
     expect(page.locator("h1")).to_contain_text("alice")
     page.locator("form#pay").get_by_label("Amount").fill("7,000")
     page.locator("form#pay [name=to]").fill("bob")
-    page.locator("form#pay").get_by_role("button").dblclick()
+    page.locator("form#pay").get_by_role("button", name="Pay").dblclick()
     page.locator("form#pay").get_by_role("link", name="See the transaction").click()
     expect(page.locator("#main")).to_contain_text("7,000 sats")
     page.get_by_label("Acting as").select_option("bob")

@@ -7,6 +7,7 @@ from datetime import datetime
 
 from grail.display import Cell, Html, html_table, markup, tag
 from grail.errors import InvalidInput
+from grail.page.app_state import render_responsive_table
 from grail.page.forms import render_docstring
 from grail.page.names import find_view_path
 from grail.payments.session import Session
@@ -122,4 +123,4 @@ def _render_students_table(session: Session, students: list[Student]) -> Html:
         for student in students
     ]
     head = ("student", "joined", "solved", "blocks mined", "wallets, tokens and apps")
-    return html_table(head, rows) if rows else tag("p", "Nobody yet.")
+    return render_responsive_table(head, rows) if rows else tag("p", "Nobody yet.")

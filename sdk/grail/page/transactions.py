@@ -226,7 +226,8 @@ def render_coin_table(session: Session, coins: Sequence[Coin], title: str, empty
     ]
     if not rows:
         return section("coins", tag("p", empty_text, class_="soft"), title=title)
-    overflow_note = f"{len(coins) - MAX_COIN_ROWS:,} more" if len(coins) > MAX_COIN_ROWS else ""
+    omitted = len(coins) - len(rows)
+    overflow_note = tag("p", f"{omitted:,} more", class_="soft") if omitted else ""
     return section(
         "coins", html_table(("coin", "sats", "tokens"), rows), overflow_note, title=title
     )
