@@ -279,6 +279,15 @@ document.addEventListener("click", ({ target }) => {
   discardQuote();
 });
 
+// Retry has settled a swap whose answer was lost, so an equal swap is a new one.
+document.addEventListener("paid", ({ detail: key }) => {
+  for (const attempt of card.unanswered.values()) {
+    if (attempt.key !== key) continue;
+    card.unanswered.delete(attempt.text);
+    discardQuote();
+  }
+});
+
 document.addEventListener("balances", showSwapButton);
 document.addEventListener("updated", fetchQuote);
 document.addEventListener("updated", showConfirmation);

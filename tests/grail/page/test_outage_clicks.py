@@ -94,6 +94,25 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     assert served.units("alice", "TOK") == 7_000
 
 
+def test_after_a_retry_of_an_unanswered_swap_an_equal_swap_is_a_new_one(served, tab):
+    def lose_answer(route):
+        route.fetch()
+        route.abort()
+
+    for zone in ("zone-a", "zone-b"):
+        served.post(f"zones/{zone}/stop")
+    tab.goto(served.url + "apps/POOL")
+    tab.route("**/api/swap", lose_answer, times=1)
+    send_swap(tab, "may have been done")
+    served.post("zones/zone-a/start")
+    pending = tab.locator("#pending")
+    pending.get_by_role("button", name="Retry: alice's").click()
+    expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
+    expect(pending.locator("li")).to_have_count(0)
+    send_swap(tab, "3 of 4 signed")
+    assert served.units("alice", "TOK") == 8_000
+
+
 def test_a_form_without_a_preview_asks_before_a_second_payment(served, tab, monkeypatch):
     publish = served.net.session.publish
 
