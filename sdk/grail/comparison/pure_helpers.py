@@ -17,6 +17,7 @@ from grail.contract import source, values
 from grail.contract.plain.frozen import Code
 from grail.contract.plain.numbers import Signed, Unsigned
 from grail.contract.reflection.instructions import summarize_bytecode
+from grail.runtime.code_origin import SDK, find_origin
 
 MAX_RESULTS = 64
 
@@ -88,7 +89,7 @@ def _is_pure_helper(function: object, code: Code, visited: set[FunctionType]) ->
     for name, *attributes in {*summary.paths, *((name,) for name in summary.globals)}:
         is_global = name in summary.globals
         value = scope.get(name) if is_global else None
-        if isinstance(value, ModuleType) and value.__name__ == "grail":
+        if isinstance(value, ModuleType) and find_origin(value.__name__) in SDK:
             is_pure = all(_is_arithmetic(getattr(value, member, None)) for member in attributes)
         elif attributes:
             is_pure = False
