@@ -24,7 +24,7 @@ from types import (
 from typing import Any, NamedTuple
 
 from grail.contract import source
-from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.instructions import list_code_parts, summarize_bytecode
 from grail.contract.reflection.source_text import unwrap_code
 from grail.runtime.code_origin import LANGUAGE, SDK, Origin, find_module_origin
 
@@ -125,10 +125,7 @@ class _DependencyWalk:
         if isinstance(value, FunctionType):
             return self._describe_function(value)
         if isinstance(value, CodeType):
-            names = value.co_names, value.co_varnames, value.co_freevars
-            signature = value.co_argcount, value.co_kwonlyargcount, value.co_flags
-            tables = value.co_exceptiontable, value.co_linetable
-            return value.co_code, value.co_consts, names, signature, tables
+            return list_code_parts(value)
         if isinstance(value, type):
             return self._describe_class(value)
         if isinstance(value, BuiltinFunctionType):

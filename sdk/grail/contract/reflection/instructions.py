@@ -242,3 +242,11 @@ def can_return_value(code: CodeType) -> bool:
         if step.opname == "RETURN_VALUE" and (step.is_jump_target or not follows_none):
             return True
     return False
+
+
+def list_code_parts(code: CodeType) -> tuple[object, ...]:
+    """Return what decides the behavior and the relative lines of code, wherever it is defined."""
+    names = code.co_names, code.co_varnames, code.co_freevars
+    signature = code.co_argcount, code.co_kwonlyargcount, code.co_flags
+    tables = code.co_exceptiontable, code.co_linetable
+    return code.co_code, code.co_consts, names, signature, tables
