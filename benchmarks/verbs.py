@@ -11,8 +11,7 @@ from pathlib import Path
 
 # These packages come first: otherwise `tests/grail` would be imported as `grail`.
 sys.path[:0] = [
-    str(Path(__file__).resolve().parents[1] / folder)
-    for folder in ("sdk", "tests", "tests/support", "tests/campaigns")
+    str(Path(__file__).resolve().parents[1] / folder) for folder in ("sdk", "tests/scripts")
 ]
 
 from command_line import all_commands, help_of

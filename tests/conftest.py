@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 sys.modules.setdefault("rfc3987_syntax", None)
 
 # Machines that run tests are shared and slow at times: an example's duration proves nothing.
-# Where a failure is what is expected (tests/guards.py), nobody reads the smallest example of it.
+# Where a failure is what is expected (tests/scripts/guards.py), nobody reads the smallest example of it.
 PHASES = (Phase.explicit, Phase.generate) if os.environ.get("WITHOUT") else tuple(Phase)
 settings.register_profile(
     "grail",
@@ -84,7 +84,7 @@ def pytest_collection_finish() -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def _without_a_guard() -> Iterator[None]:
-    """tests/guards.py names one that is taken out for the whole run."""
+    """tests/scripts/guards.py names one that is taken out for the whole run."""
     guard = os.environ.get("WITHOUT")
     with without(guard) if guard else nullcontext(), pytest.MonkeyPatch.context() as patch:
         if guard:  # what was compiled with it would hide that it is gone

@@ -13,7 +13,7 @@ from grail.errors import Incorrect
 
 
 def run(*threats: str) -> None:
-    subprocess.run([sys.executable, TESTS / "guards.py", *threats], check=True)
+    subprocess.run([sys.executable, TESTS / "scripts/guards.py", *threats], check=True)
 
 
 def test_some_guards_are_missed() -> None:

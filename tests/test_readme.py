@@ -36,7 +36,7 @@ def test_python_of_the_readme_runs(capsys: pytest.CaptureFixture[str]) -> None:
     with names["net"]:
         drawn = readme_picture.description(names["receipt"])
     assert "signed by     alice and 12 of 16 operators" in capsys.readouterr().out
-    assert drawn in readme_picture.PICTURE.read_bytes(), "run tests/support/readme_picture.py"
+    assert drawn in readme_picture.PICTURE.read_bytes(), "run tests/scripts/readme_picture.py"
 
 
 def test_the_first_page_of_the_site_has_the_example_of_the_readme():

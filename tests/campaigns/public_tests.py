@@ -13,6 +13,7 @@ from functools import cache
 from hashlib import sha256
 from pathlib import Path
 
+HELPERS = ("tests", "tests/support", "tests/scripts", "tests/campaigns", "benchmarks")
 HARNESS = {"shell", "sample_size", "notebook_run", "notebook_pictures", "waiting"}
 
 INSIDE = {"session", "inner", "portal", "world"}
@@ -114,7 +115,7 @@ class Reader:
             if alias.name != "grail" and not any(each in self.offered for each in forms):
                 raise Private
         elif module not in HARNESS:
-            for folder in ("tests", "tests/support", "tests/campaigns", "benchmarks"):
+            for folder in HELPERS:
                 if (helper := self.root / folder / f"{module.replace('.', '/')}.py").exists():
                     for each in [name] if name else definitions(helper):
                         self._follow(helper, each, "", used)

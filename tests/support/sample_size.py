@@ -9,5 +9,5 @@ WHOLE = "ALL_EXAMPLES"
 
 
 def sample_size(whole: int) -> int:
-    """Return how many of `whole` inputs to try. A run without a guard (tests/guards.py) tries all."""
+    """Return how many of `whole` inputs to try. A run without a guard (tests/scripts/guards.py) tries all."""
     return whole if os.environ.get(WHOLE) or os.environ.get("WITHOUT") else whole // 3

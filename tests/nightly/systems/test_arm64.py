@@ -105,7 +105,10 @@ def test_arm64_computes_what_x86_64_does(tmp_path, vectors, capsys):
     install(cargo, site)
     python = from_conda_forge(f"python={PYTHON}", platform="linux-aarch64") / "bin/python"
     env = cargo | own_folders(tmp_path / "arm64")
-    env |= {"PYTHONPATH": f"{site}:tests:tests/support", "PYTHONDONTWRITEBYTECODE": ""}
+    env |= {
+        "PYTHONPATH": f"{site}:tests:tests/support:tests/scripts",
+        "PYTHONDONTWRITEBYTECODE": "",
+    }
 
     def emulated(what, *words):
         begun = time.monotonic()

@@ -283,7 +283,10 @@ def test_the_sdks_quick_tests_pass():
     run_and_show(
         *(PYTHON, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider"),
         *("-m", "not (slow or medium or nightly or containers)"),
-        *("-o", "pythonpath=tests tests/support tests/campaigns examples/apps"),  # not sdk/
+        *(
+            "-o",
+            "pythonpath=tests tests/support tests/scripts tests/campaigns examples/apps",
+        ),  # not sdk/
         *shlex.split(selection, comments=True),
         cwd=ROOT,
     )

@@ -9,12 +9,11 @@ import inspect
 import json
 import re
 import runpy
-import sys
 from collections import defaultdict
 from importlib import import_module
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 FILE = DOCS / "reference" / "names.txt"
 INTERNAL = {"ABI", "define_wire", "missing_operator", "record_definitions"}
@@ -123,5 +122,4 @@ def lines():
 
 
 if __name__ == "__main__":
-    del sys.path[0]  # beside a script in this folder, `tests/grail` would stand for `grail`
     FILE.write_text("\n".join([*lines(), ""]), encoding="utf-8")

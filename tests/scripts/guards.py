@@ -1,6 +1,6 @@
 """Takes guards out of the packages, one at a time, and sees a test of the threat fail.
 
-    python tests/guards.py [S24 ...]
+    python tests/scripts/guards.py [S24 ...]
 
 `guards.txt` has a line for each: a threat, a function, and what it refuses there, which is the rule's
 name, words of the error's text, or the function that is called to check. A threat's tests are those
@@ -23,7 +23,7 @@ from pathlib import Path
 from types import CodeType, FunctionType
 from typing import Any
 
-TESTS = Path(__file__).resolve().parent
+TESTS = Path(__file__).resolve().parents[1]
 
 
 class _Pass(ast.NodeTransformer):

@@ -1,7 +1,7 @@
 """Runs notebooks, each on a network of its own, and keeps in them what they show.
 
-python tests/notebook_run.py    every notebook; one is written only when it shows something new
-python tests/notebook_run.py 04    only those whose names begin so
+python tests/scripts/notebook_run.py    every notebook; one is written only when it shows something new
+python tests/scripts/notebook_run.py 04    only those whose names begin so
 
 Each run has other keys, txids and times. They are no news: a notebook is as it was when all else in
 its outputs is, so that its history has a change only where a reader sees one. The outputs of a
@@ -28,7 +28,7 @@ from notebook_pictures import (
 if TYPE_CHECKING:
     import nbformat
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "notebooks"
 
 NO_NEWS = re.compile(

@@ -1,6 +1,6 @@
 """Takes the screenshot of the web UI for the README and the manual, in a few minutes.
 
-    .ci/setup browser && .venv/bin/python tests/support/web_ui_picture.py
+    .ci/setup browser && .venv/bin/python tests/scripts/web_ui_picture.py
 
 The web UI uses the font Inter if it is installed (Debian: fonts-inter).
 """
@@ -9,7 +9,10 @@ from __future__ import annotations
 
 import random
 import shutil
+import sys
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 from tabs import FLAGS, PATIENCE, expect, quote_swap
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from guards import guards
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 NAME = re.compile(r"^ *(?:async )?def (test_((?:[A-Z]\d+_)+)\w+)", re.MULTILINE)
 PAGE = ROOT / "docs/reference/threats.md"
 ENTRY = re.compile(r"^\| ([A-Z]\d+) \| (.+?) \|[^|]*\|$", re.MULTILINE)

@@ -1,6 +1,6 @@
 """The page of the `grail` command, docs/reference/cli.md: what `--help` prints, verb by verb.
 
-`python tests/command_line.py` (`make cli-page`) writes it; a test compares it with
+`python tests/scripts/command_line.py` (`make cli-page`) writes it; a test compares it with
 what the command prints.
 """
 
@@ -18,7 +18,7 @@ from unittest.mock import patch
 
 import typer
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 # Beside a script in this folder, `tests/grail` would stand for `grail`: the package first.
 sys.path[:0] = [str(ROOT / folder) for folder in ("sdk", "enclave", "devnet")]
 

@@ -1,6 +1,6 @@
 """The figures of the main job, each computed by doing it: `make accept`, a few minutes.
 
-Prints `ok` or `FAIL` with the figures, and exits 1 where one failed. `python tests/accept.py NAME...`
+Prints `ok` or `FAIL` with the figures, and exits 1 where one failed. `python tests/scripts/accept.py NAME...`
 computes only the named ones.
 """
 
@@ -21,8 +21,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-# The packages first: beside a script in this folder, `tests/grail` would stand for `grail`.
-ROOT = Path(__file__).resolve().parents[1]
+# The packages first: else `tests/grail` would stand for `grail`.
+ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [
     str(ROOT / folder)
     for folder in (

@@ -57,7 +57,9 @@ def record(clone):
     offered = dict.fromkeys(list_reference_names(clone), "reference")
     offered |= dict.fromkeys(surface.imported(SimpleNamespace(glob=glob)), "imported")
     offered |= {f"grail:{name}": "exported" for name in surface.find("grail:__all__")}
-    promises = runpy.run_path(str(clone / "tests/promised_names.py"))["Promises"].from_checkout()
+    promises = runpy.run_path(str(clone / "tests/scripts/promised_names.py"))[
+        "Promises"
+    ].from_checkout()
     entries = {}
     for name, source in sorted(offered.items()):
         entry = {"offered": source, **surface.described(surface.find(name))}

@@ -1,6 +1,6 @@
 """Draws the README's picture: the receipt of the README's own code, as a notebook shows it.
 
-    .ci/setup browser && .venv/bin/python tests/support/readme_picture.py
+    .ci/setup browser && .venv/bin/python tests/scripts/readme_picture.py
 
 The file also stores the text that it shows, and a test compares that with today's receipt.
 """

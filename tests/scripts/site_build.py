@@ -1,6 +1,6 @@
 """Builds the site from the pages, warnings as errors, and looks whether all its links lead somewhere.
 
-python tests/site_build.py    into build/site
+python tests/scripts/site_build.py    into build/site
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 SITE = ROOT / "build" / "site"
 SECONDS = 600
 
