@@ -24,9 +24,9 @@ sys.path[:0] = [
 
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA384
-from link_world import POLICY, World, linked, own, pair, shake
 from noise.connection import Keypair, NoiseConnection
-from peers_world import Towns
+from scenarios.link_world import POLICY, World, linked, own, pair, shake
+from scenarios.peers_world import Towns
 
 from grail.native import NoiseSession
 from grail.protocol.attestation.attested import attested

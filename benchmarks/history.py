@@ -26,8 +26,8 @@ sys.path[:0] = [
     for folder in ("sdk", "enclave", "tests", "tests/support", "tests/campaigns")
 ]
 
-from enclave_world import ask
-from made_pool import TRADERS, MadePool
+from fakes.made_pool import TRADERS, MadePool
+from scenarios.enclave_world import ask
 
 from grail import codec
 from grail.protocol.requests import frames

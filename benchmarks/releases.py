@@ -304,7 +304,7 @@ def main() -> None:
         serve(options.serve)
         return
     sys.path += [str(ROOT / "tests" / each) for each in ("support", "campaigns")]
-    import released_install
+    from drivers import released_install
     from released_tests import RELEASES
 
     release = options.release or RELEASES[0]

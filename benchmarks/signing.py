@@ -23,7 +23,7 @@ sys.path[:0] = [
     for folder in ("sdk", "enclave", "tests", "tests/support", "tests/campaigns")
 ]
 
-from enclave_world import ALICE, World, vote
+from scenarios.enclave_world import ALICE, World, vote
 
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.taproot import tweak

@@ -27,8 +27,8 @@ sys.path[:0] = [
     for folder in ("sdk", "enclave", "devnet", "tests", "tests/support")
 ]
 
-from circuits import described
-from order_facts import facts_of, transaction
+from drivers.circuits import described
+from generators.order_facts import facts_of, transaction
 from reference import Failed, Missing, Snarkjs, powers_of_tau
 
 from grail import native

@@ -14,14 +14,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from browsers.tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
 from guards import without
+from harness.own_folders import outer_folders, own_state, same_permissions  # noqa: F401  (fixtures)
+from harness.sample_size import sample_size
+from harness.skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)
+from harness.tiers import pytest_itemcollected  # noqa: F401  (a hook)
 from httpx._transports import default
 from hypothesis import HealthCheck, Phase, settings
-from own_folders import outer_folders, own_state, same_permissions  # noqa: F401  (fixtures)
-from sample_size import sample_size
-from skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)
-from tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
-from tiers import pytest_itemcollected  # noqa: F401  (a hook)
 
 from grail import native
 from grail.contract import app_cache, compression
@@ -53,14 +53,14 @@ collect_ignore = ["released/records"]
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
-    pluginmanager.import_plugin("cpu_report")  # in `pytest_configure`, its option would be too late
+    pluginmanager.import_plugin("harness.cpu_report")  # `pytest_configure` is too late for options
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Say that the compiled crate is older than its source, before tests fail in odd ways."""
     # On Python 3.14 Hypothesis warns of its own generator, whose owner `gc.freeze` has hidden.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random`")
-    config.pluginmanager.import_plugin("peak_memory")
+    config.pluginmanager.import_plugin("harness.peak_memory")
     stub = ast.parse((ROOT / "sdk/grail/_native.pyi").read_text())
     named = {each.name for each in stub.body if isinstance(each, ast.ClassDef | ast.FunctionDef)}
     if missing := sorted(named - set(dir(native._native))):

@@ -15,10 +15,10 @@ from typing import Any, get_args, get_type_hints
 
 import pytest
 from fuzz import seeds
+from generators.made_objects import MADE
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made_objects import MADE
-from sample_circuit import R1CS, WTNS, keys
+from sample_apps.sample_circuit import R1CS, WTNS, keys
 
 import grail
 from grail.bitcoin import psbt_v2

@@ -8,8 +8,8 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from cpu_report import format_report
-from rotation import rotate
+from harness.cpu_report import format_report
+from harness.rotation import rotate
 
 ROOT = Path(__file__).resolve().parents[1]
 
@@ -96,7 +96,8 @@ def test_an_exceeded_budget_is_printed_and_fails_nothing(tmp_path):
     )
     env = os.environ | {"PYTHONPATH": str(ROOT / "tests/support")}
     env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
-    command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "-pcpu_report", "--cpu-budget=9"]
+    command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "-pharness.cpu_report"]
+    command.append("--cpu-budget=9")
     output = subprocess.check_output(command, cwd=tmp_path, env=env, text=True)
     assert " s  test_costly.py\n" in output
     assert "10.0 minutes, OVER" in output

@@ -14,7 +14,7 @@ from fuzz import mutation, native, seeds
 from fuzz.table import TARGETS
 from fuzz.target import Finding, Target, place
 from fuzz.wire_targets import BARE, read_body
-from sample_size import WHOLE, sample_size
+from harness.sample_size import WHOLE, sample_size
 
 from grail.errors import DecodeError, InvalidInput
 from grail.protocol.requests.frames import KINDS, Frame

@@ -7,10 +7,10 @@ from itertools import islice
 from pathlib import Path
 
 import pytest
+from harness.skips import lacks
 from published import links, psbt
 from published.ledger import Case, Missing, Source, Tally, tally, total, unclaimed
 from published.sources import ELSEWHERE, SOURCES
-from skips import lacks
 
 EXPECTED = {
     # passed, and not applicable

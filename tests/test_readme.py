@@ -113,7 +113,7 @@ def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
         "sdk/grail/starter/fund.py",
         "docs/how-to/write-an-app.md",
     ]
-    apps += ["tests/grail/apps/lending/test_losses.py", "tests/support/priced_apps.py"]
+    apps += ["tests/grail/apps/lending/test_losses.py", "tests/support/sample_apps/priced_apps.py"]
     apps += [
         "examples/apps/average_price_lender.py",
         "examples/apps/council.py",

@@ -20,7 +20,7 @@ import pytest
 TESTS = Path(__file__).resolve().parent
 sys.path[:0] = [str(TESTS.parent / "sdk"), str(TESTS / "support")]
 
-from circuits import SHIPPED, compiled
+from drivers.circuits import SHIPPED, compiled
 
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token

@@ -10,8 +10,8 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-import tiers
 from _pytest.mark.expression import Expression
+from harness import tiers
 
 ROOT = Path(__file__).resolve().parents[1]
 
@@ -58,7 +58,7 @@ def test_the_list_of_slow_tests_names_only_what_exists():
 
 def test_a_run_in_ci_names_its_skips_and_fails_a_test_that_leaves_its_folder(tmp_path):
     (tmp_path / "test_inner.py").write_text(
-        "import os, skips\n"
+        "import os\nfrom harness import skips\n"
         "def test_optional(): skips.lacks('vectors', 'no vectors')\n"
         "def test_required(): skips.lacks('snarkjs', 'no Node.js')\n"
         "def test_outside(tmp_path): tmp_path.parents[1].chmod(0o711)\n"
@@ -66,7 +66,8 @@ def test_a_run_in_ci_names_its_skips_and_fails_a_test_that_leaves_its_folder(tmp
     )
     env = os.environ | {"CI": "true", "REQUIRE": "snarkjs", "XDG_STATE_HOME": str(tmp_path)}
     env |= {"PYTHONPATH": str(tiers.TESTS / "support"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    command = [sys.executable, "-m", "pytest", "-pskips", "-pown_folders", "--basetemp=inner"]
+    command = [sys.executable, "-m", "pytest", "--basetemp=inner"]
+    command += ["-pharness.skips", "-pharness.own_folders"]
     done = subprocess.run(command, cwd=tmp_path, env=env, stdout=-1, text=True, check=False)
     assert "\n1 skipped: no vectors\n" in done.stdout
     failed = re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", done.stdout, re.MULTILINE)

@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from made_pool import MadePool
+from fakes.made_pool import MadePool
 
 from grail.bitcoin.spv import HeaderChain
 from grail.errors import Refused

@@ -22,7 +22,7 @@ if __name__ == "__main__":
     sys.path[:0] = [str(root / name) for name in ("sdk", "enclave", "tests/support")]
 
 import anyio
-from simulator import TIP, acceptors, keys, read, request, scope, simulated
+from fakes.simulator import TIP, acceptors, keys, read, request, scope, simulated
 
 from grail.errors import Refused
 from grail.protocol.requests import frames

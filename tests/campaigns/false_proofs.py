@@ -16,14 +16,14 @@ from random import Random
 ROOT = Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "tests" / "support"), str(ROOT / "examples" / "apps")]
 
-import random_records
-from map_forms import MAP_HEAD, REMOVING_HEAD
-from method_writer import Writer
-from proved_apps import induction, module_of, proved
-from random_expressions import expressions
-from random_methods import FAMILIES
-from two_meanings import HEAD, app_of
-from wide_forms import WIDE_HEAD, WideWriter
+from generators import random_records
+from generators.map_forms import MAP_HEAD, REMOVING_HEAD
+from generators.method_writer import Writer
+from generators.random_expressions import expressions
+from generators.random_methods import FAMILIES
+from generators.wide_forms import WIDE_HEAD, WideWriter
+from reference_models.two_meanings import HEAD, app_of
+from sample_apps.proved_apps import induction, module_of, proved
 
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.invariant import list_invariants

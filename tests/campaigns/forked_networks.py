@@ -4,9 +4,9 @@ from collections import Counter
 from random import Random
 from unittest import mock
 
-import lockstep
-from effects import EFFECTS, Stage
 from gallery import app_in
+from reference_models import lockstep
+from sample_apps.effects import EFFECTS, Stage
 
 import grail
 from grail.contract.held import actions_of

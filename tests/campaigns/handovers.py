@@ -16,8 +16,8 @@ from functools import cache, partial
 from random import Random
 from unittest.mock import patch
 
-from enclave_world import sign, vote
-from rosters_world import Rosters
+from scenarios.enclave_world import sign, vote
+from scenarios.rosters_world import Rosters
 from simulation.client import withheld
 
 from grail.bitcoin.tx import verify_inputs
@@ -130,7 +130,7 @@ class Schedule:
 
     def _collect(self, rival: Assembled) -> None:
         try:
-            with patch("rosters_world.collect", partial(collect, publish=withheld)):
+            with patch("scenarios.rosters_world.collect", partial(collect, publish=withheld)):
                 done = self.world.collected(rival)
         except (Refused, QuorumNotReached) as exc:
             self.told[exc.rule] += 1

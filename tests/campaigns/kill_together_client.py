@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from kill_client import STEPS, Watched, _settle, _tell
-from markets import Market
+from scenarios.markets import Market
 
 from grail.apps.shipped import shipped
 from grail.calls.sync_calls import Portal

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 
 import model_drafts
-import slow_rules
 from guards import without
+from reference_models import slow_rules
 
 CORRECT = "correct"
 PART = 250

@@ -16,10 +16,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-import spellbook as book
+from generators import spellbook as book
+from generators.spellbook import Draft
 from model_sample import Sample, proof_of, written
 from model_spoilers import Spoiler, bytes_spoiled
-from spellbook import Draft
 
 from grail.bitcoin.network import MAINNET, Network
 
@@ -101,7 +101,7 @@ def _special(dice: random.Random) -> Draft:
 
 def _with_proofs(draft: Draft, dice: random.Random) -> Sample:
     """Proofs of what the slow model says is to be proven, sometimes of something else."""
-    from slow_rules import statements  # the slow model looks at samples itself
+    from reference_models.slow_rules import statements  # the slow model looks at samples itself
 
     plain = written(draft, {})
     contracts = sorted(bytes(K) for K in draft.acts)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
-from spellbook import Draft
+from generators.spellbook import Draft
 
 from grail.bitcoin.network import Network
 from grail.bitcoin.tx import Tx
@@ -115,7 +115,7 @@ def written(
     `change` works on the spell's parts, `spoil` on the payload's bytes, `envelope` on the outputs.
     """
     # Imported here: the slow model's own modules look at samples.
-    from slow_bundles import encoded
+    from reference_models.slow_bundles import encoded
 
     outs = [charms for _, _, charms in draft.outs]
     apps = draft.apps if draft.apps is not None else _listed(draft)

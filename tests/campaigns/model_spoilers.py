@@ -7,9 +7,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-import spellbook as book
+from generators import spellbook as book
+from generators.spellbook import OTHER_POOL, POOL, TOKEN, ZKBTC, Draft
 from model_sample import Sample, pushed, written
-from spellbook import OTHER_POOL, POOL, TOKEN, ZKBTC, Draft
 
 from grail.protocol.charms.roster_record import roster_state
 from grail.protocol.charms.spell import Inputs
@@ -177,8 +177,8 @@ class Spoiler:
 
     def bundle(self, raw: bytes) -> bytes:
         """A bundle with one thing changed: a byte, or a value somewhere in its tree."""
-        from slow_bundles import encoded
-        from slow_reading import cbor
+        from reference_models.slow_bundles import encoded
+        from reference_models.slow_reading import cbor
 
         if self.dice.random() < 0.3:
             spoiled = bytearray(raw)

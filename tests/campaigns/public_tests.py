@@ -110,11 +110,13 @@ class Reader:
             module, name = alias.name, attribute
         else:
             module, name = statement.module or "", alias.name
+            if (self.root / "tests/support" / module / f"{name}.py").exists():
+                module, name = f"{module}.{name}", attribute
         if module.startswith("grail"):
             forms = f"{module}:{name}", f"grail:{name}", f"{module}.{name}:{attribute}"
             if alias.name != "grail" and not any(each in self.offered for each in forms):
                 raise Private
-        elif module not in HARNESS:
+        elif module.rpartition(".")[2] not in HARNESS:
             for folder in HELPERS:
                 if (helper := self.root / folder / f"{module.replace('.', '/')}.py").exists():
                     for each in [name] if name else definitions(helper):

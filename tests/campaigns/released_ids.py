@@ -36,7 +36,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests/support"))
 
 import pytest
-import released_install
+from drivers import released_install
 from released_tests import RELEASES
 from tqdm import tqdm
 
@@ -52,7 +52,8 @@ FILES = (
     "examples/**/*.py",
     "tests/examples/ports/**/*.py",
     "tests/grail/contract/**/*.py",
-    "tests/support/*.py",
+    "tests/support/*.py",  # until 0.9.0, this folder was flat
+    *(f"tests/support/{each}/*.py" for each in ("sample_apps", "scenarios", "adversaries")),
 )
 IMPORTED = ("tests/support", "tests/campaigns", "benchmarks", "examples/apps")
 

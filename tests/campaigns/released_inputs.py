@@ -24,7 +24,7 @@ sys.path.append(str(ROOT / "tests/support"))
 
 import released_tests
 from compat import SUBJECTS, differences
-from released_install import PACKAGES, files_of, import_path
+from drivers.released_install import PACKAGES, files_of, import_path
 from tqdm import tqdm
 
 from grail.contract.key_cache import Cache

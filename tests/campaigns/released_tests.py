@@ -75,6 +75,23 @@ def public_tests(release: str, root: Path) -> dict[str, str]:
     return found
 
 
+def read_todays_helper(file: str, root: Path) -> str:
+    """Return today's version of a release's helper, with imports that fit the release in `root`.
+
+    Until 0.9.0, `tests/support` had no folders by subject.
+    """
+    support = ROOT / "tests/support"
+    path = ROOT / file
+    if not path.exists():
+        [path] = support.glob(f"*/{path.name}")
+    source = path.read_text()
+    for folder in support.iterdir():
+        if not (root / "tests/support" / folder.name).exists():
+            source = source.replace(f"from {folder.name} import ", "import ")
+            source = source.replace(f"from {folder.name}.", "from ")
+    return source
+
+
 def adapt_tests(root: Path, offered: Collection[str], chosen: Collection[str]) -> None:
     """Edit the chosen tests' files and all helpers, as far as they use internals that are gone."""
     internals = tomllib.loads(INTERNALS.read_text())
@@ -83,7 +100,7 @@ def adapt_tests(root: Path, offered: Collection[str], chosen: Collection[str]) -
         file = path.relative_to(root).as_posix()
         is_needed = file in chosen_files or not path.name.startswith("test_")
         if file.startswith(tuple(internals["replaced"])):
-            shutil.copy(ROOT / file, path)
+            path.write_text(read_todays_helper(file, root))
         elif is_needed and not file.startswith("tests/released"):
             source = path.read_text()
             for old, new in internals["renamed"].get(file, {}).items():

@@ -20,7 +20,7 @@ if __name__ == "__main__":  # the packages first: beside a script, `grail` would
     ROOT = Path(__file__).resolve().parents[2]
     sys.path[:0] = [str(ROOT / "sdk"), str(ROOT / "tests" / "support")]
 
-from roster_world import OTHER_IMAGE, Network, first_state, following
+from scenarios.roster_world import OTHER_IMAGE, Network, first_state, following
 
 from grail.bitcoin.addresses import MAX_MEMBERS
 from grail.crypto import schnorr

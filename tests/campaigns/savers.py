@@ -29,8 +29,11 @@ def machine(network, user):
 
 def save(network):
     """An author deploys six kinds of app, and each gets an owner's sats."""
-    from ceremony_keys import held
-    from savings_apps import Counted, Counter, Listed, Prize, Rewarding, Safe, Stamping
+    try:  # this helper uses internals, so a release runs its own version
+        from ceremony_keys import held
+    except ModuleNotFoundError:
+        from sample_apps.ceremony_keys import held
+    from sample_apps.savings_apps import Counted, Counter, Listed, Prize, Rewarding, Safe, Stamping
 
     from grail.contract.pooled_compiler import describe
 
@@ -64,7 +67,7 @@ def save(network):
 
 def flood(network, count):
     """A stranger deploys so many apps, each with its own bundle and description."""
-    from savings_apps import Listed
+    from sample_apps.savings_apps import Listed
 
     with machine(network, "stranger") as net:
         stranger, start = net.wallet("stranger"), net.height
@@ -88,7 +91,7 @@ def withdraw(network, sats):
             gain = owner.balance().sats - before + receipt.fee
             assert abs(gain - sats) <= 2_000, gain  # tokens and children ride on 1,000 sats
             print(f"{kind}: {sats:,} sats taken out, {receipt.signers} signers")
-    assert "savings_apps" not in sys.modules
+    assert "sample_apps.savings_apps" not in sys.modules
 
 
 if __name__ == "__main__":

@@ -19,7 +19,7 @@ from unittest.mock import patch
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import serial_judge
+from reference_models import serial_judge
 
 import grail
 from grail.contract.branches import TooManyWays

@@ -17,11 +17,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from founding_story import Chain, Story, pass_keys
-from operator_people import Person, stopped_at_the_end
-from own_bitcoind import OwnBitcoind
-from private_signet import CHALLENGE, SignetMiner
-from waiting import until
+from drivers.own_bitcoind import OwnBitcoind
+from drivers.private_signet import CHALLENGE, SignetMiner
+from harness.waiting import until
+from scenarios.founding_story import Chain, Story, pass_keys
+from scenarios.operator_people import Person, stopped_at_the_end
 
 from grail.crypto.schnorr import KeyPair
 from grail.protocol.founding.card import Card

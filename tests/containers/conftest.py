@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import pytest
-from skips import lacks
+from harness.skips import lacks
 
 from grail.errors import Unavailable
 from grail_devnet.backend.backends import IMAGE

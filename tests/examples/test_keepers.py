@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from keeper_world import Scene, example, killed_at
-from programs import another
-from savings_apps import Rewarding
+from drivers.programs import another
+from sample_apps.savings_apps import Rewarding
+from scenarios.keeper_world import Scene, example, killed_at
 
 import grail
 from grail import SATS

@@ -5,8 +5,8 @@ from __future__ import annotations
 from enum import IntEnum
 
 import cbor2
-import cpu
 import pytest
+from harness import cpu
 from hypothesis import example, given
 from hypothesis import strategies as st
 

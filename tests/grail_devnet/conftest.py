@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from image_world import image_in
+from scenarios.image_world import image_in
 
 from grail_devnet.image import launch
 from grail_devnet.image.measure import Image

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from made_chain import MadeChain
+from fakes.made_chain import MadeChain
 
 from grail.bitcoin.network import REGTEST, Network
 from grail.errors import Unavailable

@@ -9,8 +9,8 @@ from types import SimpleNamespace
 from xml.etree import ElementTree as ET
 
 import pytest
-from shell import grail as run_grail
-from shell import told
+from drivers.shell import grail as run_grail
+from drivers.shell import told
 
 import grail
 import grail.page.transactions  # pytester unloads the modules that a run imports

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from enclave_world import World
+from scenarios.enclave_world import World
 
 
 @pytest.fixture(scope="module")

@@ -7,7 +7,7 @@ import re
 from fnmatch import fnmatchcase
 
 import pytest
-from aws_world import ACCOUNT, AWS, BUILD, ROOT, properties, resolved, template
+from fakes.aws_world import ACCOUNT, AWS, BUILD, ROOT, properties, resolved, template
 
 from grail.errors import InvalidInput
 from grail_devnet.bitcoin_core import node_release

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from enclave_world import ALICE, World, prove, rule, sign, two_coins, vote
+from scenarios.enclave_world import ALICE, World, prove, rule, sign, two_coins, vote
 
 
 def test_a_copy_and_its_original_vote_for_rivals() -> None:

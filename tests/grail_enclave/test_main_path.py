@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import (
+from reference_models.kernel import verify_spend
+from scenarios.enclave_world import (
     ALICE,
     BOB,
     KEYS,
@@ -21,7 +22,6 @@ from enclave_world import (
     vote,
     zkbtc_app,
 )
-from kernel import verify_spend
 
 from grail.draft.assembled import Act
 from grail.draft.draft import CARRIER, Draft, Payment

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import anyio
 import pytest
-from link_world import AUTHORITY
-from peers_world import IMAGE
-from sealing_world import Operator, key_service
+from scenarios.link_world import AUTHORITY
+from scenarios.peers_world import IMAGE
+from scenarios.sealing_world import Operator, key_service
 
 from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.protocol.attestation.pcr import CONFIGURATION, measured

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from enclave_world import World
+from scenarios.enclave_world import World
 
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame, Reply, Status, lengthened

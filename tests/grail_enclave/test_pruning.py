@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from enclave_world import acting, rule, vote
-from rosters_world import Rosters
+from scenarios.enclave_world import acting, rule, vote
+from scenarios.rosters_world import Rosters
 
 from grail.protocol.rounds import memory
 from grail_enclave.group.epochs import VOTES

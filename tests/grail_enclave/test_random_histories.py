@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 
 import pytest
-from enclave_world import ALICE, World
+from scenarios.enclave_world import ALICE, World
 
 from grail.bitcoin.tx import Tx, TxIn
 from grail.protocol.charms.spell import Spell

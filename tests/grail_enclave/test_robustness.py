@@ -8,11 +8,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-import cpu
 import pytest
-from enclave_world import KEYS, World, rule, sign, vote
+from harness import cpu
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from scenarios.enclave_world import KEYS, World, rule, sign, vote
 
 import grail_enclave
 from grail import codec

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator
 from secrets import token_bytes
 
 import pytest
-from enclave_world import KEYS
-from peers_world import Station, Towns, module
-from written_secrets import forms
+from adversaries.written_secrets import forms
+from scenarios.enclave_world import KEYS
+from scenarios.peers_world import Station, Towns, module
 
 from grail.codec import encode
 from grail.crypto.schnorr import KeyPair

@@ -7,8 +7,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from enclave_world import World
-from host_world import Running, running
+from scenarios.enclave_world import World
+from scenarios.host_world import Running, running
 
 Start = Callable[..., contextlib.AbstractAsyncContextManager[Running]]
 

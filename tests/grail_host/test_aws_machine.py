@@ -12,7 +12,7 @@ from urllib.parse import parse_qs, urlsplit
 import httpx
 import pytest
 import typer
-from aws_world import KEY, ROOT, STORE, ZONE, Machine
+from fakes.aws_world import KEY, ROOT, STORE, ZONE, Machine
 
 from grail.errors import InvalidInput, Unavailable
 from grail.node import node

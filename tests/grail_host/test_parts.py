@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 import uvicorn
-from enclave_world import ROSTER, World, sign, vote
-from kernel import verify_spend
-from peers_in_memory import reach
+from fakes.peers_in_memory import reach
+from reference_models.kernel import verify_spend
+from scenarios.enclave_world import ROSTER, World, sign, vote
 
 from grail.bitcoin.spv import HeaderChain
 from grail.bitcoin.tx import Tx

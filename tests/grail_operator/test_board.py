@@ -5,11 +5,11 @@ from types import SimpleNamespace
 
 import anyio
 import pytest
-from charter_world import card_of, charter_of, folder_of, key_of, notice_of
-from founders import Founders
 from hypothesis import given
 from hypothesis import strategies as st
-from peers_world import Towns
+from scenarios.charter_world import card_of, charter_of, folder_of, key_of, notice_of
+from scenarios.founders import Founders
+from scenarios.peers_world import Towns
 
 from grail.errors import DecodeError
 from grail.protocol.founding.endorsements import check_endorsed

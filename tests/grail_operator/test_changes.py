@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 
 import anyio
 import pytest
-from charter_world import card_of, charter_of, folder_of, key_of
+from scenarios.charter_world import card_of, charter_of, folder_of, key_of
 
 from grail.errors import InvalidInput
 from grail.protocol.founding.proposal import Proposal

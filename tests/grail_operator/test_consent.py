@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import anyio
 import pytest
-from charter_world import OTHER_BUILD, card_of, charter_of, folder_of
+from scenarios.charter_world import OTHER_BUILD, card_of, charter_of, folder_of
 
 from grail.errors import DecodeError, FoundingInvalid, InvalidInput, TooNew
 from grail.protocol.attestation.root import AWS_ROOT

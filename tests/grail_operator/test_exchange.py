@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import anyio
 import pytest
-from charter_world import card_of, charter_of, folder_of, key_of, notice_of
+from scenarios.charter_world import card_of, charter_of, folder_of, key_of, notice_of
 
 from grail.errors import Unavailable
 from grail.quorum import notices

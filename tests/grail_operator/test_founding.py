@@ -1,9 +1,9 @@
 """Two strangers found a network on regtest. tests/nightly/test_strangers.py has the large form."""
 
 import pytest
-from founding_story import Chain, Story
-from operator_people import PersonHere, stopped_at_the_end
-from own_bitcoind import OwnBitcoind
+from drivers.own_bitcoind import OwnBitcoind
+from scenarios.founding_story import Chain, Story
+from scenarios.operator_people import PersonHere, stopped_at_the_end
 
 from grail.bitcoin.network import REGTEST
 from grail.wallet.account import Account

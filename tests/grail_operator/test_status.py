@@ -5,9 +5,9 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from charter_world import card_of, charter_of, folder_of, key_of, notice_of
-from enclave_world import World
-from public_world import public_host
+from scenarios.charter_world import card_of, charter_of, folder_of, key_of, notice_of
+from scenarios.enclave_world import World
+from scenarios.public_world import public_host
 
 from grail.errors import Unavailable
 from grail.protocol.requests.frames import STATUS, Frame, Reply, Status

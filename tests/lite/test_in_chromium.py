@@ -10,8 +10,8 @@ from runpy import run_path
 
 import pytest
 import site_build
-from lite_site import Notebook, in_firefox, serving
-from tabs import PATIENCE, expect
+from browsers.lite_site import Notebook, in_firefox, serving
+from browsers.tabs import PATIENCE, expect
 
 from grail import course
 from grail.storage.file_locks import lock_file

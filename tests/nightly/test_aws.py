@@ -7,8 +7,8 @@ import shutil
 import sys
 
 import pytest
-from aws_world import PASSWORD, ROOT, STORE, Machine
-from postgres_server import programs
+from drivers.postgres_server import programs
+from fakes.aws_world import PASSWORD, ROOT, STORE, Machine
 
 from grail_devnet.bitcoin_core import bitcoind_binary
 
@@ -35,6 +35,6 @@ def test_bitcoin_core_runs_as_its_unit_says_and_the_host_waits_for_its_chain(tmp
 def test_K8_a_standby_host_takes_over_after_the_databases_password_was_rotated(tmp_path):
     machine = Machine(tmp_path, NodeUrl="http://127.0.0.1:18443")
     shutil.copy(bitcoind_binary.find(), machine.cloud / "bitcoind")
-    week = sys.executable, ROOT / "tests/support/aws_week.py", programs(), STORE, PASSWORD
+    week = sys.executable, ROOT / "tests/support/fakes/aws_week.py", programs(), STORE, PASSWORD
     done = machine.run(shlex.join(map(str, week)))
     assert done.stdout.endswith("the week is over\n"), done.stdout + done.stderr

@@ -6,8 +6,8 @@ import os
 from pathlib import Path
 
 import pytest
-import upstream_oracle as oracle
-from skips import lacks
+from harness.skips import lacks
+from reference_models import upstream_oracle as oracle
 
 pytestmark = pytest.mark.nightly
 

@@ -6,12 +6,12 @@ import json
 import shutil
 from pathlib import Path
 
-import ceremony_keys
 import httpx
 import pytest
-from own_bitcoind import OwnBitcoind
-from private_signet import CHALLENGE, SignetMiner
-from shell import grail, told
+from drivers.own_bitcoind import OwnBitcoind
+from drivers.private_signet import CHALLENGE, SignetMiner
+from drivers.shell import grail, told
+from sample_apps import ceremony_keys
 
 from grail.apps.shipped import network_apps
 from grail.bitcoin.network import SIGNET

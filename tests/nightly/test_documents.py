@@ -6,7 +6,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from changed_bytes import refused_at
+from adversaries.changed_bytes import refused_at
 from published import nitro
 from simulation import FIRST
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from measurement_changes import campaign
+from adversaries.measurement_changes import campaign
 from simulation import FIRST
 
 pytestmark = pytest.mark.nightly

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from itertools import product
 
-import jupyter_lab
 import pytest
-from tabs import expect
+from browsers import jupyter_lab
+from browsers.tabs import expect
 
 pytestmark = pytest.mark.nightly
 

@@ -14,7 +14,7 @@ import pytest
 import yaml
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from waiting import until
+from harness.waiting import until
 
 from grail_devnet.backend.bitcoind_process import free_ports
 from grail_devnet.devnet import Devnet

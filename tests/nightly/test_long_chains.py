@@ -4,10 +4,10 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
-from founding_story import DEPTH
-from full_clusters import ClusterScenario
-from operator_people import PersonHere, stopped_at_the_end
-from own_bitcoind import OwnBitcoind
+from drivers.own_bitcoind import OwnBitcoind
+from scenarios.founding_story import DEPTH
+from scenarios.full_clusters import ClusterScenario
+from scenarios.operator_people import PersonHere, stopped_at_the_end
 
 import grail
 from grail.bitcoin.network import REGTEST

@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any
 
 import anyio
-import nitro_machine
 import pytest
-from ramdisks import check_files, unpacked
+from drivers.ramdisks import check_files, unpacked
+from fakes import nitro_machine
 
 from grail.connection.connection import connect
 from grail.protocol.attestation.builds import read_build

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import ptau_file
 import pytest
 import reference
-from shell import grail, told
+from drivers.shell import grail, told
+from generators import ptau_file
 
 from grail.zk import phase2
 from grail.zk.r1cs import R1cs

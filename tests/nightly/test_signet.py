@@ -7,10 +7,10 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from ecdsa_key import EcdsaKey
-from own_bitcoind import OwnBitcoind
-from private_signet import ACCOUNT, CHALLENGE, SignetMiner, ground
-from waiting import until
+from drivers.own_bitcoind import OwnBitcoind
+from drivers.private_signet import ACCOUNT, CHALLENGE, SignetMiner, ground
+from generators.ecdsa_key import EcdsaKey
+from harness.waiting import until
 
 from grail.bitcoin.network import SIGNET, Network
 from grail.bitcoin.spv import Header, HeaderChain, PinnedHeader, bits_from_target, target_from_bits

@@ -12,7 +12,7 @@ from itertools import count
 import pytest
 from kill_network import Client
 from kill_together_client import Wish
-from markets import POOLS, PRICE, Market
+from scenarios.markets import POOLS, PRICE, Market
 
 import grail
 from grail_devnet.devnet import Devnet

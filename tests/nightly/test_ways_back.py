@@ -4,10 +4,10 @@ import shutil
 import subprocess
 
 import pytest
-from founding_story import DEPTH, Chain
-from operator_people import PersonHere, each, stopped_at_the_end
-from own_bitcoind import OwnBitcoind
-from waiting import until
+from drivers.own_bitcoind import OwnBitcoind
+from harness.waiting import until
+from scenarios.founding_story import DEPTH, Chain
+from scenarios.operator_people import PersonHere, each, stopped_at_the_end
 
 from grail.bitcoin.network import REGTEST
 from grail.wallet.account import Account

@@ -1,7 +1,7 @@
 """A devnet with the certificates and enclaves of an earlier release, years after their end."""
 
 import pytest
-from old_releases import certificates_made, make_old
+from generators.old_releases import certificates_made, make_old
 
 from grail.connection.connection import connect
 from grail_devnet.devnet import Devnet

@@ -11,7 +11,7 @@ from typing import Any
 from unittest import mock
 
 import pytest
-from kernel import verify_spend
+from reference_models.kernel import verify_spend
 
 from grail.bitcoin import addresses, taproot
 from grail.bitcoin.taproot import TapScript

@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import plain_frost as plain
+from reference_models import plain_frost as plain
 
 from grail.crypto.frost import GroupKey
 from grail.errors import InvalidInput

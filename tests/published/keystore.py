@@ -12,7 +12,7 @@ from typing import Any
 from cryptography.hazmat.bindings._rust import openssl
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 from cryptography.hazmat.primitives.hpke import AEAD, KDF, KEM, Suite
-from passkeys import from_cose
+from fakes.passkeys import from_cose
 
 from grail.errors import PasskeyInvalid
 from grail.protocol.keystore.passkey import VERIFIED, Answer, Passkey, check_answer

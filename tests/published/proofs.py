@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from signed_circuit import signed_message
+from sample_apps.signed_circuit import signed_message
 
 from grail import native
 from grail.crypto import babyjub

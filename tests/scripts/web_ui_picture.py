@@ -14,7 +14,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
-from tabs import FLAGS, PATIENCE, expect, quote_swap
+from browsers.tabs import FLAGS, PATIENCE, expect, quote_swap
 
 import grail
 

@@ -7,10 +7,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-import simulator
+from fakes import simulator
+from fakes.simulator import CONFIGURATION, NETWORK, outpoint
 from simulation.mempools import Mempools
 from simulation.schedule import Schedule
-from simulator import CONFIGURATION, NETWORK, outpoint
 
 from grail.bitcoin.tx import Tx, TxIn
 from grail.codec import decode, encode

@@ -8,7 +8,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
-from simulator import TIP
+from fakes.simulator import TIP
 
 from grail.errors import GrailError
 from grail.protocol.requests import frames

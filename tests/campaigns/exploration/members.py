@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-import simulator
+from fakes import simulator
 
 from grail.errors import Refused
 from grail.protocol.rounds.certificates import Decision, Proposal

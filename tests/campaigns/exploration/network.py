@@ -17,7 +17,7 @@ from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from simulator import proposal
+from fakes.simulator import proposal
 
 from .finishing import Finisher
 from .members import Decided, Members, Records, Said

@@ -25,7 +25,7 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
-import simulator
+from fakes import simulator
 
 from grail.codec import encode
 from grail.errors import Refused, Unavailable

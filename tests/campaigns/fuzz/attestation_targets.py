@@ -25,14 +25,14 @@ ENDS = Ends(bytes([1]) * 32, bytes([2]) * 32, bytes([3]) * 32)
 
 @cache
 def _own() -> Own:
-    from link_world import own
+    from scenarios.link_world import own
 
     return own()
 
 
 @cache
 def _root() -> Root:
-    from link_world import POLICY
+    from scenarios.link_world import POLICY
 
     return POLICY.root
 
@@ -81,15 +81,15 @@ def module_request(raw: bytes) -> None:
 
 @cache
 def _module() -> EmulatedModule:
-    from forged_documents import PCRS
-    from link_world import AUTHORITY
+    from adversaries.forged_documents import PCRS
+    from scenarios.link_world import AUTHORITY
 
     return EmulatedModule.draw(AUTHORITY, PCRS)
 
 
 def named(raw: bytes) -> None:
     """Who says to be at the other end of a link: only who is."""
-    from link_world import POLICY
+    from scenarios.link_world import POLICY
 
     found = identified(raw, _other(), ENDS, POLICY, initiator=False)
     assert found.key == _own().keys.public, "another's key"
@@ -97,7 +97,7 @@ def named(raw: bytes) -> None:
 
 @cache
 def _other() -> Own:
-    from link_world import own
+    from scenarios.link_world import own
 
     return own()
 

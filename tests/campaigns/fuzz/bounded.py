@@ -30,8 +30,8 @@ def main() -> None:
         str(ROOT / folder)
         for folder in ("sdk", "enclave", "devnet", "tests", "tests/support", "tests/campaigns")
     ]
-    from sample_circuit import R1CS, WTNS
-    from sample_psbt import fields, funded, write
+    from generators.sample_psbt import fields, funded, write
+    from sample_apps.sample_circuit import R1CS, WTNS
 
     from fuzz import seeds
     from grail import native

@@ -36,7 +36,7 @@ def cbor(raw: bytes) -> None:
 
 @cache
 def _carrier() -> Tx:
-    from spellbook import swap
+    from generators.spellbook import swap
 
     return swap().tx()
 
@@ -156,7 +156,7 @@ def _read(tx: Tx) -> upstream.Enchanted | None:
 
 
 def _values() -> list[bytes]:
-    from spellbook import ROSTERS, TOKEN, ZKBTC, deposit_row
+    from generators.spellbook import ROSTERS, TOKEN, ZKBTC, deposit_row
 
     return [
         bytes(TOKEN),

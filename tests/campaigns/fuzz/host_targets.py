@@ -49,7 +49,7 @@ class Direct(EnclaveClient):
 
 @cache
 def _served() -> tuple[asyncio.AbstractEventLoop, Callable[..., Awaitable[None]]]:
-    from host_world import FakeNode, stored_apps
+    from scenarios.host_world import FakeNode, stored_apps
 
     from fuzz import seeds
 

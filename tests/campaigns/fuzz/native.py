@@ -30,7 +30,7 @@ HANG = 10
 
 
 def _seeds() -> Mapping[str, Callable[[], Sequence[bytes]]]:
-    from sample_circuit import R1CS, keys
+    from sample_apps.sample_circuit import R1CS, keys
 
     from fuzz import bitcoin_targets as bitcoin
     from fuzz import seeds

@@ -10,13 +10,12 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
-import ceremonies
-import ptau_file
-import sample_circuit
-import sample_psbt
-import simulator
-import spellbook
-from enclave_world import (
+from fakes import simulator
+from fakes.passkeys import Signer
+from generators import ptau_file, sample_psbt, spellbook
+from sample_apps import sample_circuit
+from scenarios import ceremonies
+from scenarios.enclave_world import (
     QUORUM,
     World,
     ask,
@@ -27,9 +26,8 @@ from enclave_world import (
     vote,
     zkbtc_app,
 )
-from passkeys import Signer
-from peers_world import Towns
-from roster_world import OTHER_IMAGE, Network, first_state, following, keys
+from scenarios.peers_world import Towns
+from scenarios.roster_world import OTHER_IMAGE, Network, first_state, following, keys
 
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx
@@ -361,7 +359,7 @@ def spelled() -> list[Tx]:
 @cache
 def upstream() -> list[Tx]:
     """Published transactions with spells of Charms."""
-    from upstream_real import names, raw
+    from reference_models.upstream_real import names, raw
 
     if not (PUBLISHED / "charms").is_dir():
         return []

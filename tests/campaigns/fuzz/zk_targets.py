@@ -70,7 +70,7 @@ def verdicts(raw: bytes) -> None:
 
     Of the true one there are many proofs (with A and B negated, say), and each process makes its own.
     """
-    from sample_circuit import PUBLICS, keys
+    from sample_apps.sample_circuit import PUBLICS, keys
 
     values = [int.from_bytes(raw[at : at + 32], "big") for at in range(128, len(raw), 32)]
     publics = tuple(values) or PUBLICS
@@ -103,7 +103,7 @@ def _ptaus() -> list[bytes]:
 
 
 def _proofs() -> list[bytes]:
-    from sample_circuit import keys
+    from sample_apps.sample_circuit import keys
 
     from fuzz import seeds
 
@@ -111,7 +111,7 @@ def _proofs() -> list[bytes]:
 
 
 def _texts() -> list[bytes]:
-    from sample_circuit import PUBLICS, keys
+    from sample_apps.sample_circuit import PUBLICS, keys
 
     from fuzz import seeds
 
@@ -124,7 +124,7 @@ def _texts() -> list[bytes]:
 
 
 def _verdicts() -> list[bytes]:
-    from sample_circuit import PUBLICS
+    from sample_apps.sample_circuit import PUBLICS
 
     from fuzz import seeds
 

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from enclave_world import MALLORY, RATE, prove
-from pools import draft_swap
+from generators.pools import draft_swap
+from scenarios.enclave_world import MALLORY, RATE, prove
 
 from grail.apps.zkbtc.peg_in import draft_peg_in
 from grail.bitcoin.tx import Tx, TxIn

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import cache, cached_property, wraps
 from typing import ParamSpec, TypeVar
 
-from enclave_world import KEYS, N
+from scenarios.enclave_world import KEYS, N
 
 from grail.crypto.schnorr import KeyPair
 from grail.types import XOnlyKey

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from made_chain import Block, MadeChain
+from fakes.made_chain import Block, MadeChain
 
 from grail.bitcoin.tx import Tx
 from grail.types import OutPoint, Txid, TxOut

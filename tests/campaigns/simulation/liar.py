@@ -16,7 +16,7 @@ from functools import partial
 from random import Random
 from typing import Annotated, Any, get_args, get_origin, get_type_hints
 
-from quorum import shares
+from scenarios.quorum import shares
 
 from grail.bitcoin.spv import Inclusion
 from grail.crypto.frost import GroupKey

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from circuits import quick
-from enclave_world import ALICE, RATE, World, account, prove, zkbtc_app
-from pools import draft_create
+from drivers.circuits import quick
+from generators.pools import draft_create
+from scenarios.enclave_world import ALICE, RATE, World, account, prove, zkbtc_app
 
 from grail.apps.pool.quotes import PoolPort
 from grail.apps.pool.rules import Pool

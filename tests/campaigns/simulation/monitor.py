@@ -25,7 +25,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from kernel import SpendInvalid, verify_spend
+from reference_models.kernel import SpendInvalid, verify_spend
 
 from grail.bitcoin.tx import Tx
 from grail.errors import DecodeError

@@ -20,8 +20,8 @@ from random import Random
 from types import SimpleNamespace
 from unittest.mock import patch
 
-from forged_documents import PCRS
-from link_world import AUTHORITY
+from adversaries.forged_documents import PCRS
+from scenarios.link_world import AUTHORITY
 
 from grail.errors import Incorrect, LinkInvalid
 from grail.native import Ends

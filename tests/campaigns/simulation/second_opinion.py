@@ -5,10 +5,10 @@ Both are functions of the book alone, so they are asked once per process and ent
 
 from __future__ import annotations
 
-import slow_rules
 from model_sample import Sample
-from slow_reading import No
-from slow_spells import Slow
+from reference_models import slow_rules
+from reference_models.slow_reading import No
+from reference_models.slow_spells import Slow
 
 from grail.errors import SpellIncorrect
 from simulation.book import Entry, book

@@ -16,7 +16,7 @@ from random import Random
 from typing import Any
 
 import anyio
-from simulator import simulated
+from fakes.simulator import simulated
 
 from grail.protocol.requests.frames import read_sign
 from grail.protocol.requests.key_frames import KeyTerms

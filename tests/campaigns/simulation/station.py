@@ -14,7 +14,7 @@ from functools import lru_cache
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from quorum import give_share
+from scenarios.quorum import give_share
 
 from grail.errors import GrailError, Refused
 from grail.protocol.requests import frames

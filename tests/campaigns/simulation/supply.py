@@ -10,8 +10,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 import cbor2
-import slow_spells
-from made_chain import Block
+from fakes.made_chain import Block
+from reference_models import slow_spells
 
 from grail.bitcoin.tx import Tx
 from grail.types import OutPoint, Txid

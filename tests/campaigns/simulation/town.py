@@ -9,7 +9,7 @@ import copy
 from dataclasses import replace
 from typing import TypeVar
 
-from peers_world import Towns, attesting
+from scenarios.peers_world import Towns, attesting
 
 from grail.protocol.requests.configuration import Configuration
 from grail_enclave.group.attested_peers import AttestedPeers

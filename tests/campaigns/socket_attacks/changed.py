@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from enclave_world import KEYS, ROSTER
-from rosters_world import fresh_key
+from scenarios.enclave_world import KEYS, ROSTER
+from scenarios.rosters_world import fresh_key
 
 from grail.protocol.requests import frames
 from grail.protocol.requests.roster import next_roster_fields

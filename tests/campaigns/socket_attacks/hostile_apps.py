@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import cache
 from unittest import mock
 
-from circuits import quick
+from drivers.circuits import quick
 
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.contract.compiler import CompiledApp, compile_app

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from enclave_world import BOB, MALLORY, N, ballot, open_round, promise
-from made_chain import coinbase
+from fakes.made_chain import coinbase
+from scenarios.enclave_world import BOB, MALLORY, N, ballot, open_round, promise
 
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import TxIn, sign_key_path

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from enclave_world import ROSTER, ask
+from scenarios.enclave_world import ROSTER, ask
 
 from grail.bitcoin import spv
 from grail.bitcoin.addresses import Roster

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from enclave_world import MALLORY
+from scenarios.enclave_world import MALLORY
 
 from grail.protocol.requests.evidence import SigningRequest
 from grail.types import TxOut

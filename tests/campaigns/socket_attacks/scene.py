@@ -11,9 +11,9 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Any, Protocol
 
-from circuits import quick
-from enclave_world import ALICE, KEYS, MALLORY, QUORUM, ROSTER, World, ask
-from quorum import give_share
+from drivers.circuits import quick
+from scenarios.enclave_world import ALICE, KEYS, MALLORY, QUORUM, ROSTER, World, ask
+from scenarios.quorum import give_share
 
 from grail.apps.token.rules import Token
 from grail.bitcoin import sizes

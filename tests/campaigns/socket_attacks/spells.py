@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from unittest import mock
 
-from enclave_world import MALLORY
+from scenarios.enclave_world import MALLORY
 
 from grail.bitcoin.tx import Tx
 from grail.protocol.charms import envelope, fact_list, proof_rules, rules, spell_rules

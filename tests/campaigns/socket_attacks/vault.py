@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from enclave_world import ALICE, MALLORY
+from scenarios.enclave_world import ALICE, MALLORY
 
 from grail.protocol.charms import proof_rules, vault_rules
 from grail.protocol.charms.spell import Inputs

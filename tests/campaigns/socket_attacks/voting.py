@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from enclave_world import KEYS, QUORUM, N, acting, open_round, promise, sign, vote
+from scenarios.enclave_world import KEYS, QUORUM, N, acting, open_round, promise, sign, vote
 
 from grail.bitcoin.tx import Tx
 from grail.protocol.requests import frames

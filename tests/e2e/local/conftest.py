@@ -10,7 +10,7 @@ from contextlib import closing
 from functools import partial
 
 import pytest
-from chain_life import Life
+from scenarios.chain_life import Life
 
 from grail.connection.connection import Connection, Wallet
 from grail.protocol.charms.app import Contract

@@ -10,9 +10,9 @@ import threading
 import time
 
 import pytest
-from chain_life import Life
-from plain_books import check_books, read
-from pools import draft_swap
+from generators.pools import draft_swap
+from reference_models.plain_books import check_books, read
+from scenarios.chain_life import Life
 
 from grail.apps.pool.quotes import pool_port
 from grail.client.pool_calls import SwapReceipt

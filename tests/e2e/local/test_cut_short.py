@@ -9,8 +9,8 @@ from pathlib import Path
 
 import anyio
 import pytest
-from chain_life import Life
-from programs import another, keeping_in
+from drivers.programs import another, keeping_in
+from scenarios.chain_life import Life
 from wallet_campaign import CUT_WHEN_SENT, cutting_when_sent
 
 from grail import U64, Guarded, PooledApp, action

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 import pytest
-from enclave_world import rule, sign, vote
-from payer import EcdsaKey
-from rosters_world import Rosters, fresh_key
+from generators.payer import EcdsaKey
+from scenarios.enclave_world import rule, sign, vote
+from scenarios.rosters_world import Rosters, fresh_key
 
 import grail
 from grail.apps.zkbtc.peg_in import SETTLE, draft_peg_in

@@ -6,9 +6,9 @@ import time
 from collections.abc import Iterator, Sequence
 
 import pytest
-from chain_life import Life
-from plain_books import check_books
-from waiting import until
+from harness.waiting import until
+from reference_models.plain_books import check_books
+from scenarios.chain_life import Life
 
 from grail.bitcoin.script import op_return
 from grail.bitcoin.tx import Tx, TxIn

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from waiting import until
+from harness.waiting import until
 
 from grail.apps.zkbtc.peg_in import draft_peg_in
 from grail.apps.zkbtc.peg_out import draft_peg_out

@@ -7,9 +7,9 @@ import threading
 from dataclasses import dataclass, field
 
 import pytest
-from kernel import verify_spend
-from pools import draft_swap
-from programs import another
+from drivers.programs import another
+from generators.pools import draft_swap
+from reference_models.kernel import verify_spend
 
 from grail.apps.pool.quotes import pool_port
 from grail.bitcoin.tx import Tx

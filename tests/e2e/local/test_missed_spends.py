@@ -5,10 +5,10 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
+from fakes.unreliable_nodes import HostLine, Nodes
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
-from unreliable_nodes import HostLine, Nodes
 
 import grail
 from grail import codec

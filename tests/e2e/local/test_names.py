@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from chain_life import Life
+from scenarios.chain_life import Life
 
 import grail
 from grail.apps.batch.rules import Exchange

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from chain_life import Life, fill, small_disk
-from plain_books import check_books
-from pools import draft_swap
-from programs import another, keeping_in
-from waiting import until
+from drivers.programs import another, keeping_in
+from generators.pools import draft_swap
+from harness.waiting import until
+from reference_models.plain_books import check_books
+from scenarios.chain_life import Life, fill, small_disk
 
 from grail.apps.pool.quotes import pool_port
 from grail.bitcoin.tx import Tx

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from programs import another
+from drivers.programs import another
 
 from grail.apps.token.transactions import fresh_input
 from grail.connection.connection import Connection

@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import nullcontext
 
 import pytest
-from chain_life import Life
-from shell import told
+from drivers.shell import told
+from scenarios.chain_life import Life
 
 import grail
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import anyio
 import pytest
-from chain_life import Life
+from scenarios.chain_life import Life
 
 from grail.apps.batch.rules import Exchange
 from grail.connection.connection import Wallet

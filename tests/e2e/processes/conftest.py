@@ -8,7 +8,7 @@ from functools import cache, partial
 from pathlib import Path
 
 import pytest
-from chain_life import Life
+from scenarios.chain_life import Life
 
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import connect

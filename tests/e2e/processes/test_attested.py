@@ -11,9 +11,9 @@ from typing import Any
 
 import anyio
 import pytest
-from image_world import first_of
-from shell import grail, told
-from waiting import until
+from drivers.shell import grail, told
+from harness.waiting import until
+from scenarios.image_world import first_of
 
 from grail.connection.connection import Connection, connect
 from grail.errors import InvalidInput, Refused

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 import pytest
-from postgres_server import postgres
+from drivers.postgres_server import postgres
 
 from grail.connection.connection import Connection, connect
 from grail.errors import InvalidInput, QuorumNotReached

@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from shell import told
+from drivers.shell import told
 from uniswap_factory import Factory
 
 from grail.connection.connection import Connection, connect

@@ -17,8 +17,8 @@ from pathlib import Path
 
 import psutil
 import pytest
-from shell import grail, told
-from waiting import until
+from drivers.shell import grail, told
+from harness.waiting import until
 
 from grail.bitcoin.network import REGTEST
 from grail.connection.connection import connect

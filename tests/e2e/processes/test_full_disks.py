@@ -8,10 +8,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from chain_life import Life, fill, small_disk
-from plain_books import check_books
-from pools import draft_swap
-from waiting import until
+from generators.pools import draft_swap
+from harness.waiting import until
+from reference_models.plain_books import check_books
+from scenarios.chain_life import Life, fill, small_disk
 
 from grail.apps.pool.quotes import pool_port
 from grail.errors import QuorumNotReached, Unavailable

@@ -8,8 +8,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from browser import Chromium
-from shell import grail, told
+from browsers.browser import Chromium
+from drivers.shell import grail, told
 
 from grail.connection.connection import connect
 from grail_devnet.devnet import Devnet

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 import pytest
-from support.sandboxes import FOUND, holding, needs_all, parent_of, skip_if_not_forked
+from drivers.sandboxes import FOUND, holding, needs_all, parent_of, skip_if_not_forked
 
 from grail.connection.connection import connect
 from grail.errors import AttestationInvalid, DecodeError

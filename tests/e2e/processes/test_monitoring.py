@@ -9,8 +9,8 @@ from pathlib import Path
 
 import httpx
 import pytest
+from harness.waiting import until
 from prometheus_client.parser import text_string_to_metric_families
-from waiting import until
 
 from grail.storage.private_files import write_private
 from grail_devnet.backend.bitcoind_process import free_ports

@@ -10,7 +10,7 @@ from decimal import Decimal
 from pathlib import Path
 
 import pytest
-from payer import PAYER, owned, split
+from generators.payer import PAYER, owned, split
 
 from grail.bitcoin import psbt_file
 from grail.bitcoin.network import REGTEST, Network

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 
 import httpx
 import pytest
-from page_world import Served
+from scenarios.page_world import Served
 
 import grail
 from grail.storage import network_file

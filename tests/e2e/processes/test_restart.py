@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from shell import grail
-from support.waiting import until
+from drivers.shell import grail
+from harness.waiting import until
 
 from grail.connection.connection import connect
 from grail.errors import InvalidInput, QuorumNotReached, Unavailable

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from roster_story import Story, whole
+from scenarios.roster_story import Story, whole
 
 from grail.connection.connection import connect
 from grail.errors import InvalidInput, Unavailable

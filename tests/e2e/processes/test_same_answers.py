@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from payer import PAYER, Owned, ecdsa_spends, owned, signed, split
-from twin_nodes import START, Twins
+from generators.payer import PAYER, Owned, ecdsa_spends, owned, signed, split
+from reference_models.twin_nodes import START, Twins
 
 from grail.bitcoin.script import op_return
 from grail.bitcoin.tx import Tx

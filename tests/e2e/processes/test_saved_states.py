@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from shell import grail, told
+from drivers.shell import grail, told
 
 from grail.bitcoin.network import REGTEST
 from grail.connection.connection import connect

@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from written_secrets import forms
+from adversaries.written_secrets import forms
 
 from grail.codec import decode
 from grail_devnet.aws.kms_keys import KmsKey

@@ -7,7 +7,7 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-import shell
+from drivers import shell
 
 import grail
 from grail.errors import InvalidInput, Unavailable

@@ -8,7 +8,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from shell import grail, told
+from drivers.shell import grail, told
 
 import grail_enclave
 from grail.connection.connection import connect

@@ -1,3 +1,3 @@
 """Fixtures for the tests of the gallery."""
 
-from app_drivers import deploy  # noqa: F401
+from drivers.app_drivers import deploy  # noqa: F401

@@ -1,7 +1,7 @@
 """The figures are those of test/MerkleDistributor.spec.ts in github.com/Uniswap/merkle-distributor."""
 
 import pytest
-from map_apps import Airdrop
+from sample_apps.map_apps import Airdrop
 
 import grail
 from grail.errors import InvalidInput, Unsatisfied

@@ -5,10 +5,10 @@ from dataclasses import replace
 from unittest import mock
 
 import pytest
-import shell
+from drivers import shell
 from gallery import FOLDER, app_in
-from lockstep import story
-from page_world import Served
+from reference_models.lockstep import story
+from scenarios.page_world import Served
 from uniswap_v2 import ONE
 
 import grail

@@ -6,8 +6,8 @@ Its positions over all prices reach further than our ticks, so we use the widest
 import math
 
 import pytest
-from app_drivers import REFUSED
 from concentrated_liquidity import END, Q96, RangePool
+from drivers.app_drivers import REFUSED
 
 E18, WIDEST = 10**18, END // 60 * 60
 

@@ -5,10 +5,10 @@ from contextlib import nullcontext
 from itertools import cycle
 
 import pytest
+from drivers.shell import grail as shell
 from gallery import NAMES
-from page_world import Served
-from shell import grail as shell
-from shown_amounts import check_round_trip, render
+from reference_models.shown_amounts import check_round_trip, render
+from scenarios.page_world import Served
 
 import grail
 from grail.page import exchanges

@@ -5,7 +5,7 @@ both slopes when all is lent. The other figures follow from the constants of the
 """
 
 import pytest
-from app_drivers import REFUSED
+from drivers.app_drivers import REFUSED
 from lending_market import RAY, WAD, Market
 
 USD, ETH, BTC = "reserves_0", "reserves_1", "reserves_2"

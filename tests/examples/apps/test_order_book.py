@@ -1,7 +1,7 @@
 """The order book, with thieves and griefers. The amounts follow from price-time priority."""
 
 import pytest
-from app_drivers import REFUSED
+from drivers.app_drivers import REFUSED
 from order_book import FILLS, TOP, Book
 
 from grail import U64, Map

@@ -1,8 +1,8 @@
 """The pool pays each deposit once, and its transactions show what its docstring says."""
 
 import pytest
-from map_apps import SIZE, PrivatePool
-from public_bytes import Seen, circuits
+from adversaries.public_bytes import Seen, circuits
+from sample_apps.map_apps import SIZE, PrivatePool
 
 import grail
 from grail.errors import Unsatisfied

@@ -1,8 +1,8 @@
 """Each member has one ballot, and the transactions show what the app's docstring says."""
 
 import pytest
+from adversaries.public_bytes import Seen, circuits
 from private_vote import PrivateVote
-from public_bytes import Seen, circuits
 
 import grail
 from grail import Hash, Owner, Set

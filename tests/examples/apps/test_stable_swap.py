@@ -6,7 +6,7 @@ Saddle is a port of Curve's pool to Solidity. Its tests have A = 50, and a fee o
 from random import Random
 
 import pytest
-from app_drivers import REFUSED
+from drivers.app_drivers import REFUSED
 from stable_swap import LOPSIDED, StableSwap, depth, exact_depth
 
 E18 = 10**18

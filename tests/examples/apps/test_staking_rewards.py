@@ -4,7 +4,7 @@ That test allows an error of two whole tokens. Here it is at most a billionth of
 """
 
 import pytest
-from app_drivers import REFUSED
+from drivers.app_drivers import REFUSED
 from staking_rewards import WEEK, Staking
 
 TOKEN = 10**12

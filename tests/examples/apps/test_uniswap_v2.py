@@ -5,7 +5,7 @@ are divided by 100, and so are their figures.
 """
 
 import pytest
-from app_drivers import REFUSED
+from drivers.app_drivers import REFUSED
 from uniswap_v2 import ONE, Pair
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*this trade is large")  # as Uniswap's cases are

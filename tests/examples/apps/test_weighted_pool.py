@@ -3,7 +3,7 @@
 from decimal import Decimal, localcontext
 
 import pytest
-from app_drivers import REFUSED
+from drivers.app_drivers import REFUSED
 from weighted_pool import FEE, WeightedPool
 
 pytestmark = pytest.mark.filterwarnings(

@@ -1,6 +1,6 @@
 """Covered calls. A writer gets two tokens: the option, and shares of what is left at the expiry."""
 
-from ports import funded, run, with_and_without_proofs
+from scenarios.ports import funded, run, with_and_without_proofs
 
 import grail
 from grail import U64, PooledApp, Token, action

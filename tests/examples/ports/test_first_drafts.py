@@ -5,7 +5,7 @@ import pkgutil
 
 import first_drafts
 import pytest
-from rotation import rotate
+from harness.rotation import rotate
 
 import grail
 

@@ -1,6 +1,6 @@
 """An artwork under a Harberger tax."""
 
-from ports import funded, run, with_and_without_proofs
+from scenarios.ports import funded, run, with_and_without_proofs
 
 from grail import NOBODY, SATS, U64, Map, Owner, PooledApp, action
 

@@ -1,6 +1,6 @@
 """A registry of names like ENS's: a short name costs more, and its owner can give it up."""
 
-from ports import run, with_and_without_proofs
+from scenarios.ports import run, with_and_without_proofs
 
 from grail import SATS, U64, Map, Owner, PooledApp, action, where
 

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from ports import funded, run, with_and_without_proofs
+from scenarios.ports import funded, run, with_and_without_proofs
 
 from grail import U64, Map, Owner, PooledApp, Token, action
 

@@ -1,6 +1,6 @@
 """A stablecoin on zkBTC, with one action that adjusts a loan, and a stability pool that liquidates."""
 
-from ports import funded, run, with_and_without_proofs
+from scenarios.ports import funded, run, with_and_without_proofs
 
 import grail
 from grail import I64, U64, Guarded, OracleKey, Owner, PooledApp, Price, Token, action

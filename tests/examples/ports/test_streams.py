@@ -1,6 +1,6 @@
 """Streams of any token."""
 
-from ports import funded, run, with_and_without_proofs
+from scenarios.ports import funded, run, with_and_without_proofs
 
 from grail import U64, Guarded, Owner, PooledApp, Token, action
 

@@ -1,6 +1,6 @@
 """A stable swap of three tokens, with routes and comparisons for each two of them."""
 
-from ports import Pair, funded, run, with_and_without_proofs
+from scenarios.ports import Pair, funded, run, with_and_without_proofs
 
 import grail
 from grail import I64, U64, PooledApp, Token, action, isqrt

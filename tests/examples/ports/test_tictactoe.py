@@ -1,6 +1,6 @@
 """Tic-tac-toe for a wager. The second player joins by `tx.give`, and `marks_in` counts bits."""
 
-from ports import funded, run, with_and_without_proofs
+from scenarios.ports import funded, run, with_and_without_proofs
 
 from grail import NOBODY, SATS, U64, Guarded, Owner, PooledApp, action
 

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from ports import funded, with_and_without_proofs
+from scenarios.ports import funded, with_and_without_proofs
 
 import grail
 from grail import NOBODY, U64, Hash, Map, Owner, PooledApp, Token, action

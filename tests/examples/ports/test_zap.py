@@ -1,7 +1,7 @@
 """A zap: pay one token, and get the pair's shares, in one action that uses two others."""
 
 import pytest
-from ports import Pair, funded, run, with_and_without_proofs
+from scenarios.ports import Pair, funded, run, with_and_without_proofs
 
 from grail import U64, action
 

@@ -6,9 +6,9 @@ from dataclasses import dataclass, replace
 from functools import cache
 
 import pytest
-import spellbook as book
-from circuits import SHIPPED, compiled, described, ordered
-from order_facts import facts_of, transaction
+from drivers.circuits import SHIPPED, compiled, described, ordered
+from generators import spellbook as book
+from generators.order_facts import facts_of, transaction
 
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token

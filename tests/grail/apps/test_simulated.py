@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from circuits import DIGEST, compiled
+from drivers.circuits import DIGEST, compiled
 
 from grail.apps.token.rules import Token
 from grail.errors import InvalidInput, ProofInvalid, Unsatisfied

@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 from itertools import combinations
 
-import ceremonies
 import pytest
-import slow_spells
 from hypothesis import given
 from hypothesis import strategies as st
-from kernel import SpendInvalid, verify_spend
+from reference_models import slow_spells
+from reference_models.kernel import SpendInvalid, verify_spend
+from scenarios import ceremonies
 
 from grail.bitcoin import addresses, taproot
 from grail.bitcoin.addresses import Roster

@@ -15,7 +15,7 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from made_chain import mine
+from fakes.made_chain import mine
 
 from grail.bitcoin.network import MAINNET, Network
 from grail.bitcoin.spv import (

@@ -8,10 +8,10 @@ from dataclasses import replace
 
 import pytest
 from btclib_wallet.psbt import Psbt as BtclibPsbt
+from generators.sample_psbt import PAIRS, funded, previous
 from hypothesis import given
 from hypothesis import strategies as st
-from kernel import verify_spend
-from sample_psbt import PAIRS, funded, previous
+from reference_models.kernel import verify_spend
 
 from grail.bitcoin import taproot
 from grail.bitcoin.psbt import (

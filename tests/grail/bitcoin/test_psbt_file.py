@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
-from sample_psbt import Fields, fields, funded, le, pairs, write
+from generators.sample_psbt import Fields, fields, funded, le, pairs, write
 
 from grail.bitcoin import psbt_file
 from grail.bitcoin.psbt import MAGIC, Psbt

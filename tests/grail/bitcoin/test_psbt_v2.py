@@ -6,10 +6,10 @@ from __future__ import annotations
 import tracemalloc
 
 import pytest
+from generators.sample_psbt import PAIRS, fields, funded, le, write
 from hypothesis import given
 from hypothesis import strategies as st
-from kernel import verify_spend
-from sample_psbt import PAIRS, fields, funded, le, write
+from reference_models.kernel import verify_spend
 
 from grail.bitcoin import psbt_v2
 from grail.bitcoin.psbt import MAGIC, Psbt

@@ -6,10 +6,10 @@ import contextlib
 from dataclasses import replace
 
 import pytest
+from fakes.made_chain import START, MadeChain, coinbase, merkle_root, mine
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from made_chain import START, MadeChain, coinbase, merkle_root, mine
-from sample_size import sample_size
 
 from grail.bitcoin import spv
 from grail.bitcoin.network import MAINNET, REGTEST, Chain

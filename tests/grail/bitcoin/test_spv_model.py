@@ -7,10 +7,10 @@ import random
 from dataclasses import replace
 
 import pytest
+from fakes.made_chain import START, MadeChain, mine
+from harness.sample_size import sample_size
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
-from made_chain import START, MadeChain, mine
-from sample_size import sample_size
 
 from grail.bitcoin import spv
 from grail.bitcoin.network import REGTEST, Chain

@@ -6,10 +6,10 @@ import hashlib
 import json
 
 import pytest
-from ecdsa_key import EcdsaKey
+from generators.ecdsa_key import EcdsaKey
 from hypothesis import given
 from hypothesis import strategies as st
-from kernel import SpendInvalid, library, verify_spend
+from reference_models.kernel import SpendInvalid, library, verify_spend
 
 from grail.bitcoin import script, taproot
 from grail.bitcoin.taproot import TapScript

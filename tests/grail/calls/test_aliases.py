@@ -6,7 +6,7 @@ import asyncio
 from contextlib import nullcontext
 
 import pytest
-import shell
+from drivers import shell
 
 import grail
 from grail.errors import InvalidInput, LimitMissed, Unavailable, WrongArguments

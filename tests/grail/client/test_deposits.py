@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-from enclave_world import ALICE
-from spellbook import BUNDLES, FIRST, NETWORK, SECOND
+from generators.spellbook import BUNDLES, FIRST, NETWORK, SECOND
+from scenarios.enclave_world import ALICE
 
 from grail.apps.zkbtc.deposit import Deposit
 from grail.client.deposits import Terms

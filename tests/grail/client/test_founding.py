@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import anyio
 import pytest
-from enclave_world import ALICE, World, zkbtc_app
+from scenarios.enclave_world import ALICE, World, zkbtc_app
 
 from grail.bitcoin.network import REGTEST
 from grail.client.founding import build_configuration, publish_deploy

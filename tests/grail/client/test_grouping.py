@@ -3,7 +3,7 @@
 from collections import Counter
 
 import pytest
-from grouped_apps import compare_audits, compare_calls
+from generators.grouped_apps import compare_audits, compare_calls
 
 import grail
 

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 import pytest
-from grouped_apps import Till, open_rival
+from generators.grouped_apps import Till, open_rival
 
 import grail
 from grail import I64, SATS, U64, Guarded, Map, Owner, PooledApp, Seal, action

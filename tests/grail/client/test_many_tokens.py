@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 import pytest
-from mixed_coins import issue_many, put_in_one_coin
+from generators.mixed_coins import issue_many, put_in_one_coin
 
 import grail
 from grail.errors import ChainFull, InvalidInput, TooManyTokens

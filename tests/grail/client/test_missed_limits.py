@@ -6,7 +6,7 @@ import re
 from types import SimpleNamespace
 
 import pytest
-from map_apps import elsewhere
+from sample_apps.map_apps import elsewhere
 
 import grail
 from grail import SATS, U64, PooledApp, action

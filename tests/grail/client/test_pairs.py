@@ -6,9 +6,9 @@ from collections import Counter
 from itertools import combinations, product
 
 import pytest
-from effects import EFFECTS
-from pairs import STATES, WAYS, Table, pairs, triples
-from rotation import rotate
+from harness.rotation import rotate
+from sample_apps.effects import EFFECTS
+from scenarios.pairs import STATES, WAYS, Table, pairs, triples
 
 pytestmark = pytest.mark.devnet
 

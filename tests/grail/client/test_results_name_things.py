@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from effects import OrderOf, Stage
+from sample_apps.effects import OrderOf, Stage
 
 import grail
 from grail import SATS

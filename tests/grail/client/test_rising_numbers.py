@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 import pytest
-from grouped_apps import open_rival
+from generators.grouped_apps import open_rival
 
 import grail
 from grail import SATS, U64, Map, Owner, action

@@ -14,7 +14,7 @@ import grail
 from grail.errors import InvalidInput
 
 ROOT = Path(__file__).parents[3]
-PROGRAM = ROOT / "tests/support/typed_program.py"
+PROGRAM = ROOT / "tests/support/sample_apps/typed_program.py"
 WRONG = {at for at, line in enumerate(PROGRAM.read_text().split("\n"), 1) if "type: ignore" in line}
 
 

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from typing import Annotated, NamedTuple
 
 import pytest
+from drivers.shell import grail as shell
+from drivers.shell import told
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from page_world import Served
-from shell import grail as shell
-from shell import told
+from scenarios.page_world import Served
 
 import grail
 from grail import U64, AmountOf, Map, Owner, Token, action

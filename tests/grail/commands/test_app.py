@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 import typer
-from shell import grail as shell
-from shell import told
+from drivers.shell import grail as shell
+from drivers.shell import told
 
 import grail
 from grail.apps.batch.rules import Exchange

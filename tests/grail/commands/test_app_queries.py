@@ -3,7 +3,7 @@
 from contextlib import nullcontext
 
 import pytest
-import shell
+from drivers import shell
 
 import grail
 from grail import I64, U64, action

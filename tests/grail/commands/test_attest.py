@@ -7,9 +7,9 @@ from base64 import b64encode, urlsafe_b64encode
 from pathlib import Path
 
 import pytest
-from forged_documents import PCRS
-from link_world import AUTHORITY
+from adversaries.forged_documents import PCRS
 from published.nitro import GOOD, documents
+from scenarios.link_world import AUTHORITY
 
 from grail.cli import main
 from grail_devnet.aws.nsm_module import EmulatedModule

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import shell
+from drivers import shell
 
 from grail.contract.audit import report
 

@@ -6,9 +6,9 @@ import json
 from pathlib import Path
 
 import pytest
-import shell
+from drivers import shell
 
-APP = "map_apps:Poll"
+APP = "sample_apps.map_apps:Poll"
 FILE = Path("costs.json")
 
 TILL = """

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 import pytest
-import shell
 import yaml
+from drivers import shell
 
 
 @pytest.fixture(autouse=True)

@@ -12,9 +12,9 @@ from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
-import shell
 import yaml
 from command_line import all_verbs
+from drivers import shell
 
 import grail
 from grail.commands.init import write_project

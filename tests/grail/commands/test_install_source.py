@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 import pytest
-import shell
+from drivers import shell
 from packaging.requirements import Requirement
 
 COMMIT = "0123456789" * 4

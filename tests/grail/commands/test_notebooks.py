@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import shell
+from drivers import shell
 
 SOURCE = Path(__file__).resolve().parents[3] / "notebooks"
 

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-import upstream_real as real
+from reference_models import upstream_real as real
 from typer.testing import CliRunner, Result
 
 from grail.bitcoin.tx import Tx

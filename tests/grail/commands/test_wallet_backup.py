@@ -9,8 +9,8 @@ import threading
 from contextlib import nullcontext
 
 import pytest
-from shell import grail as shell
-from shell import told
+from drivers.shell import grail as shell
+from drivers.shell import told
 
 import grail
 from grail.bitcoin.network import REGTEST

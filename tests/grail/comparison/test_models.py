@@ -8,8 +8,8 @@ from fractions import Fraction
 from typing import NamedTuple
 
 import pytest
-from amm_models import Accounts, Product, Ranges, best_profit
 from concentrated_liquidity import Q96, RangePool
+from reference_models.amm_models import Accounts, Product, Ranges, best_profit
 
 import grail
 from grail import U64, Call, Token, action

@@ -8,7 +8,7 @@ import warnings
 
 import anyio
 import pytest
-from map_apps import PrivatePool
+from sample_apps.map_apps import PrivatePool
 
 import grail
 from grail.calls import open_payments

@@ -12,7 +12,7 @@ from dataclasses import replace
 import anyio
 import httpx
 import pytest
-from joined_world import NODE, World, card_of
+from scenarios.joined_world import NODE, World, card_of
 from typer.testing import CliRunner
 
 import grail

@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 
 import pytest
-from circuits import DIGEST, SHIPPED, compiled
+from drivers.circuits import DIGEST, SHIPPED, compiled
 
 from grail import codec
 from grail.apps.pool.quotes import first_pool

@@ -8,7 +8,7 @@ from functools import cache
 from typing import Any
 
 import pytest
-from order_facts import Facts, facts_of, payouts, prove
+from generators.order_facts import Facts, facts_of, payouts, prove
 
 from grail.contract import app_bytes
 from grail.contract.call import Call

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from random import Random
 
-import corrected_apps
 import pytest
-import sharing_forms
-from method_writer import Writer
-from two_meanings import HEAD, Compiled, app_of, by_circuit, by_python, some_state
+from generators import sharing_forms
+from generators.method_writer import Writer
+from reference_models.two_meanings import HEAD, Compiled, app_of, by_circuit, by_python, some_state
+from sample_apps import corrected_apps
 
 from grail import PooledApp, action
 from grail.contract.language import edition

@@ -8,7 +8,7 @@ import inspect
 from random import Random
 
 import pytest
-from two_meanings import Compiled
+from reference_models.two_meanings import Compiled
 
 import grail
 from grail import I64, NOBODY, U64, Guarded, Owner, PooledApp, Token, action

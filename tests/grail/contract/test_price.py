@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import combinations, permutations
 
 import pytest
-from app_facts import after, before
+from generators.app_facts import after, before
 
 from grail import U64, Call, OracleKey, PooledApp, action
 from grail.contract.pooled_compiler import describe

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
 
 from grail import U64, Call, PooledApp, Token, action
 from grail.contract.audit.named_values import OWNERS

@@ -9,13 +9,21 @@ from textwrap import indent
 from typing import Any
 
 import pytest
-import sharing_forms
-from map_forms import maps
-from method_writer import Writer
-from payment_forms import ORDER_HEAD, OrderWriter, payments
-from random_methods import FAMILIES, Written, agree
-from two_meanings import HEAD, Compiled, Differs, Result, agreed, circuit_says, simulation_says
-from wide_forms import WideWriter
+from generators import sharing_forms
+from generators.map_forms import maps
+from generators.method_writer import Writer
+from generators.payment_forms import ORDER_HEAD, OrderWriter, payments
+from generators.random_methods import FAMILIES, Written, agree
+from generators.wide_forms import WideWriter
+from reference_models.two_meanings import (
+    HEAD,
+    Compiled,
+    Differs,
+    Result,
+    agreed,
+    circuit_says,
+    simulation_says,
+)
 
 from grail.contract.description import FailingPath
 from grail.contract.plain import numbers

@@ -4,8 +4,8 @@
 from __future__ import annotations
 
 import pytest
-from two_meanings import Compiled
-from wide_apps import E18, RAY, Indexes
+from reference_models.two_meanings import Compiled
+from sample_apps.wide_apps import E18, RAY, Indexes
 
 import grail
 from grail.contract import branches

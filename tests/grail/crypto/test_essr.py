@@ -8,10 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pyhpke import AEADId, CipherSuite, KDFId, KEMId, KEMKey
-from sample_size import sample_size
 
 from grail.codec import decode, encode
 from grail.crypto import essr

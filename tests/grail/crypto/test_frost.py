@@ -1,6 +1,6 @@
 """grail.crypto.frost: groups make keys and sign, and name whoever does not do its part.
 
-Some members are plain ones (tests/support/plain_frost.py), which may lie.
+Some members are plain ones (tests/support/reference_models/plain_frost.py), which may lie.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from dataclasses import replace
 from itertools import combinations, count
 from typing import Any
 
-import own_memory
-import plain_frost as plain
 import pytest
-from ceremonies import generated, session, signature, three, without
+from adversaries import own_memory
 from hypothesis import given
 from hypothesis import strategies as st
+from reference_models import plain_frost as plain
+from scenarios.ceremonies import generated, session, signature, three, without
 
 from grail import _native
 from grail.bitcoin import taproot

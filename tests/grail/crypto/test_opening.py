@@ -6,10 +6,10 @@ from dataclasses import replace
 from itertools import combinations
 
 import pytest
-from ceremonies import generated
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
+from scenarios.ceremonies import generated
 
 from grail.crypto import frost
 from grail.crypto.frost import Share

@@ -6,9 +6,9 @@ import copy
 import pickle
 from types import SimpleNamespace
 
-import plain_frost as plain
 import pytest
-from ceremonies import generated, passed_on, signature, three
+from reference_models import plain_frost as plain
+from scenarios.ceremonies import generated, passed_on, signature, three
 
 from grail.bitcoin import taproot
 from grail.crypto import schnorr

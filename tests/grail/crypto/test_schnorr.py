@@ -7,9 +7,9 @@ import hashlib
 import pickle
 
 import pytest
+from harness.sample_size import sample_size
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
 
 from grail import native
 from grail.crypto.schnorr import NUMS, KeyPair, tagged_hash, tweaked_key, verify

@@ -14,9 +14,9 @@ import numpy as np
 import pandas as pd
 import pytest
 import yaml
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
 
 from grail.display.frames import columns_to_frame, plot_columns
 from grail.errors import InvalidInput

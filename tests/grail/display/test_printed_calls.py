@@ -6,8 +6,8 @@ import re
 from dataclasses import fields
 
 import pytest
-from job_board import Board, Job, Phase, Skill, Slot, Terms
-from page_world import Served
+from sample_apps.job_board import Board, Job, Phase, Skill, Slot, Terms
+from scenarios.page_world import Served
 
 import grail
 

@@ -6,9 +6,9 @@ import re
 from collections import Counter
 from xml.etree import ElementTree as ET
 
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
 
 from grail.display import page
 from grail.display.transfers import (

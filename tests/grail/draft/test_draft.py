@@ -5,10 +5,10 @@ from __future__ import annotations
 import hashlib
 
 import pytest
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from kernel import verify_spend
-from sample_size import sample_size
+from reference_models.kernel import verify_spend
 
 from grail.apps.token.transactions import draft_transfer
 from grail.bitcoin.network import REGTEST, Network

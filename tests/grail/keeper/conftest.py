@@ -1,7 +1,7 @@
 """One scene, in a simulation and on a local network."""
 
 import pytest
-from keeper_world import Scene
+from scenarios.keeper_world import Scene
 
 import grail
 

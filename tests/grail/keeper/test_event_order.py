@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from keeper_world import Bell, Scene, rung
+from scenarios.keeper_world import Bell, Scene, rung
 
 import grail
 from grail.errors import ChainFull

@@ -5,7 +5,7 @@ from unittest.mock import patch
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from keeper_world import Bell, rung, undo_call
+from scenarios.keeper_world import Bell, rung, undo_call
 
 from grail.client import app_history
 from grail.errors import InvalidInput, Reorganised

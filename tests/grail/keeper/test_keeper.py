@@ -8,7 +8,7 @@ import threading
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from keeper_world import Scene
+from scenarios.keeper_world import Scene
 
 import grail
 from grail.display import notebook

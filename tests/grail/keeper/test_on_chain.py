@@ -11,8 +11,8 @@ from itertools import count
 from types import SimpleNamespace
 
 import pytest
-from keeper_world import killed_at, rung, undo_call
-from programs import another, keeping_in
+from drivers.programs import another, keeping_in
+from scenarios.keeper_world import killed_at, rung, undo_call
 
 from grail.commands import wallet as wallet_commands
 from grail.errors import InsufficientFunds, InvalidInput, Reorganised, Unavailable

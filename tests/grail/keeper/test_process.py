@@ -6,8 +6,8 @@ import sys
 from contextlib import contextmanager
 
 import pytest
-from keeper_world import Scene
-from waiting import until
+from harness.waiting import until
+from scenarios.keeper_world import Scene
 
 import grail
 from grail_devnet.devnet import Devnet

@@ -3,7 +3,7 @@
 import socket
 
 import pytest
-from own_bitcoind import OwnBitcoind
+from drivers.own_bitcoind import OwnBitcoind
 
 from grail.bitcoin.network import REGTEST
 from grail.node import node as client

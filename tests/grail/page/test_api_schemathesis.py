@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
-from page_world import Served, furnish
+from scenarios.page_world import Served, furnish
 
 import grail
 from grail.web import api

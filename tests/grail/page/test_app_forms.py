@@ -5,13 +5,13 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Annotated
 
-import calling_apps
 import pytest
-from any_token_apps import Swaps
-from map_apps import PrivatePool
-from page_world import Served, furnish
-from signed_apps import Channels, Voucher
-from tabs import expect, open_form
+from browsers.tabs import expect, open_form
+from sample_apps import calling_apps
+from sample_apps.any_token_apps import Swaps
+from sample_apps.map_apps import PrivatePool
+from sample_apps.signed_apps import Channels, Voucher
+from scenarios.page_world import Served, furnish
 
 import grail
 from grail import I64, U64, U128, Owner, PooledApp, Token, action

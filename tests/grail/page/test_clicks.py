@@ -14,8 +14,8 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
-from page_world import Fund, Served, furnish
-from tabs import expect, open_form, quote_swap
+from browsers.tabs import expect, open_form, quote_swap
+from scenarios.page_world import Fund, Served, furnish
 
 import grail
 

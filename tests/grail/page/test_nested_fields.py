@@ -3,10 +3,10 @@
 import re
 
 import pytest
-import tabs
-from job_board import Board, Job, Phase, Skill, Terms
-from page_world import Served
-from tabs import expect
+from browsers import tabs
+from browsers.tabs import expect
+from sample_apps.job_board import Board, Job, Phase, Skill, Terms
+from scenarios.page_world import Served
 
 import grail
 

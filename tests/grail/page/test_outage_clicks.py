@@ -1,9 +1,9 @@
 """In Chromium, a user finishes or cancels the swaps that an outage has interrupted."""
 
 import pytest
-import tabs
-from page_world import Served
-from tabs import expect
+from browsers import tabs
+from browsers.tabs import expect
+from scenarios.page_world import Served
 
 import grail
 from grail.errors import Unavailable

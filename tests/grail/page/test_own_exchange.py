@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 import pytest
-from page_world import Amm, Served, furnish, with_amm
-from tabs import expect, open_form, quote_swap
+from browsers.tabs import expect, open_form, quote_swap
+from scenarios.page_world import Amm, Served, furnish, with_amm
 
 import grail
 from grail import U64, Call, Map, Owner, PooledApp, Token, action

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
-from page_world import Served, furnish
-from unreliable_nodes import Nodes
+from fakes.unreliable_nodes import Nodes
+from scenarios.page_world import Served, furnish
 
 import grail
 from grail.errors import QuorumNotReached, Unavailable

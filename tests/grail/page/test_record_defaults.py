@@ -5,7 +5,7 @@ from enum import Enum
 from typing import Annotated, NamedTuple
 
 import pytest
-from page_world import Served
+from scenarios.page_world import Served
 
 import grail
 from grail import NOBODY, U64, Length, Map, Owner

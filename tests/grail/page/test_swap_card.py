@@ -6,8 +6,8 @@ import re
 from typing import Annotated
 
 import pytest
-from page_world import Served
-from tabs import expect, open_form, quote_swap
+from browsers.tabs import expect, open_form, quote_swap
+from scenarios.page_world import Served
 
 import grail
 from grail import SATS, U64, AmountOf, PooledApp, Token, action

@@ -3,7 +3,7 @@
 from unittest.mock import AsyncMock
 
 import pytest
-from full_clusters import ClusterScenario
+from scenarios.full_clusters import ClusterScenario
 
 import grail
 from grail.errors import ChainFull, InvalidInput

@@ -4,8 +4,8 @@ import logging
 import pickle
 
 import pytest
-from keeper_world import killed_at
-from unreliable_nodes import Nodes
+from fakes.unreliable_nodes import Nodes
+from scenarios.keeper_world import killed_at
 
 import grail
 from grail.errors import InsufficientFunds, Unavailable

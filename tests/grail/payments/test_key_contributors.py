@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from phase2_keys import chain, changed, links, with_links
+from generators.phase2_keys import chain, changed, links, with_links
 
 from grail.errors import CeremonyInvalid
 from grail.payments.keys import files

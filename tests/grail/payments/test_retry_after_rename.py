@@ -5,9 +5,9 @@ from hashlib import sha256
 from unittest.mock import patch
 
 import pytest
-from keeper_world import killed_at
-from renamed_shop import CALLS, Shop, open_shops, rename_all
-from unreliable_nodes import Nodes
+from fakes.unreliable_nodes import Nodes
+from sample_apps.renamed_shop import CALLS, Shop, open_shops, rename_all
+from scenarios.keeper_world import killed_at
 
 import grail
 from grail import codec

@@ -8,7 +8,11 @@ from dataclasses import replace
 
 import anyio
 import pytest
-from enclave_world import (
+from fakes.memory_transport import Fault
+from fakes.peers_in_memory import in_memory, peer
+from fakes.simulator import simulated
+from reference_models.kernel import verify_spend
+from scenarios.enclave_world import (
     ALICE,
     KEYS,
     QUORUM,
@@ -22,10 +26,6 @@ from enclave_world import (
     two_coins,
     vote,
 )
-from kernel import verify_spend
-from memory_transport import Fault
-from peers_in_memory import in_memory, peer
-from simulator import simulated
 
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx

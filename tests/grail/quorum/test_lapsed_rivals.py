@@ -8,11 +8,11 @@ from random import Random
 from typing import Any
 
 import pytest
-from enclave_world import World, acting, open_round, promise, sign, vote
-from kernel import verify_spend
-from memory_transport import Fault, MemoryTransport
-from peers_in_memory import peer
-from simulator import simulated
+from fakes.memory_transport import Fault, MemoryTransport
+from fakes.peers_in_memory import peer
+from fakes.simulator import simulated
+from reference_models.kernel import verify_spend
+from scenarios.enclave_world import World, acting, open_round, promise, sign, vote
 
 from grail.bitcoin.tx import Tx
 from grail.draft.assembled import Assembled

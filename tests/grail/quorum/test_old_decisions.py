@@ -8,9 +8,9 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 import anyio
-import simulator
 from contest import Hosts, _locked
-from simulator import NFT, TIP, keys, proposal, scope, simulated, voted
+from fakes import simulator
+from fakes.simulator import NFT, TIP, keys, proposal, scope, simulated, voted
 
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Evidence, Frame, Reply, Request, written

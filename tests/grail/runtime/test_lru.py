@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
 
 from grail.runtime.lru import Bounded
 

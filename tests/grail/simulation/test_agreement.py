@@ -1,9 +1,9 @@
 """A simulation gives what a real network gives: for the gallery, and for every effect of a call."""
 
 import pytest
-from effects import EFFECTS, Stage
 from gallery import NAMES, app_in
-from lockstep import ENDING, Lockstep, seen, story, told, without_hashes
+from reference_models.lockstep import ENDING, Lockstep, seen, story, told, without_hashes
+from sample_apps.effects import EFFECTS, Stage
 
 import grail
 

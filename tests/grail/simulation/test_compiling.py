@@ -5,7 +5,7 @@
 import random
 
 import pytest
-from two_meanings import app_of
+from reference_models.two_meanings import app_of
 
 import grail
 from grail import DeployWarning

@@ -4,7 +4,7 @@ import copy
 import pickle
 
 import pytest
-from forked_apps import ADDRESS, Notary, Savings
+from sample_apps.forked_apps import ADDRESS, Notary, Savings
 
 import grail
 from grail.errors import InvalidInput, Unsatisfied

@@ -7,8 +7,8 @@ import pickle
 from contextlib import nullcontext
 from typing import NamedTuple
 
-import lockstep
 import pytest
+from reference_models import lockstep
 
 import grail
 from grail import I64, SATS, U64, InvariantBroken, InvariantWarning, Owner, Token, action, invariant

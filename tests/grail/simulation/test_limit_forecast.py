@@ -4,7 +4,7 @@ import random
 from unittest.mock import Mock, patch
 
 import pytest
-from two_meanings import app_of
+from reference_models.two_meanings import app_of
 
 import grail
 from grail import U64, Bytes32, DeployWarning, Map, action

@@ -4,10 +4,10 @@
 
 import pickle
 
-import calling_apps
 import pytest
-from calling_apps import Box, Governor, Saver, Treasury, Vault
-from lockstep import seen, told, without_hashes
+from reference_models.lockstep import seen, told, without_hashes
+from sample_apps import calling_apps
+from sample_apps.calling_apps import Box, Governor, Saver, Treasury, Vault
 
 import grail
 from grail import U64, Call, PooledApp, Token, action

@@ -2,8 +2,8 @@
 
 import false_proofs
 import pytest
-from proved_apps import Boxes, Exchange, Lender, induction, proved, written
-from random_expressions import NUMBERS, compared, expressions
+from generators.random_expressions import NUMBERS, compared, expressions
+from sample_apps.proved_apps import Boxes, Exchange, Lender, induction, proved, written
 
 from grail.verification import samples
 from grail.verification.counterexamples import build_plain_step

@@ -1,7 +1,7 @@
 """`verify` reads shifts and powers with a runtime value, in actions and in invariants."""
 
 import pytest
-from proved_apps import induction, proved, written
+from sample_apps.proved_apps import induction, proved, written
 
 
 @pytest.mark.parametrize(

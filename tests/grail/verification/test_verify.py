@@ -8,7 +8,7 @@ import subprocess
 from importlib import metadata
 
 import pytest
-from proved_apps import Exchange, induction, written
+from sample_apps.proved_apps import Exchange, induction, written
 from typer.testing import CliRunner
 
 import grail

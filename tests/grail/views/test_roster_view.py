@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from xml.etree import ElementTree as ET
 
 import pytest
-from roster_world import BEST, GROUND, IMAGE, OTHER_IMAGE, first_state, keys
+from scenarios.roster_world import BEST, GROUND, IMAGE, OTHER_IMAGE, first_state, keys
 
 from grail.crypto.schnorr import KeyPair
 from grail.errors import DecodeError, Unavailable

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pandas as pd
 import pytest
-from shown_amounts import NUMBER, render
+from reference_models.shown_amounts import NUMBER, render
 
 import grail
 from grail import U64, Map, Owner, action

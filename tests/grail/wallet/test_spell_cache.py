@@ -15,8 +15,8 @@ from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
-import spellbook as book
-from spellbook import NETWORK, TOKEN, ZKBTC, Draft, person
+from generators import spellbook as book
+from generators.spellbook import NETWORK, TOKEN, ZKBTC, Draft, person
 
 import grail
 from grail import _IMPORT_TIME_NS, native

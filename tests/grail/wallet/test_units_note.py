@@ -5,8 +5,8 @@ from decimal import Decimal
 from typing import Annotated
 
 import pytest
-from page_world import Served
-from shown_amounts import render
+from reference_models.shown_amounts import render
+from scenarios.page_world import Served
 
 import grail
 from grail import U64, Map, Owner, Token, action

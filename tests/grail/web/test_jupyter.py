@@ -12,8 +12,8 @@ from tempfile import TemporaryDirectory
 from types import SimpleNamespace
 
 import httpx
-import jupyter_lab
 import pytest
+from browsers import jupyter_lab
 
 from grail.calls.sync_calls import Portal
 from grail.web import jupyter

@@ -8,8 +8,8 @@ import anyio
 import anyio.from_thread
 import httpx
 import pytest
-from browser import Chromium
-from waiting import until
+from browsers.browser import Chromium
+from harness.waiting import until
 
 import grail
 from grail.errors import QuorumNotReached, Unavailable

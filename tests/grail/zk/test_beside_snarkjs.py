@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import ptau_file
 import pytest
 import reference
-from curve import Q
-from phase2_keys import chain, changed, mixed_circuit, powers, small_app
-from sample_circuit import CIRCUIT, PUBLICS, R1CS, WITNESS, WTNS, keys, proved
-from skips import lacks
+from adversaries.curve import Q
+from generators import ptau_file
+from generators.phase2_keys import chain, changed, mixed_circuit, powers, small_app
+from harness.skips import lacks
+from sample_apps.sample_circuit import CIRCUIT, PUBLICS, R1CS, WITNESS, WTNS, keys, proved
 
 from grail.contract.ceremony import folder
 from grail.errors import CeremonyInvalid, DecodeError, ProofInvalid

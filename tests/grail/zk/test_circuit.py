@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
-from forging import every_edit_is_refused
+from adversaries.forging import every_edit_is_refused
 
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.circuit import Circuit, Field

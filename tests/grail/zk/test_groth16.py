@@ -7,10 +7,10 @@ import json
 from pathlib import Path
 
 import pytest
-from curve import Q, add, negative
+from adversaries.curve import Q, add, negative
 from hypothesis import given
 from hypothesis import strategies as st
-from sample_circuit import PUBLICS, R1CS, SEED, WTNS, keys, proved
+from sample_apps.sample_circuit import PUBLICS, R1CS, SEED, WTNS, keys, proved
 
 from grail import _native, native
 from grail.errors import DecodeError, InvalidInput, NotCanonical, ProofInvalid

@@ -4,8 +4,8 @@ from dataclasses import replace
 from itertools import permutations
 
 import pytest
-import spellbook as book
-from sample_circuit import keys
+from generators import spellbook as book
+from sample_apps.sample_circuit import keys
 
 import grail
 from grail import U64, PooledApp, action, native

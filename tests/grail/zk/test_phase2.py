@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import hashlib
 
-import ptau_file
 import pytest
-from curve import Q
+from adversaries.curve import Q
+from generators import ptau_file
+from generators.phase2_keys import chain, changed, links, mixed_circuit, powers, with_links
+from generators.ptau_file import ALPHA, BETA, G1, G2, TAU, joined, lagrange, quick, sections
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from phase2_keys import chain, changed, links, mixed_circuit, powers, with_links
-from ptau_file import ALPHA, BETA, G1, G2, TAU, joined, lagrange, quick, sections
-from sample_circuit import CIRCUIT, PUBLICS, R1CS, WTNS
-from sample_size import sample_size
+from sample_apps.sample_circuit import CIRCUIT, PUBLICS, R1CS, WTNS
 
 from grail.errors import CeremonyInvalid, DecodeError, InvalidInput
 from grail.native import R, generator_multiples

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
 
 from grail.errors import InvalidInput
 from grail.zk import groth16

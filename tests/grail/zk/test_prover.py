@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from sample_circuit import CIRCUIT, PUBLICS, R1CS, SEED, WITNESS, WTNS, keys, proved
+from sample_apps.sample_circuit import CIRCUIT, PUBLICS, R1CS, SEED, WITNESS, WTNS, keys, proved
 
 from grail import native
 from grail.errors import (

@@ -6,11 +6,11 @@ import hashlib
 import json
 from pathlib import Path
 
-import ptau_file
 import pytest
+from generators import ptau_file
+from generators.ptau_file import G1, G2, cut, joined, sections
 from hypothesis import given
 from hypothesis import strategies as st
-from ptau_file import G1, G2, cut, joined, sections
 from typer.testing import CliRunner
 
 from grail import native

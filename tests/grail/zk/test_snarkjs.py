@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from sample_circuit import CIRCUIT, PUBLICS, R1CS, WITNESS, WTNS, keys, proved
+from sample_apps.sample_circuit import CIRCUIT, PUBLICS, R1CS, WITNESS, WTNS, keys, proved
 
 from grail import native
 from grail.errors import DecodeError, GrailError, InvalidInput, ProofInvalid

@@ -7,9 +7,9 @@ import subprocess
 from datetime import timedelta
 
 import pytest
-from forged_documents import MEASUREMENT, Forger, Level, chain
-from image_world import Copies
-from old_releases import YEAR, certificates_made, make_old
+from adversaries.forged_documents import MEASUREMENT, Forger, Level, chain
+from generators.old_releases import YEAR, certificates_made, make_old
+from scenarios.image_world import Copies
 
 from grail.errors import AttestationInvalid
 from grail.protocol.attestation.attested import attested

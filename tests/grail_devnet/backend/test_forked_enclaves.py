@@ -17,7 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.sandboxes import (
+from drivers.sandboxes import (
     forkable,
     holding,
     needs_all,
@@ -25,7 +25,7 @@ from support.sandboxes import (
     skip_if_not_forked,
     wait_for_up,
 )
-from support.waiting import until
+from harness.waiting import until
 
 from grail.errors import InvalidInput
 from grail.storage.network_file import start_time

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from support.sandboxes import FOUND, confined, forkable, needs_all, skip_if_not_forked, wait_for_up
+from drivers.sandboxes import FOUND, confined, forkable, needs_all, skip_if_not_forked, wait_for_up
 
 from grail.errors import Unavailable
 from grail_devnet.backend import sandbox, seccomp_filter

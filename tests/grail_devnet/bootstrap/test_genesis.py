@@ -11,7 +11,7 @@ from pathlib import Path
 import anyio
 import httpx
 import pytest
-from memory_transport import Fault, MemoryTransport
+from fakes.memory_transport import Fault, MemoryTransport
 
 from grail.bitcoin.network import MAINNET, REGTEST, Network
 from grail.bitcoin.spv import Header, PinnedHeader

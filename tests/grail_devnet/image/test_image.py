@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from image_world import AUTHORITY, Copies, asked, first_of, flipped, image_in
+from scenarios.image_world import AUTHORITY, Copies, asked, first_of, flipped, image_in
 
 from grail.contract.key_cache import Cache
 from grail.errors import AttestationInvalid, DecodeError, InvalidInput, Unavailable

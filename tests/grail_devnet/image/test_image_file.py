@@ -10,9 +10,9 @@ import zlib
 from pathlib import Path
 
 import pytest
+from drivers.ramdisks import check_files, unpacked
 from hypothesis import given
 from hypothesis import strategies as st
-from ramdisks import check_files, unpacked
 
 from grail.errors import DecodeError, Unavailable
 from grail.protocol.attestation.eif import CRC, FIRST, HEAD, registers, sections

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from payer import PAYER, Owned, owned
+from generators.payer import PAYER, Owned, owned
 
 from grail_devnet.local.node.bitcoin import Bitcoin
 

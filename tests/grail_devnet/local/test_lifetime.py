@@ -5,8 +5,8 @@ import threading
 import weakref
 
 import pytest
-from keeper_world import Scene
-from waiting import until
+from harness.waiting import until
+from scenarios.keeper_world import Scene
 
 import grail
 

@@ -4,7 +4,7 @@ import os
 import tempfile
 
 import pytest
-import shell
+from drivers import shell
 
 from grail.storage.network_file import ELSEWHERE, ENDED, FILE, NetworkFile, folder_of, start_time
 from grail.storage.private_files import private_folder

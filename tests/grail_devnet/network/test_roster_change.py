@@ -9,10 +9,10 @@ from types import SimpleNamespace
 
 import anyio
 import pytest
-from memory_transport import Fault
-from peers_in_memory import InMemory, in_memory
-from roster_world import BEST, GROUND, IMAGE, OTHER_IMAGE, first_state, keys
-from rosters_world import Rosters
+from fakes.memory_transport import Fault
+from fakes.peers_in_memory import InMemory, in_memory
+from scenarios.roster_world import BEST, GROUND, IMAGE, OTHER_IMAGE, first_state, keys
+from scenarios.rosters_world import Rosters
 
 from grail.errors import Unavailable
 from grail.protocol.roster.heartbeat import Equivocation, Heartbeat

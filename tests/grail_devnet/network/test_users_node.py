@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import psutil
 import pytest
-from own_bitcoind import OwnBitcoind
-from shell import grail, told
+from drivers.own_bitcoind import OwnBitcoind
+from drivers.shell import grail, told
 
 from grail.bitcoin.network import REGTEST
 from grail.connection.connection import connect

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, ask, rule, sign, vote
-from rosters_world import Rosters
+from scenarios.enclave_world import ALICE, ask, rule, sign, vote
+from scenarios.rosters_world import Rosters
 
 from grail.crypto.schnorr import KeyPair
 from grail.protocol.requests import frames

@@ -5,10 +5,19 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import World, rule, sign, vote
-from forged_documents import PCRS
-from link_world import AUTHORITY
-from peers_world import IMAGE, NEXT, NEXT_PCRS, Station, Towns, attesting, deployed, module
+from adversaries.forged_documents import PCRS
+from scenarios.enclave_world import World, rule, sign, vote
+from scenarios.link_world import AUTHORITY
+from scenarios.peers_world import (
+    IMAGE,
+    NEXT,
+    NEXT_PCRS,
+    Station,
+    Towns,
+    attesting,
+    deployed,
+    module,
+)
 
 from grail.crypto.schnorr import KeyPair
 from grail.errors import InvalidInput, Refused, Unavailable

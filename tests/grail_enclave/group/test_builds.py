@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from peers_world import IMAGE, NEXT, NEXT_PCRS, Station, Towns, module
+from scenarios.peers_world import IMAGE, NEXT, NEXT_PCRS, Station, Towns, module
 
 from grail.errors import Refused
 from grail.protocol.requests import frames

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 
 import anyio
 import pytest
-from enclave_world import ALICE, RATE, World, open_round, prove, rule, vote
-from memory_transport import Fault
-from peers_in_memory import in_memory
-from peers_world import Station, Towns, deployed
-from rosters_world import Rosters, fresh_key
+from fakes.memory_transport import Fault
+from fakes.peers_in_memory import in_memory
+from scenarios.enclave_world import ALICE, RATE, World, open_round, prove, rule, vote
+from scenarios.peers_world import Station, Towns, deployed
+from scenarios.rosters_world import Rosters, fresh_key
 
 from grail.apps.zkbtc.roster import draft_roster
 from grail.bitcoin.tx import verify_inputs

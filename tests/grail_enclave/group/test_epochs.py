@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
-from enclave_world import (
+from fakes.memory_transport import Fault
+from scenarios.enclave_world import (
     ALICE,
     acting,
     ask,
@@ -18,8 +19,7 @@ from enclave_world import (
     sign,
     vote,
 )
-from memory_transport import Fault
-from rosters_world import Rosters, fresh_key
+from scenarios.rosters_world import Rosters, fresh_key
 
 from grail.bitcoin.tx import verify_inputs
 from grail.compat.voting.closing import Closings

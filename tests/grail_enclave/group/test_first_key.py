@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from ceremonies import signature
-from enclave_world import KEYS, World, ask, rule
+from scenarios.ceremonies import signature
+from scenarios.enclave_world import KEYS, World, ask, rule
 from simulation.book import HOSTILE, book
 from simulation.crew import playing
 from simulation.market import market

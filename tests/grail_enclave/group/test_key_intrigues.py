@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
-from enclave_world import ask
-from rosters_world import Rosters
+from scenarios.enclave_world import ask
+from scenarios.rosters_world import Rosters
 
 from grail.crypto.frost import GroupKey, Share
 from grail.crypto.schnorr import KeyPair

@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from enclave_world import World, ask, rule
-from passkeys import Signer
-from quorum import group_key, shares
+from fakes.passkeys import Signer
+from scenarios.enclave_world import World, ask, rule
+from scenarios.quorum import group_key, shares
 
 from grail.codec import encode
 from grail.crypto import frost

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from peers_world import IMAGE, NEXT, NEXT_PCRS, Towns, module
+from scenarios.peers_world import IMAGE, NEXT, NEXT_PCRS, Towns, module
 
 from grail.errors import Refused
 from grail.protocol.links.link import LINK_SECONDS

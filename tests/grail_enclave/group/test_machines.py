@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from link_world import AUTHORITY
-from peers_world import PCRS, Station, Towns
+from scenarios.link_world import AUTHORITY
+from scenarios.peers_world import PCRS, Station, Towns
 
 from grail.errors import Refused
 from grail.protocol.attestation import pcr

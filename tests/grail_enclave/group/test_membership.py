@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import (
+from scenarios.enclave_world import (
     ALICE,
     KEYS,
     QUORUM,
@@ -20,7 +20,7 @@ from enclave_world import (
     vote,
     zkbtc_app,
 )
-from quorum import give_share, group_key
+from scenarios.quorum import give_share, group_key
 
 from grail.apps.zkbtc.deploy import draft_deploy
 from grail.bitcoin.addresses import Roster

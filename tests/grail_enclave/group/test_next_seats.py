@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import World
-from peers_world import Towns, deployed, sixteen
+from scenarios.enclave_world import World
+from scenarios.peers_world import Towns, deployed, sixteen
 
 from grail.errors import Refused
 from grail.protocol.requests import frames

@@ -7,7 +7,7 @@ from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
-from peers_world import NEXT_PCRS, Towns, module
+from scenarios.peers_world import NEXT_PCRS, Towns, module
 
 from grail.crypto.frost import GroupKey
 from grail.protocol.requests import frames

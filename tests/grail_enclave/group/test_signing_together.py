@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 import pytest
-from enclave_world import World, ask, rule, sign, vote
+from scenarios.enclave_world import World, ask, rule, sign, vote
 
 from grail.crypto.frost import Share
 from grail.errors import Refused

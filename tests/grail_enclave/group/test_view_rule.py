@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import KEYS, ROSTER
-from peers_world import sixteen
+from scenarios.enclave_world import KEYS, ROSTER
+from scenarios.peers_world import sixteen
 
 from grail.bitcoin.addresses import Roster
 from grail.crypto.schnorr import KeyPair

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 import pytest
-from enclave_world import ALICE, RATE, World, ask, rule, sign, vote
+from scenarios.enclave_world import ALICE, RATE, World, ask, rule, sign, vote
 
 from grail.apps.token.transactions import draft_transfer
 from grail.draft.draft import Purse

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, ask, rule, vote
-from quorum import signed_by_quorum
-from rosters_world import Rosters, fresh_key
+from scenarios.enclave_world import ALICE, ask, rule, vote
+from scenarios.quorum import signed_by_quorum
+from scenarios.rosters_world import Rosters, fresh_key
 
 from grail.errors import Refused
 from grail.protocol.requests import frames

@@ -8,7 +8,7 @@ from dataclasses import replace
 from types import ModuleType
 
 import pytest
-from enclave_world import ALICE, World, ask, rule, vote
+from scenarios.enclave_world import ALICE, World, ask, rule, vote
 
 from grail import native
 from grail.bitcoin import spv

@@ -5,8 +5,19 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, QUORUM, ROSTER, World, ask, prove, rule, sign, vote, zkbtc_app
-from made_chain import MadeChain
+from fakes.made_chain import MadeChain
+from scenarios.enclave_world import (
+    ALICE,
+    QUORUM,
+    ROSTER,
+    World,
+    ask,
+    prove,
+    rule,
+    sign,
+    vote,
+    zkbtc_app,
+)
 
 from grail.bitcoin.spv import Inclusion
 from grail.bitcoin.tx import Tx, TxIn
@@ -195,7 +206,7 @@ def test_immature_coinbase(world: World) -> None:
     coinbase = replace(block.txs[0], outputs=(TxOut(50_000, ALICE.script),))
     mined = world.chain.fork(world.chain.height - 1)
     header = replace(block.header, merkle_root=bytes(coinbase.txid))
-    from made_chain import Block, mine
+    from fakes.made_chain import Block, mine
 
     mined.blocks.append(Block(mine(header), (coinbase,)))
     world.chain = mined
@@ -294,7 +305,7 @@ def lagging(
     world: World, enclave: Enclave, votes: list[frames.Reply], ahead: int, liars: int
 ) -> str:
     """The verdict of an enclave when some voters report a chain this much ahead."""
-    from enclave_world import KEYS
+    from scenarios.enclave_world import KEYS
 
     tip = enclave.trusted_state().tip
     work = enclave.trusted_state().headers.block_work

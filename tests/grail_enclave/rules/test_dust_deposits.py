@@ -5,8 +5,8 @@ from __future__ import annotations
 import random
 
 import pytest
-import spellbook as book
-from spellbook import ZKBTC, Draft, coin, escrow, guard, outpoint, person
+from generators import spellbook as book
+from generators.spellbook import ZKBTC, Draft, coin, escrow, guard, outpoint, person
 
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.protocol.charms.spell import Inputs

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 import pytest
-from enclave_world import (
+from fakes.made_pool import TRADERS, MadePool
+from scenarios.enclave_world import (
     ALICE,
     KEYS,
     World,
@@ -16,8 +17,7 @@ from enclave_world import (
     vote,
     zkbtc_app,
 )
-from made_pool import TRADERS, MadePool
-from quorum import signed_by_quorum
+from scenarios.quorum import signed_by_quorum
 
 from grail import native
 from grail.bitcoin.tx import Tx

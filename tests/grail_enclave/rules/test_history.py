@@ -5,7 +5,18 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, BOB, RATE, ROSTER, World, ask, rule, sign, vote, zkbtc_app
+from scenarios.enclave_world import (
+    ALICE,
+    BOB,
+    RATE,
+    ROSTER,
+    World,
+    ask,
+    rule,
+    sign,
+    vote,
+    zkbtc_app,
+)
 
 from grail.apps.token.transactions import draft_transfer
 from grail.bitcoin.tx import Tx, TxIn

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, World, ask, prove, rule, vote, zkbtc_app
+from scenarios.enclave_world import ALICE, World, ask, prove, rule, vote, zkbtc_app
 
 from grail.bitcoin.tx import Tx, TxIn
 from grail.draft.assembled import Act, Assembled

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, BOB, RATE, ask, prove, vote
-from rosters_world import Rosters
+from scenarios.enclave_world import ALICE, BOB, RATE, ask, prove, vote
+from scenarios.rosters_world import Rosters
 
 from grail.apps.zkbtc.deposit import Deposit
 from grail.apps.zkbtc.peg_in import draft_peg_in

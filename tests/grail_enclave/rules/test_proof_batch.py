@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 import pytest
-from curve import add, negative
-from enclave_world import ALICE, World, rule, vote, zkbtc_app
+from adversaries.curve import add, negative
+from scenarios.enclave_world import ALICE, World, rule, vote, zkbtc_app
 
 from grail import native
 from grail.draft.assembled import Assembled

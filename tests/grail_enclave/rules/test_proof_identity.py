@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from curve import Q
-from enclave_world import ALICE, World, rule, vote, zkbtc_app
+from adversaries.curve import Q
+from scenarios.enclave_world import ALICE, World, rule, vote, zkbtc_app
 
 from grail import native
 from grail.draft.assembled import Assembled

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from circuits import quick
-from enclave_world import ALICE, MALLORY, RATE, World, prove, rule, sign, vote, zkbtc_app
-from pools import draft_create, draft_swap
+from drivers.circuits import quick
+from generators.pools import draft_create, draft_swap
+from scenarios.enclave_world import ALICE, MALLORY, RATE, World, prove, rule, sign, vote, zkbtc_app
 
 from grail.apps.pool.quotes import PoolPort
 from grail.apps.pool.rules import Pool

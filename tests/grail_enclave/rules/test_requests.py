@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 import pytest
-from enclave_world import (
+from scenarios.enclave_world import (
     ALICE,
     BOB,
     MALLORY,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, KEYS, QUORUM, World, rule, vote
+from scenarios.enclave_world import ALICE, KEYS, QUORUM, World, rule, vote
 
 from grail.bitcoin.tx import verify_inputs
 from grail.draft.assembled import Assembled

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from circuits import quick
-from enclave_world import (
+from drivers.circuits import quick
+from scenarios.enclave_world import (
     ALICE,
     BOB,
     QUORUM,
@@ -21,7 +21,7 @@ from enclave_world import (
     vote,
     zkbtc_app,
 )
-from quorum import signed_by_quorum
+from scenarios.quorum import signed_by_quorum
 
 from grail.bitcoin.tx import Tx, TxOut, sign_key_path, verify_input
 from grail.contract.compiler import CompiledApp

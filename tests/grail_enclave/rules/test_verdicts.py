@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import cache
 
 import pytest
-from circuits import quick
-from enclave_world import ALICE, BOB, World, prove
+from drivers.circuits import quick
+from scenarios.enclave_world import ALICE, BOB, World, prove
 
 from grail.apps.token.rules import Token
 from grail.bitcoin.tx import Tx, TxIn

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from circuits import quick
-from enclave_world import MALLORY, RATE, rule, vote
-from made_pool import TRADERS, MadePool
+from drivers.circuits import quick
+from fakes.made_pool import TRADERS, MadePool
+from scenarios.enclave_world import MALLORY, RATE, rule, vote
 
 from grail import codec
 from grail.bitcoin import script

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import (
+from scenarios.enclave_world import (
     ALICE,
     QUORUM,
     World,

@@ -7,10 +7,10 @@ from contextlib import suppress
 from dataclasses import replace
 
 import pytest
-from forged_documents import PCRS
-from peers_world import IMAGE, NEXT, NEXT_PCRS
-from quorum import first_state
-from sealing_world import Operator, key_service, seated
+from adversaries.forged_documents import PCRS
+from scenarios.peers_world import IMAGE, NEXT, NEXT_PCRS
+from scenarios.quorum import first_state
+from scenarios.sealing_world import Operator, key_service, seated
 
 from grail.crypto.schnorr import KeyPair
 from grail.errors import InvalidInput, Unavailable

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from enclave_world import (
+from reference_models.kernel import verify_spend
+from scenarios.enclave_world import (
     KEYS,
     QUORUM,
     World,
@@ -15,8 +16,7 @@ from enclave_world import (
     sign,
     vote,
 )
-from kernel import verify_spend
-from quorum import give_share
+from scenarios.quorum import give_share
 
 from grail.protocol.requests import frames
 from grail.protocol.requests.key_frames import read_offers, share_frame

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from peers_world import Station, Towns
+from scenarios.peers_world import Station, Towns
 
 from grail.crypto.frost import GroupKey
 from grail.crypto.schnorr import KeyPair

@@ -9,8 +9,8 @@ from contextlib import AsyncExitStack, suppress
 from dataclasses import replace
 
 import pytest
-from peers_world import IMAGE
-from sealing_world import Operator, key_service, seated
+from scenarios.peers_world import IMAGE
+from scenarios.sealing_world import Operator, key_service, seated
 
 from grail.codec import decode, encode
 from grail.errors import DecodeError, InvalidInput, StoreTaken, Unavailable

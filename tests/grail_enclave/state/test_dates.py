@@ -11,10 +11,10 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
-from enclave_world import World
-from forged_documents import PCRS
-from peers_world import Station, Towns, attesting, module
-from watch_world import DAYS, with_a_watch
+from adversaries.forged_documents import PCRS
+from scenarios.enclave_world import World
+from scenarios.peers_world import Station, Towns, attesting, module
+from scenarios.watch_world import DAYS, with_a_watch
 
 from grail.errors import Refused, Unavailable
 from grail.protocol.attestation.clock import CHAIN_AHEAD, DRIFT, MODULE_SECONDS, Span
@@ -324,7 +324,7 @@ def test_A11_R16_a_host_clock_off_by_thirty_days_changes_no_verdict(tmp_path: Pa
     source.write_text(SHIM)
     subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, source, "-ldl"], check=True)
     said = subprocess.run(
-        [sys.executable, Path(__file__).parents[2] / "support" / "host_clock.py"],
+        [sys.executable, "-m", "fakes.host_clock"],
         env={**os.environ, "LD_PRELOAD": str(shim), "PYTHONPATH": os.pathsep.join(sys.path)},
         stdout=subprocess.PIPE,
         check=True,

@@ -11,7 +11,7 @@ from fractions import Fraction
 from math import comb
 
 import pytest
-from link_world import module
+from scenarios.link_world import module
 
 from grail.crypto import schnorr
 from grail.crypto.schnorr import KeyPair

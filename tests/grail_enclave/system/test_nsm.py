@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from forged_documents import MEASUREMENT
+from adversaries.forged_documents import MEASUREMENT
 
 from grail.crypto.schnorr import KeyPair
 from grail.errors import AttestationInvalid, DecodeError, InvalidInput, Unavailable

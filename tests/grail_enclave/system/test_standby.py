@@ -8,7 +8,7 @@ import subprocess
 import sys
 import threading
 
-from sealing_world import Operator, key_service
+from scenarios.sealing_world import Operator, key_service
 
 from grail_enclave.system import host_calls, standby
 from grail_enclave.system.standby import wait_for_turn

@@ -6,8 +6,8 @@ import asyncio
 from dataclasses import replace
 from typing import Any
 
-from enclave_world import ALICE, RATE, World, rule, zkbtc_app
-from spellbook import bundle
+from generators.spellbook import bundle
+from scenarios.enclave_world import ALICE, RATE, World, rule, zkbtc_app
 
 from grail.apps.token.transactions import draft_transfer
 from grail.draft.draft import Purse

@@ -12,9 +12,9 @@ from typing import Any
 from unittest.mock import AsyncMock
 
 import pytest
-from enclave_world import ALICE, World, vote
-from made_pool import TRADERS, MadePool
-from quorum import signed_by_quorum
+from fakes.made_pool import TRADERS, MadePool
+from scenarios.enclave_world import ALICE, World, vote
+from scenarios.quorum import signed_by_quorum
 
 from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import NodeError, Refused, TooLarge

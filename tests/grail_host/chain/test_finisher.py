@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
-from enclave_world import World, open_round, promise, sign, vote
-from host_world import running
-from peers_in_memory import reach
-from rosters_world import Rosters
+from fakes.peers_in_memory import reach
+from scenarios.enclave_world import World, open_round, promise, sign, vote
+from scenarios.host_world import running
+from scenarios.rosters_world import Rosters
 
 from grail.protocol.requests import frames
 from grail.protocol.requests.evidence import SigningRequest

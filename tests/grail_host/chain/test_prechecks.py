@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 import httpx
 import pytest
-from enclave_world import (
+from scenarios.enclave_world import (
     ALICE,
     RATE,
     World,
@@ -17,7 +17,7 @@ from enclave_world import (
     prove,
     two_coins,
 )
-from host_world import PORT, TOKEN, FakeNode, Running
+from scenarios.host_world import PORT, TOKEN, FakeNode, Running
 
 from grail.apps.zkbtc.peg_out import draft_peg_out
 from grail.bitcoin.psbt import Psbt

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 import pytest
-from enclave_world import World, ask
-from rosters_world import Rosters
+from scenarios.enclave_world import World, ask
+from scenarios.rosters_world import Rosters
 
 from grail.errors import Refused
 from grail.protocol.requests import frames

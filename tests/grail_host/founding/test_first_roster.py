@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from founders import Founders, HostDied
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
+from scenarios.founders import Founders, HostDied
 
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.founding.statement import MAX_STATEMENT, Statement

@@ -6,11 +6,11 @@ import asyncio
 from dataclasses import replace
 
 import pytest
-from enclave_world import ask
-from passkeys import Signer
-from peers_in_memory import reach
-from quorum import first_state, group_key
-from rosters_world import Rosters, fresh_key
+from fakes.passkeys import Signer
+from fakes.peers_in_memory import reach
+from scenarios.enclave_world import ask
+from scenarios.quorum import first_state, group_key
+from scenarios.rosters_world import Rosters, fresh_key
 
 from grail.errors import Unavailable
 from grail.protocol.founding.statement import Statement

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import anyio
 import pytest
-from enclave_world import World
-from founders import Founders
-from peers_world import NEXT, Towns, attesting
+from scenarios.enclave_world import World
+from scenarios.founders import Founders
+from scenarios.peers_world import NEXT, Towns, attesting
 
 from grail.errors import InvalidInput, Refused, Unavailable
 from grail.protocol.requests import frames

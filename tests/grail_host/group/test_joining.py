@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from enclave_world import KEYS, ask
-from memory_transport import MemoryTransport
-from rosters_world import Rosters, fresh_key
+from fakes.memory_transport import MemoryTransport
+from scenarios.enclave_world import KEYS, ask
+from scenarios.rosters_world import Rosters, fresh_key
 
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame, Reply, Status

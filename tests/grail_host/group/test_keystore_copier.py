@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from enclave_world import World, ask
-from passkeys import Signer
-from peers_in_memory import reach
-from quorum import group_key
-from rosters_world import Rosters, fresh_key
+from fakes.passkeys import Signer
+from fakes.peers_in_memory import reach
+from scenarios.enclave_world import World, ask
+from scenarios.quorum import group_key
+from scenarios.rosters_world import Rosters, fresh_key
 
 from grail.errors import DecodeError, Unavailable
 from grail.protocol.keystore.entry import Contents, Entry, Readers, written_entry

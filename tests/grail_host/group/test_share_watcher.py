@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 import pytest
-from peers_in_memory import InMemory, reach
-from rosters_world import Rosters, fresh_key
+from fakes.peers_in_memory import InMemory, reach
+from scenarios.rosters_world import Rosters, fresh_key
 
 from grail.errors import GrailError, Unavailable
 from grail.protocol.requests.frames import STATUS, Frame, Reply

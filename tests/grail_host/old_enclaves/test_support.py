@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from enclave_world import ALICE, World, double_spend
-from host_world import FakeNode
-from peers_in_memory import reach
+from fakes.peers_in_memory import reach
+from scenarios.enclave_world import ALICE, World, double_spend
+from scenarios.host_world import FakeNode
 
 from grail.bitcoin.spv import Inclusion, check_inclusion
 from grail.bitcoin.tx import Tx

@@ -10,8 +10,8 @@ from typing import Any
 
 import httpx
 import pytest
-from enclave_world import ALICE, ROSTER, World
-from host_world import HOSTS_TOKEN, TOKEN
+from scenarios.enclave_world import ALICE, ROSTER, World
+from scenarios.host_world import HOSTS_TOKEN, TOKEN
 from starlette.routing import Route
 
 from grail.bitcoin.psbt import Psbt

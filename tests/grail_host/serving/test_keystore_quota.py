@@ -8,10 +8,10 @@ from dataclasses import replace
 
 import httpx
 import pytest
-from enclave_world import World
-from host_world import HOSTS_TOKEN
-from passkeys import Signer
-from quorum import group_key
+from fakes.passkeys import Signer
+from scenarios.enclave_world import World
+from scenarios.host_world import HOSTS_TOKEN
+from scenarios.quorum import group_key
 
 from grail.errors import Refused
 from grail.protocol.keystore.entry import (

@@ -11,10 +11,10 @@ from pathlib import Path
 import httpx
 import msgspec
 import pytest
-from enclave_world import World
-from host_world import TOKEN, served
 from prometheus_client.parser import text_string_to_metric_families
-from public_world import process_of, settings_of
+from scenarios.enclave_world import World
+from scenarios.host_world import TOKEN, served
+from scenarios.public_world import process_of, settings_of
 
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.requests import frames

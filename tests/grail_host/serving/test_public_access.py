@@ -14,10 +14,10 @@ from pathlib import Path
 import httpx
 import msgspec
 import pytest
-from host_world import TOKEN, served
-from passkeys import Signer
-from public_world import ANN, BOB, EVE, NAME, process_of, settings_of
-from quorum import group_key
+from fakes.passkeys import Signer
+from scenarios.host_world import TOKEN, served
+from scenarios.public_world import ANN, BOB, EVE, NAME, process_of, settings_of
+from scenarios.quorum import group_key
 
 import grail
 from grail.errors import InvalidInput

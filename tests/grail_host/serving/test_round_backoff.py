@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from simulator import outpoint, simulated
+from fakes.simulator import outpoint, simulated
 
 from grail_host.serving.round_backoff import MAX_DELAY, MAX_OUTPOINTS, RoundBackoff
 

@@ -14,10 +14,10 @@ from typing import Any
 
 import httpx
 import pytest
-from enclave_world import World
-from host_world import PORT, TOKEN, Running, running
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
+from scenarios.enclave_world import World
+from scenarios.host_world import PORT, TOKEN, Running, running
 
 from grail.calls.sync_calls import Portal
 from grail.codec import encode

@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from enclave_world import ALICE, World, zkbtc_app
+from generators.spellbook import bundle
 from hypothesis import given
 from hypothesis import strategies as st
-from spellbook import bundle
+from scenarios.enclave_world import ALICE, World, zkbtc_app
 
 from grail.contract import app_bytes, compression
 from grail.errors import DecodeError, InvalidInput, Refused

@@ -7,9 +7,9 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
-from enclave_world import World, sign, vote
-from host_world import running
-from peers_in_memory import reach
+from fakes.peers_in_memory import reach
+from scenarios.enclave_world import World, sign, vote
+from scenarios.host_world import running
 from simulation.book import book
 from simulation.market import market
 

@@ -11,9 +11,9 @@ from contextlib import closing
 
 import psutil
 import pytest
+from drivers.postgres_server import postgres
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from postgres_server import postgres
 
 from grail.errors import StoreTaken, TooNew, Unavailable
 from grail_host.storage import record_store

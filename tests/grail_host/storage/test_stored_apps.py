@@ -6,9 +6,18 @@ from dataclasses import replace
 from unittest.mock import AsyncMock, patch
 
 import pytest
-from ceremony_keys import held
 from own_machines import new_machine, own_stores
-from savings_apps import Counted, Counter, Listed, Prize, Rewarding, Safe, Stamp, Stamping
+from sample_apps.ceremony_keys import held
+from sample_apps.savings_apps import (
+    Counted,
+    Counter,
+    Listed,
+    Prize,
+    Rewarding,
+    Safe,
+    Stamp,
+    Stamping,
+)
 
 import grail
 from grail.apps.batch.rules import Exchange

@@ -5,7 +5,7 @@ import secrets
 
 import false_proofs
 import pytest
-from random_expressions import expressions
+from generators.random_expressions import expressions
 
 pytestmark = pytest.mark.nightly
 
@@ -17,7 +17,10 @@ GALLERY = (
 )
 SOURCES = [
     *(f"examples/apps/{each}" for each in GALLERY.split()),
-    *(f"tests/support/proved_apps.py:{each}" for each in ("Exchange", "Lender", "Boxes")),
+    *(
+        f"tests/support/sample_apps/proved_apps.py:{each}"
+        for each in ("Exchange", "Lender", "Boxes")
+    ),
 ]
 
 

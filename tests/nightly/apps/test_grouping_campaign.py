@@ -4,7 +4,7 @@ import os
 import time
 
 import pytest
-from grouped_apps import compare_audits, compare_calls
+from generators.grouped_apps import compare_audits, compare_calls
 
 import grail
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import httpx
 import pytest
-from open_apps import Aggregator, Factory, Lender
-from released_install import install
+from drivers.released_install import install
+from sample_apps.open_apps import Aggregator, Factory, Lender
 
 import grail
 from grail import U64, Owner, action

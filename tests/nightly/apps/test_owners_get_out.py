@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from released_install import ROOT, files_of, install
+from drivers.released_install import ROOT, files_of, install
 
 from grail_devnet.devnet import Devnet
 from grail_devnet.network.state import StateFolder

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import httpx
 import pytest
-from released_install import install
+from drivers.released_install import install
 
 import grail
 from grail.draft import other_apps
@@ -20,7 +20,8 @@ pytestmark = pytest.mark.nightly
 ROOT = Path(__file__).resolve().parents[3]
 
 THEFT = """
-import grail, ordered_apps
+import grail
+from sample_apps import ordered_apps
 from grail_devnet.devnet import Devnet
 
 assert not hasattr(grail.draft.other_apps, "check_order")

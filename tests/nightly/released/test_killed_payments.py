@@ -4,10 +4,10 @@ import signal
 import subprocess
 import tempfile
 
-import killed_payer
 import pytest
-from released_install import install
-from renamed_shop import CALLS, rename_all
+from drivers import killed_payer
+from drivers.released_install import install
+from sample_apps.renamed_shop import CALLS, rename_all
 
 import grail
 from grail_devnet.devnet import Devnet

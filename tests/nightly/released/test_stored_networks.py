@@ -7,8 +7,8 @@ import tempfile
 from pathlib import Path
 
 import pytest
-import shell
-from released_install import install
+from drivers import shell
+from drivers.released_install import install
 from released_pickles import RECORDS
 
 import grail

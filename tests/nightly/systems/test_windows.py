@@ -12,7 +12,7 @@ import pytest
 import wine
 import yaml
 from environments import ROOT, all_ids_program, cells_of, ids_here, ids_in, run
-from skips import lacks
+from harness.skips import lacks
 from wine import GRAIL, PYTHON
 
 import grail
@@ -161,9 +161,9 @@ import sys
 from pathlib import Path
 
 sys.path.append(sys.argv[1])
-import ptau_file
-from phase2_keys import small_app
-from sample_circuit import R1CS
+from generators import ptau_file
+from generators.phase2_keys import small_app
+from sample_apps.sample_circuit import R1CS
 from grail.contract.ceremony import folder
 
 apps, keys, ptau = [small_app("Jar", put=R1CS)], Path("keys"), Path("small.ptau")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from functools import cache
 
 import pytest
+from generators.order_facts import Facts, facts_of, payouts, prove
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from order_facts import Facts, facts_of, payouts, prove
-from sample_size import sample_size
 
 from grail.apps.batch.book import Offer, Reserves
 from grail.apps.batch.rules import Exchange

@@ -9,8 +9,8 @@ from contextlib import suppress
 from dataclasses import replace
 from types import SimpleNamespace
 
-import first_lending
 import pytest
+from sample_apps import first_lending
 
 import grail
 from grail import U64, Call, MedianPrice

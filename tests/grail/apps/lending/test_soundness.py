@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 import pytest
-from app_facts import after, altered, as_a_cheat, before, holds
+from generators.app_facts import after, altered, as_a_cheat, before, holds
 
 from grail.apps.lending.bank import ONE, Bank
 from grail.contract.description import Description, ExecutionPath

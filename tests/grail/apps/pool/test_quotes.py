@@ -9,10 +9,10 @@ from dataclasses import replace
 from fractions import Fraction
 
 import pytest
-from circuits import DIGEST, described
+from drivers.circuits import DIGEST, described
+from generators.order_facts import facts_of, prove, transaction
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
-from order_facts import facts_of, prove, transaction
 
 from grail.apps.pool.quotes import (
     MAX_AMOUNT,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from math import isqrt
 
 import pytest
-from circuits import DIGEST, described
-from order_facts import facts_of, prove, transaction
+from drivers.circuits import DIGEST, described
+from generators.order_facts import facts_of, prove, transaction
 
 from grail.apps.pool.rules import LOCKED, Pool
 from grail.contract.audit.search import Search

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from circuits import holds
+from drivers.circuits import holds
 
 from grail.apps.token.rules import ISSUE, Token
 from grail.zk.r1cs import MODULUS

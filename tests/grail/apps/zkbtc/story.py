@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from circuits import compiled
-from kernel import verify_spend
-from quorum import group_key, signed_by_quorum
+from drivers.circuits import compiled
+from reference_models.kernel import verify_spend
+from scenarios.quorum import group_key, signed_by_quorum
 
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token

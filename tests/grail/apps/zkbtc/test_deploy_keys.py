@@ -5,8 +5,8 @@ from __future__ import annotations
 import hashlib
 from dataclasses import replace
 
-import ptau_file
 import pytest
+from generators import ptau_file
 
 from grail.apps.shipped import shipped
 from grail.apps.zkbtc.deploy import draft_deploy

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from circuits import compiled
-from kernel import SpendInvalid, verify_spend
-from pools import draft_create, draft_swap, draft_use
+from drivers.circuits import compiled
+from generators.pools import draft_create, draft_swap, draft_use
+from reference_models.kernel import SpendInvalid, verify_spend
 from tests.grail.apps.zkbtc.story import RATE, Story, account
 
 from grail.apps.pool.quotes import PoolPort

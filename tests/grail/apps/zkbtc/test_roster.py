@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, KEYS, RATE, ROSTER, World, ask, prove
+from scenarios.enclave_world import ALICE, KEYS, RATE, ROSTER, World, ask, prove
 
 from grail.apps.zkbtc.roster import draft_roster
 from grail.crypto.schnorr import KeyPair

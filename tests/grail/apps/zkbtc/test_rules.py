@@ -6,10 +6,10 @@ import random
 from collections.abc import Callable
 
 import pytest
-from circuits import compiled, holds
+from drivers.circuits import compiled, holds
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
 
 from grail.apps.zkbtc.rules import (
     DEPLOY,

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from call_thief import Thief
+from adversaries.call_thief import Thief
 
 import grail
 from grail import SATS, U64, Interface, Owner, PooledApp, action

@@ -7,9 +7,9 @@ from random import Random
 from unittest.mock import patch
 
 import pytest
-from any_token_apps import Baskets
-from call_thief import Thief
-from holding_apps import Collection, Fund, Market, Router, Treasury
+from adversaries.call_thief import Thief
+from sample_apps.any_token_apps import Baskets
+from sample_apps.holding_apps import Collection, Fund, Market, Router, Treasury
 
 import grail
 from grail import U64, Escrow, Guarded, Owner, PooledApp, Token, action

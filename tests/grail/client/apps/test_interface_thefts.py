@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-import open_apps
 import pytest
-from open_apps import FlatFee, Hook
+from sample_apps import open_apps
+from sample_apps.open_apps import FlatFee, Hook
 
 import grail
 from grail import U64, Interface, PooledApp, Token, action

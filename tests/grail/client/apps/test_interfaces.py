@@ -3,10 +3,19 @@
 from dataclasses import replace
 from types import SimpleNamespace
 
-import open_apps
 import pytest
-from call_thief import Thief
-from open_apps import STORIES, Aggregator, Factory, Farm, FlatFee, HookedPool, Lender, Strategy
+from adversaries.call_thief import Thief
+from sample_apps import open_apps
+from sample_apps.open_apps import (
+    STORIES,
+    Aggregator,
+    Factory,
+    Farm,
+    FlatFee,
+    HookedPool,
+    Lender,
+    Strategy,
+)
 
 import grail
 from grail import U64, PooledApp, Token, action

@@ -9,8 +9,8 @@ from copy import deepcopy
 from dataclasses import replace
 from random import Random
 
-import forged_apps
 import pytest
+from adversaries import forged_apps
 
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, Set, Token, action, codec

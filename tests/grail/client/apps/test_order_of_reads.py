@@ -7,12 +7,12 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from types import SimpleNamespace
 
-import ordered_apps as apps
 import pytest
 import serial_orders
 from hypothesis import given
 from hypothesis import strategies as st
-from ordered_apps import Bank, Middle
+from sample_apps import ordered_apps as apps
+from sample_apps.ordered_apps import Bank, Middle
 
 import grail
 from grail import U64, PooledApp, Token, action

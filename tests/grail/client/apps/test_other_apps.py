@@ -3,10 +3,10 @@
 from dataclasses import replace
 from types import SimpleNamespace
 
-import calling_apps
 import pytest
-from call_thief import Thief, unchanged
-from calling_apps import Box, Governor, Saver, Vault
+from adversaries.call_thief import Thief, unchanged
+from sample_apps import calling_apps
+from sample_apps.calling_apps import Box, Governor, Saver, Vault
 
 import grail
 from grail import U64, Call, action

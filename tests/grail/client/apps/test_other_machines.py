@@ -4,8 +4,8 @@ import hashlib
 import shutil
 
 import pytest
-from ceremony_keys import held, strict
-from open_apps import Lender, funded
+from sample_apps.ceremony_keys import held, strict
+from sample_apps.open_apps import Lender, funded
 
 import grail
 from grail import NOBODY, PooledApp, action

@@ -6,7 +6,7 @@ import pickle
 from unittest.mock import patch
 
 import pytest
-from ceremony_keys import held, strict
+from sample_apps.ceremony_keys import held, strict
 
 import grail
 from grail import SATS, U64, Owner, OwnToken, PooledApp, Token, action

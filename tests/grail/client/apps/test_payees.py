@@ -1,7 +1,7 @@
 """A preview refuses a payment that the operators would not sign."""
 
 import pytest
-from signed_apps import Cheques
+from sample_apps.signed_apps import Cheques
 
 import grail
 from grail.contract.abi.parsing import parse_message_shape

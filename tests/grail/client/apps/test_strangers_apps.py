@@ -6,8 +6,8 @@ import warnings
 from dataclasses import replace
 from typing import NamedTuple
 
-import forged_apps
 import pytest
+from adversaries import forged_apps
 
 import grail
 from grail import SATS, U64, Guarded, Map, Owner, PooledApp, PublicKey, Signed, action, codec

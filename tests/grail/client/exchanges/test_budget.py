@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from page_world import Served
+from scenarios.page_world import Served
 
 import grail
 from grail import U64, PooledApp, Set, Token, action

@@ -6,8 +6,8 @@ import pickle
 from contextlib import nullcontext
 
 import pytest
-from page_world import Served
-from shell import told
+from drivers.shell import told
+from scenarios.page_world import Served
 
 import grail
 from grail import U64, PooledApp, Token, Trades, action, ceil_div, isqrt

@@ -9,7 +9,7 @@ from fractions import Fraction
 
 import pytest
 from gallery import app_in
-from solidly import Solidly
+from sample_apps.solidly import Solidly
 
 import grail
 from grail import SATS, U64, Call, Owner, Token, action

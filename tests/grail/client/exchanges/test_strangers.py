@@ -6,9 +6,9 @@ from dataclasses import replace
 from functools import partial
 from unittest.mock import Mock
 
-import forged_apps
 import pytest
-from page_world import Served
+from adversaries import forged_apps
+from scenarios.page_world import Served
 
 import grail
 from grail import U64, Call, Owner, Token, action

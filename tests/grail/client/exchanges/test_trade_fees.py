@@ -4,7 +4,7 @@ import pickle
 from dataclasses import replace
 
 import pytest
-from page_world import Served
+from scenarios.page_world import Served
 
 import grail
 from grail import U64, Call, Token, action

@@ -8,9 +8,9 @@ from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
-from ceremony_keys import Till, held, strict
-from shell import grail as shell
-from shell import told
+from drivers.shell import grail as shell
+from drivers.shell import told
+from sample_apps.ceremony_keys import Till, held, strict
 
 import grail
 from grail import U64, action
@@ -130,8 +130,12 @@ def test_Z9_a_folder_is_verified_before_the_deploy(net, keys, tmp_path):
     first.write_bytes(second.read_bytes())
     with pytest.raises(CeremonyInvalid):
         net.wallet("alice").deploy(Till, keys=copy)
-    assert shell("app", "deploy", "ceremony_keys:Till", "--keys", str(copy), "-w", "bob").returncode
-    assert told("app", "deploy", "ceremony_keys:Till", "--keys", str(keys), "-w", "bob")["contract"]
+    assert shell(
+        "app", "deploy", "sample_apps.ceremony_keys:Till", "--keys", str(copy), "-w", "bob"
+    ).returncode
+    assert told(
+        "app", "deploy", "sample_apps.ceremony_keys:Till", "--keys", str(keys), "-w", "bob"
+    )["contract"]
     with pytest.raises(WrongArguments):
         net.wallet("alice").deploy(Till, keys=True)
 

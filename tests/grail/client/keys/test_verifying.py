@@ -5,9 +5,9 @@ from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
-from ceremony_keys import Till, held
-from shell import grail as shell
-from shell import told
+from drivers.shell import grail as shell
+from drivers.shell import told
+from sample_apps.ceremony_keys import Till, held
 
 import grail
 from grail import U64, Map, PooledApp, Token, action
@@ -141,6 +141,6 @@ def test_Z27_a_callee_needs_a_ceremony_too(net, keys):
 def test_the_command_fails_without_the_right_folder(net, keys, monkeypatch):
     monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(net))
     net.wallet("alice").deploy(Till, keys=keys[Till], name="TILL")
-    verb = "app", "verify", "TILL", "ceremony_keys:Till", "--keys"
+    verb = "app", "verify", "TILL", "sample_apps.ceremony_keys:Till", "--keys"
     assert told(*verb, str(keys[Till]))["members"][0]["keys"] == str(keys[Till])
     assert shell(*verb, str(keys[Mall])).returncode

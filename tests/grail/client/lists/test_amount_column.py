@@ -11,9 +11,9 @@ from typing import NamedTuple
 
 import pandas as pd
 import pytest
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
 
 import grail
 from grail import U64, Amounts, Map, Token, action

@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
-from map_apps import Ledger, PrivatePool
+from sample_apps.map_apps import Ledger, PrivatePool
 
 import grail
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 import pytest
-from map_apps import elsewhere, three_stories
+from sample_apps.map_apps import elsewhere, three_stories
 
 import grail
 from grail import SATS, U64, Map, Owner, PooledApp, Set, action

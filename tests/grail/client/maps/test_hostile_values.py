@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from map_apps import elsewhere
+from sample_apps.map_apps import elsewhere
 
 import grail
 from grail import U64, Hash, Map, Owner, PooledApp, action

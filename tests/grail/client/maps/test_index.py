@@ -7,7 +7,7 @@ import weakref
 from dataclasses import replace
 
 import pytest
-from map_apps import Airdrop, Ledger, elsewhere, operators_say, planned
+from sample_apps.map_apps import Airdrop, Ledger, elsewhere, operators_say, planned
 
 from grail.contract.maps.tree import Tree
 from grail.errors import DecodeError, Unavailable

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from map_apps import elsewhere
+from sample_apps.map_apps import elsewhere
 
 from grail import SATS, U64, Map, Owner, PooledApp, action
 from grail.errors import LimitMissed

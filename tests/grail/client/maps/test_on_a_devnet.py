@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from map_apps import SIZE, three_stories
-from shell import grail as shell
-from shell import told
+from drivers.shell import grail as shell
+from drivers.shell import told
+from sample_apps.map_apps import SIZE, three_stories
 
 import grail
 from grail.storage.private_files import private_folder
@@ -41,9 +41,17 @@ def test_the_shell_deploys_uses_and_shows_maps_and_notes(running, tmp_path):
     running.mine()
     (tmp_path / "winners.csv").write_text(f"who,units\nben,70\n{far},1\n")
     winners, by_ann = f"winners=@{tmp_path / 'winners.csv'}", ("--wallet", "ann")
-    drop = ("map_apps:Airdrop", "token=TIN", "giver=ann", "stock=70", winners, "--name", "DROP")
+    drop = (
+        "sample_apps.map_apps:Airdrop",
+        "token=TIN",
+        "giver=ann",
+        "stock=70",
+        winners,
+        "--name",
+        "DROP",
+    )
     assert "winners: 2 entries, 71 in all" in shell("app", "deploy", *drop, *by_ann).stderr
-    told("app", "deploy", "map_apps:PrivatePool", "--name", "MIX", *by_ann)
+    told("app", "deploy", "sample_apps.map_apps:PrivatePool", "--name", "MIX", *by_ann)
     running.mine()
     assert told("app", "use", "DROP", "claim", "--wallet", "ben")["wrote"] == {"claimed[ben]": True}
     state = told("app", "show", "DROP")["state"]

@@ -7,7 +7,7 @@ import pickle
 from typing import NamedTuple
 
 import pytest
-from map_apps import elsewhere
+from sample_apps.map_apps import elsewhere
 
 import grail
 from grail import U64, Account, Escrow, Hash, Map, Owner, PooledApp, Token, action

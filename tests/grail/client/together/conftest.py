@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import nullcontext
 
 import pytest
-from markets import Market
+from scenarios.markets import Market
 
 import grail
 from grail.payments import steps

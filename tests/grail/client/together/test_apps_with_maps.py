@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from map_apps import SIZE, Ledger, PrivatePool
+from sample_apps.map_apps import SIZE, Ledger, PrivatePool
 
 from grail import SATS, U64, Escrow, PooledApp, Token, action
 from grail.client.maps.privacy import PrivacyWarning

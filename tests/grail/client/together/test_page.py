@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 
 import pytest
-from shell import told
+from drivers.shell import told
 
 import grail
 

@@ -6,8 +6,8 @@ import json
 from contextlib import nullcontext
 
 import pytest
-from shell import grail as shell
-from shell import told
+from drivers.shell import grail as shell
+from drivers.shell import told
 
 import grail
 

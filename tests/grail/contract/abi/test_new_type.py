@@ -4,8 +4,8 @@ from contextlib import nullcontext
 from datetime import date
 
 import pytest
-from page_world import Served
-from shell import told
+from drivers.shell import told
+from scenarios.page_world import Served
 
 import grail
 from grail import Map, PooledApp, action

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
-from typed_apps import READERS, TYPES, app_with
+from sample_apps.typed_apps import READERS, TYPES, app_with
 
 import grail
 from grail import U64, Guarded, PooledApp, action

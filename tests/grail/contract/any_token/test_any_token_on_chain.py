@@ -4,7 +4,7 @@ from dataclasses import replace
 from itertools import permutations
 
 import pytest
-from any_token_apps import Baskets, Swaps, Vaults
+from sample_apps.any_token_apps import Baskets, Swaps, Vaults
 
 import grail
 from grail.client import async_app

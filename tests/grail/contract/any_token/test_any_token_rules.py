@@ -4,9 +4,9 @@ from collections import Counter
 from itertools import product
 
 import pytest
-from any_token_apps import Baskets, Swaps, Vaults
-from forging import Gadget, deviations
-from two_meanings import app_of
+from adversaries.forging import Gadget, deviations
+from reference_models.two_meanings import app_of
+from sample_apps.any_token_apps import Baskets, Swaps, Vaults
 
 import grail
 from grail.contract import pooled_compiler

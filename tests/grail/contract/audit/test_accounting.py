@@ -4,7 +4,7 @@ import json
 import textwrap
 
 import pytest
-from proved_apps import module_of
+from sample_apps.proved_apps import module_of
 
 from grail.contract.audit import extreme_samples, mutants, report, search
 

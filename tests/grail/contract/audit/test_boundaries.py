@@ -2,7 +2,7 @@
 
 from unittest.mock import Mock
 
-from proved_apps import written
+from sample_apps.proved_apps import written
 
 from grail.contract.audit import boundaries
 from grail.contract.audit.named_values import OWNERS

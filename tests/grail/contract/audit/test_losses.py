@@ -7,7 +7,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from proved_apps import module_of
+from sample_apps.proved_apps import module_of
 
 from grail.contract.audit import extreme_samples, mutants, report, search
 from grail.contract.audit.losses import PROFIT, REPEAT, UNPAID

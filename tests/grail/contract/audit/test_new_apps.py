@@ -3,7 +3,7 @@
 from textwrap import indent
 
 import pytest
-from two_meanings import app_of
+from reference_models.two_meanings import app_of
 
 from grail.contract.audit import report, search
 from grail.contract.audit.named_values import OWNERS

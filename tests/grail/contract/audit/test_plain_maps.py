@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from map_apps import SIZE, Airdrop, Ledger, PrivatePool
+from sample_apps.map_apps import SIZE, Airdrop, Ledger, PrivatePool
 
 import grail
 from grail import SATS, U64, Hash, Note, Owner, action

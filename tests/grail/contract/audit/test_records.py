@@ -4,7 +4,7 @@ from enum import Enum, Flag
 from typing import NamedTuple
 
 import pytest
-from proved_apps import written
+from sample_apps.proved_apps import written
 
 import grail
 from grail import U64, OracleKey, Owner, PooledApp, Price, Token, action

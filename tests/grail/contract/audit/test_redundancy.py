@@ -5,7 +5,7 @@
 import json
 
 import pytest
-from proved_apps import written
+from sample_apps.proved_apps import written
 
 from grail import U64, PooledApp, action, invariant
 from grail.contract.audit import extreme_samples, mutants, report, search

@@ -4,7 +4,7 @@ import json
 import pickle
 
 import pytest
-from proved_apps import written
+from sample_apps.proved_apps import written
 
 import grail
 from grail.contract.audit import mutants, report, search

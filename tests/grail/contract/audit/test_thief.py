@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import priced_apps as apps
 import pytest
+from sample_apps import priced_apps as apps
 
 import grail
 from grail import U64, action, invariant

@@ -8,7 +8,7 @@ from random import Random
 from typing import Annotated, NamedTuple
 
 import pytest
-from two_meanings import Compiled, app_of
+from reference_models.two_meanings import Compiled, app_of
 
 import grail
 from grail import U64, Bytes32, Guarded, Length, Map, PooledApp, Set, action, where

@@ -5,9 +5,9 @@ from contextlib import nullcontext
 from typing import Annotated, NamedTuple
 
 import pytest
-from page_world import Served
-from shell import told
-from two_meanings import app_of
+from drivers.shell import told
+from reference_models.two_meanings import app_of
+from scenarios.page_world import Served
 
 import grail
 from grail import U64, Guarded, Hash, Map, MaxBytes, Owner, PooledApp, action, where

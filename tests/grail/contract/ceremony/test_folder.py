@@ -12,13 +12,13 @@ import signal
 import threading
 from pathlib import Path
 
-import ptau_file
 import pytest
+from drivers.shell import grail, told
+from generators import ptau_file
+from generators.phase2_keys import changed, links, mixed_circuit, small_app, with_links
 from hypothesis import given
 from hypothesis import strategies as st
-from phase2_keys import changed, links, mixed_circuit, small_app, with_links
-from sample_circuit import R1CS
-from shell import grail, told
+from sample_apps.sample_circuit import R1CS
 
 from grail import native
 from grail.apps import shipped

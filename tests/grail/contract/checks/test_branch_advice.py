@@ -6,7 +6,7 @@ import ast
 from itertools import product
 
 import pytest
-from plain_python import FUNCTIONS, Natural, Refuses, Yes, plain
+from reference_models.plain_python import FUNCTIONS, Natural, Refuses, Yes, plain
 
 from grail.contract.checks import branch_advice
 

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from two_meanings import app_of
+from reference_models.two_meanings import app_of
 
 import grail
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import warnings
 
 import pytest
-from two_meanings import HEAD, app_of
+from reference_models.two_meanings import HEAD, app_of
 
 from grail.contract.checks import pitfalls
 from grail.contract.pooled_compiler import _Compilation, describe

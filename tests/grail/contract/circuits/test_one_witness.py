@@ -10,7 +10,7 @@ import merged_methods
 import pytest
 import uniqueness
 from gallery import NAMES
-from unique_apps import choices, circuits
+from reference_models.unique_apps import choices, circuits
 from uniqueness.deduction import is_bit_row
 from uniqueness.r1cs import ONE, P
 

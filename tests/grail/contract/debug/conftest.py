@@ -1,1 +1,1 @@
-from debugged_apps import _town, town  # noqa: F401  (fixtures)
+from sample_apps.debugged_apps import _town, town  # noqa: F401  (fixtures)

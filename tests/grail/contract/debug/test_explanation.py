@@ -10,7 +10,7 @@ import sys
 import traceback
 
 import pytest
-from debugged_apps import SECRET, Rules, Shop, on_a_chain, refusal
+from sample_apps.debugged_apps import SECRET, Rules, Shop, on_a_chain, refusal
 
 import grail
 from grail.errors import InvalidInput

@@ -9,8 +9,8 @@ import threading
 from types import SimpleNamespace
 
 import pytest
-from debugged_apps import Shop, on_a_chain, refusal
 from IPython.core.debugger import Pdb
+from sample_apps.debugged_apps import Shop, on_a_chain, refusal
 
 from grail import SATS, U64, Owner, PooledApp, action, simulate
 from grail.contract.language import edition

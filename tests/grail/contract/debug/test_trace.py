@@ -4,7 +4,7 @@ from contextlib import closing
 
 import httpx
 import pytest
-from debugged_apps import on_a_chain, refusal
+from sample_apps.debugged_apps import on_a_chain, refusal
 
 import grail
 from grail.errors import InvalidInput, Unavailable

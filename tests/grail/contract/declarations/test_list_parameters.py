@@ -7,7 +7,7 @@ from random import Random
 from typing import Annotated
 
 import pytest
-from two_meanings import app_of
+from reference_models.two_meanings import app_of
 
 import grail
 from grail import I64, U64, Hash, Length, Owner, PooledApp, Token, action, where

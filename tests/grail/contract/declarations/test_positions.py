@@ -5,7 +5,7 @@
 from dataclasses import dataclass, field
 
 import pytest
-from written_modules import import_source
+from generators.written_modules import import_source
 
 import grail
 from grail import I64, U64, Guarded, Map, Owner, PooledApp, action, invariant

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from written_modules import import_source
+from generators.written_modules import import_source
 
 import grail
 from grail.contract.pooled_compiler import describe

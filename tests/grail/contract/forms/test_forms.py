@@ -9,12 +9,12 @@ from enum import Enum, Flag, IntEnum, auto
 from typing import Annotated, ClassVar, Final, NamedTuple, NewType
 
 import pytest
-import random_records
-import unique_apps
+from drivers.shell import told
+from generators import random_records
 from hypothesis import given
 from hypothesis import strategies as st
-from page_world import Served
-from shell import told
+from reference_models import unique_apps
+from scenarios.page_world import Served
 
 import grail
 from grail import I64, U64, Guarded, Length, Map, Owner, PooledApp, Set, action, invariant

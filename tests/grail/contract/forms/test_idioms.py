@@ -6,8 +6,8 @@ import warnings
 from dataclasses import dataclass
 
 import pytest
-import random_records
-from written_modules import import_source
+from generators import random_records
+from generators.written_modules import import_source
 
 from grail import U64, PooledApp, Price, action, simulate
 from grail.contract.language.edition import Edition

@@ -4,8 +4,15 @@ from decimal import Decimal, localcontext
 from random import Random
 
 import pytest
-from forging import choices
-from two_meanings import HEAD, Compiled, Refused, circuit_says, simulation_says, some_state
+from adversaries.forging import choices
+from reference_models.two_meanings import (
+    HEAD,
+    Compiled,
+    Refused,
+    circuit_says,
+    simulation_says,
+    some_state,
+)
 
 import grail
 from grail import fixed_exp, fixed_ln, fixed_pow

@@ -4,11 +4,11 @@ from functools import cache
 from random import Random
 
 import pytest
-from forging import choices
+from adversaries.forging import choices
+from harness.sample_size import sample_size
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
-from two_meanings import HEAD, Compiled, Result, agreed, app_of, some_state
+from reference_models.two_meanings import HEAD, Compiled, Result, agreed, app_of, some_state
 
 import grail
 from grail import native

@@ -4,7 +4,15 @@ from enum import IntFlag
 from random import Random
 
 import pytest
-from two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_number, some_state
+from reference_models.two_meanings import (
+    HEAD,
+    Compiled,
+    Refused,
+    agreed,
+    app_of,
+    some_number,
+    some_state,
+)
 
 import grail
 from grail import U64, PooledApp, action

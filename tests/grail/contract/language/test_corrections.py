@@ -1,7 +1,7 @@
 """Classes that earlier releases compiled to other rules, refused, or gave more than one id."""
 
 import pytest
-from two_meanings import app_of
+from reference_models.two_meanings import app_of
 
 import grail
 from grail.contract.language import edition

@@ -7,11 +7,11 @@ from random import Random
 from unittest.mock import patch
 
 import pytest
-from map_forms import maps, removals
-from method_writer import Writer
-from page_world import Served
-from random_methods import agree
-from two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_state
+from generators.map_forms import maps, removals
+from generators.method_writer import Writer
+from generators.random_methods import agree
+from reference_models.two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_state
+from scenarios.page_world import Served
 
 import grail
 from grail import U64, Map, Owner, PooledApp, Set, action

@@ -8,11 +8,11 @@ from random import Random
 from typing import Annotated
 
 import pytest
-from forging import Gadget, deviations
+from adversaries.forging import Gadget, deviations
+from drivers.shell import told
 from merged_methods import compare
-from page_world import Served
-from shell import told
-from two_meanings import HEAD, Compiled, app_of, by_circuit, some_state
+from reference_models.two_meanings import HEAD, Compiled, app_of, by_circuit, some_state
+from scenarios.page_world import Served
 
 import grail
 from grail import SATS, U64, Map, MaxBytes, OwnToken, PooledApp, Token, action

@@ -3,9 +3,17 @@
 from random import Random
 
 import pytest
-import unique_apps
 from merged_methods import class_of
-from two_meanings import HEAD, Compiled, Refused, agreed, app_of, some_number, some_state
+from reference_models import unique_apps
+from reference_models.two_meanings import (
+    HEAD,
+    Compiled,
+    Refused,
+    agreed,
+    app_of,
+    some_number,
+    some_state,
+)
 
 from grail.contract.pooled_compiler import describe
 from grail.errors import InvalidInput

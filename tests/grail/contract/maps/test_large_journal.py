@@ -4,7 +4,7 @@ import hashlib
 from typing import Annotated
 
 import pytest
-from two_meanings import app_of
+from reference_models.two_meanings import app_of
 
 import grail
 from grail import U64, Length, Map, Owner, Set, action

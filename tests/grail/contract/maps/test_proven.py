@@ -6,7 +6,7 @@ from functools import cache
 from itertools import product
 
 import pytest
-from forging import first_failure, forged
+from adversaries.forging import first_failure, forged
 
 from grail import U64, Map, Owner, native
 from grail.contract.held import FIELD_CLASSES

@@ -5,8 +5,8 @@ from __future__ import annotations
 import inspect
 
 import pytest
-from map_apps import Airdrop, Ledger, PrivatePool
-from mixed_coins import put_in_one_coin
+from generators.mixed_coins import put_in_one_coin
+from sample_apps.map_apps import Airdrop, Ledger, PrivatePool
 
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, Token, action

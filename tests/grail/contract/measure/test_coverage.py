@@ -6,7 +6,7 @@ import inspect
 from pathlib import Path
 
 import pytest
-from map_apps import Ledger
+from sample_apps.map_apps import Ledger
 
 import grail
 from grail import SATS, U64, Escrow, Guarded, PooledApp, action

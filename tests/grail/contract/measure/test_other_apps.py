@@ -1,8 +1,8 @@
 """Costs and coverage count the apps that an action calls or reads."""
 
-import calling_apps
 import pytest
-from calling_apps import Board, Governor, Lender, Treasury, Vault
+from sample_apps import calling_apps
+from sample_apps.calling_apps import Board, Governor, Lender, Treasury, Vault
 
 import grail
 from grail.contract.measure.coverage import measure_app_coverage

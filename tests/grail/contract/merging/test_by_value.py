@@ -3,8 +3,8 @@
 import random
 
 import pytest
-from two_meanings import app_of
-from unique_apps import choices
+from reference_models.two_meanings import app_of
+from reference_models.unique_apps import choices
 
 import grail
 from grail.errors import InvalidInput, Unsatisfied

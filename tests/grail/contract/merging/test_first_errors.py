@@ -1,7 +1,7 @@
 """An error in a method with many branches leads to its cause."""
 
 import pytest
-from two_meanings import app_of
+from reference_models.two_meanings import app_of
 
 import grail
 from grail.contract.pooled_compiler import check_without_keys

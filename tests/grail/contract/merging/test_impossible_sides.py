@@ -6,7 +6,7 @@ from itertools import product
 from random import Random
 
 import pytest
-import random_records
+from generators import random_records
 
 import grail
 from grail import U64, Map, Owner, PooledApp, action

@@ -7,9 +7,9 @@ from random import Random
 from types import SimpleNamespace
 
 import pytest
-import unique_apps
+from generators.random_records import Writer
 from merged_methods import class_of
-from random_records import Writer
+from reference_models import unique_apps
 
 from grail.contract import branches, pooled_compiler
 from grail.contract.checks import sample_runs

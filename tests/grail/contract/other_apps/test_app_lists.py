@@ -1,7 +1,7 @@
 """A list of apps has app fields if a method needs them, and app values otherwise."""
 
 import pytest
-from written_modules import import_source
+from generators.written_modules import import_source
 
 import grail
 from grail.contract.held import get_app_fields

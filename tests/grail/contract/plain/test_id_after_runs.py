@@ -7,8 +7,8 @@ from functools import cache, lru_cache, partial
 from typing import NamedTuple
 
 import pytest
-from history_apps import define_club, define_printer
 from released_ids import run_short_audit
+from sample_apps.history_apps import define_club, define_printer
 
 import grail
 from grail import U64, PooledApp, action

@@ -8,7 +8,7 @@ from enum import IntEnum
 from typing import NamedTuple
 
 import pytest
-from two_meanings import HEAD, Compiled, app_of
+from reference_models.two_meanings import HEAD, Compiled, app_of
 
 import grail
 from grail import (

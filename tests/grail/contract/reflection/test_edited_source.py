@@ -13,8 +13,8 @@ from types import SimpleNamespace
 
 import cloudpickle
 import pytest
-from edited_app import APP, EDITS, save, save_modules
 from IPython.extensions.autoreload import AutoreloadMagics
+from sample_apps.edited_app import APP, EDITS, save, save_modules
 
 import grail
 from grail.client.apps.old_handles import DeployedClass

@@ -8,8 +8,8 @@ from collections import Counter
 from random import Random
 
 import pytest
-from edited_app import EDITS, save
 from jupyter_client.manager import run_kernel
+from sample_apps.edited_app import EDITS, save
 
 SETUP = """
 import importlib, json, sys, warnings

@@ -7,7 +7,7 @@ from enum import Enum
 from typing import Annotated, NamedTuple
 
 import pytest
-from written_modules import import_source
+from generators.written_modules import import_source
 
 import grail
 from grail import (

@@ -7,9 +7,9 @@ from typing import NamedTuple
 from unittest import mock
 
 import pytest
-import shell
-from signed_apps import Channels, Cheque, Cheques, Everything, Voucher
-from two_meanings import app_of
+from drivers import shell
+from reference_models.two_meanings import app_of
+from sample_apps.signed_apps import Channels, Cheque, Cheques, Everything, Voucher
 
 import grail
 from grail import U64
@@ -163,7 +163,7 @@ def test_the_shell_and_a_form_take_the_same_text(real, tmp_path):
         return done.stdout
 
     assert run("public-key", "ONE").strip() == alice.public_key(app)
-    assert run("public-key", "signed_apps:Cheques").strip() == alice.public_key(app)
+    assert run("public-key", "sample_apps.signed_apps:Cheques").strip() == alice.public_key(app)
     signed = run("sign", "ONE", "Cheque", "to=carol", "sats=900", "nonce=0")
     assert signed.strip() == alice.sign(app, Cheque(carol, 900, 0))
     (file := tmp_path / "cheque.txt").write_text(signed, "utf-16")

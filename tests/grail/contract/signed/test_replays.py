@@ -1,6 +1,6 @@
 """The audit finds an app that accepts a signed message twice."""
 
-from signed_apps import Cheque
+from sample_apps.signed_apps import Cheque
 
 from grail import SATS, U64, PooledApp, PublicKey, Signed, action, invariant
 

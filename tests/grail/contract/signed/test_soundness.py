@@ -4,7 +4,7 @@ from dataclasses import replace
 from functools import cache
 
 import pytest
-from signed_apps import Voucher
+from sample_apps.signed_apps import Voucher
 
 from grail import Signed, native
 from grail.contract.held import FIELD_CLASSES

@@ -9,7 +9,7 @@ from enum import Enum, EnumType, Flag, IntEnum, IntFlag
 from typing import NamedTuple
 
 import pytest
-from history_apps import define_fees
+from sample_apps.history_apps import define_fees
 
 from grail import U64, PooledApp, action
 from grail.contract.checks import same_meaning

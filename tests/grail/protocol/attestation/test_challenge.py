@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from peers_world import IMAGE, Towns, module
+from scenarios.peers_world import IMAGE, Towns, module
 
 from grail.errors import AttestationInvalid, Refused
 from grail.protocol.attestation.attested import attested

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from changed_bytes import one_bit, refused_at
+from adversaries.changed_bytes import one_bit, refused_at
 from published import nitro
 from published.nitro import GOOD
 

@@ -9,11 +9,11 @@ from datetime import timedelta
 from typing import Any, Literal
 
 import pytest
+from adversaries.forged_documents import LEVELS, NOW, PCRS, Forger, Level, chain, fields, joined
+from adversaries.odd_certificates import with_explicit_curve, with_serial
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.hashes import SHA256
-from forged_documents import LEVELS, NOW, PCRS, Forger, Level, chain, fields, joined
-from odd_certificates import with_explicit_curve, with_serial
 
 from grail.codec import encode
 from grail.errors import AttestationInvalid

@@ -6,9 +6,9 @@ import dataclasses
 from functools import partial
 from typing import Any
 
-import cpu
 import pytest
-from forged_documents import MEASUREMENT, PCRS, Forger, Level, chain, fields
+from adversaries.forged_documents import MEASUREMENT, PCRS, Forger, Level, chain, fields
+from harness import cpu
 from hypothesis import given
 from hypothesis import strategies as st
 

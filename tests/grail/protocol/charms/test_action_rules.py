@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 import pytest
-import spellbook as book
-from model_drafts import GOOD
-from spellbook import (
+from adversaries.spoiled import Cases, Spoiled, needed, refused
+from generators import spellbook as book
+from generators.spellbook import (
     OTHER_POOL,
     POOL,
     TOKEN,
@@ -21,7 +21,7 @@ from spellbook import (
     person,
     pool_state,
 )
-from spoiled import Cases, Spoiled, needed, refused
+from model_drafts import GOOD
 
 from grail.errors import SpellIncorrect
 from grail.protocol.charms import action_rules

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 import pytest
-from enclave_world import ALICE, ROSTER, World, zkbtc_app
-from made_pool import MadePool
+from fakes.made_pool import MadePool
+from scenarios.enclave_world import ALICE, ROSTER, World, zkbtc_app
 
 from grail.bitcoin.taproot import tweak
 from grail.bitcoin.tx import Tx, sighash

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-import spellbook as book
+from generators import spellbook as book
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -4,10 +4,10 @@ import hashlib
 from dataclasses import replace
 
 import pytest
-import spellbook as book
+from generators import spellbook as book
+from generators.spellbook import TOKEN, ZKBTC, Draft, coin, guard, label, outpoint, person
 from hypothesis import given
 from hypothesis import strategies as st
-from spellbook import TOKEN, ZKBTC, Draft, coin, guard, label, outpoint, person
 
 from grail.codec import encode
 from grail.errors import SpellIncorrect

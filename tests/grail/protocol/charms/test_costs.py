@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-import cpu
 import pytest
-import spellbook as book
-from spellbook import NETWORK, POOL, ROSTERS, ZKBTC, label, outpoint
+from generators import spellbook as book
+from generators.spellbook import NETWORK, POOL, ROSTERS, ZKBTC, label, outpoint
+from harness import cpu
 
 from grail.bitcoin import addresses
 from grail.bitcoin.addresses import Roster

@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-import spellbook as book
-from spellbook import (
+from adversaries.spoiled import Cases, Spoiled, needed, refused
+from generators import spellbook as book
+from generators.spellbook import (
     OTHER_POOL,
     POOL,
     TOKEN,
@@ -19,7 +20,6 @@ from spellbook import (
     person,
     pool_state,
 )
-from spoiled import Cases, Spoiled, needed, refused
 
 from grail.bitcoin import addresses
 from grail.protocol.charms import guard_rules

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
-import spellbook as book
+from generators import spellbook as book
+from generators.spellbook import NETWORK, ROSTERS, TOKEN, ZKBTC, Draft, coin, guard, person
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from spellbook import NETWORK, ROSTERS, TOKEN, ZKBTC, Draft, coin, guard, person
 
 from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import InvalidInput, SpellIncorrect

@@ -6,8 +6,8 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-import spellbook as book
-from spellbook import NETWORK, ROSTERS, ZKBTC
+from generators import spellbook as book
+from generators.spellbook import NETWORK, ROSTERS, ZKBTC
 
 from grail.crypto.schnorr import NUMS
 from grail.errors import InvalidInput, SpellIncorrect

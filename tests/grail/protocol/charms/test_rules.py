@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Callable
 
 import pytest
-import spellbook as book
-from spellbook import POOL, ZKBTC, Draft, guard, person
+from generators import spellbook as book
+from generators.spellbook import POOL, ZKBTC, Draft, guard, person
 
 from grail.errors import InvalidInput, ProofInvalid, SpellIncorrect
 from grail.protocol.charms import rules

@@ -7,13 +7,12 @@ from collections.abc import Callable
 import model_campaign
 import model_drafts
 import pytest
-import slow_rules
-import slow_spells
-import spellbook as book
+from generators import spellbook as book
 from model_campaign import CORRECT, LEAST_CORRECT, REFUSALS
 from model_drafts import GOOD
 from model_sample import ideal, proof_of, written
-from slow_reading import Bad, cbor
+from reference_models import slow_rules, slow_spells
+from reference_models.slow_reading import Bad, cbor
 
 from grail import codec, native
 from grail.errors import DecodeError, ProofInvalid
@@ -82,7 +81,7 @@ def test_the_ideal_proof_system() -> None:
 
 @pytest.mark.parametrize("bundle", [*book.BUNDLES.values(), book.CEREMONY, *book.UNSAFE])
 def test_Z7_both_judge_keys_alike(bundle: book.Bundle) -> None:
-    import slow_keys
+    from reference_models import slow_keys
 
     for action in bundle.actions.values():
         fault = spell_rules._find_key_flaw(action.vk, native.vk_check)

@@ -7,12 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import cpu
 import pytest
-import spellbook as book
+from generators import spellbook as book
+from generators.spellbook import POOL, TOKEN, ZKBTC, label, outpoint, person
+from harness import cpu
 from hypothesis import given
 from hypothesis import strategies as st
-from spellbook import POOL, TOKEN, ZKBTC, label, outpoint, person
 
 from grail.bitcoin import script
 from grail.bitcoin.tx import Tx, TxIn

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-import spellbook as book
-from spellbook import (
+from adversaries.spoiled import Cases, Spoiled, needed, refused
+from generators import spellbook as book
+from generators.spellbook import (
     POOL,
     Draft,
 )
-from spoiled import Cases, Spoiled, needed, refused
 
 from grail.bitcoin.network import MAINNET, Network
 from grail.protocol.charms import rules, spell_rules

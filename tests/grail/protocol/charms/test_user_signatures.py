@@ -6,7 +6,7 @@ import hashlib
 
 import pytest
 from cryptography.hazmat.primitives.serialization import PublicFormat
-from ecdsa_key import EcdsaKey
+from generators.ecdsa_key import EcdsaKey
 
 from grail.bitcoin import script, taproot
 from grail.bitcoin.network import REGTEST

@@ -8,8 +8,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-import spellbook as book
-from spellbook import (
+from adversaries.spoiled import Cases, Spoiled, needed, refused
+from generators import spellbook as book
+from generators.spellbook import (
     ZKBTC,
     Draft,
     coin,
@@ -18,7 +19,6 @@ from spellbook import (
     outpoint,
     person,
 )
-from spoiled import Cases, Spoiled, needed, refused
 
 from grail.bitcoin import addresses
 from grail.protocol.charms import vault_rules

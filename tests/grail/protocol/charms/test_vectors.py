@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
-import golden
 import pytest
 from _pytest.mark import ParameterSet
+from reference_models import golden
 
 from grail.bitcoin import addresses, taproot
 from grail.bitcoin.taproot import TaprootOutput

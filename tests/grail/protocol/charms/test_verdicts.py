@@ -9,8 +9,8 @@ from functools import cache
 
 import model_drafts
 import pytest
-import spellbook as book
-from spellbook import NETWORK, POOL, ROSTERS, ZKBTC, Draft
+from generators import spellbook as book
+from generators.spellbook import NETWORK, POOL, ROSTERS, ZKBTC, Draft
 
 from grail.bitcoin import addresses
 from grail.protocol.charms.app import Contract

@@ -4,9 +4,9 @@ import textwrap
 from dataclasses import replace
 
 import pytest
-from charter_world import OTHER_BUILD, card_of, charter_of, key_of, notice_of
 from hypothesis import given
 from hypothesis import strategies as st
+from scenarios.charter_world import OTHER_BUILD, card_of, charter_of, key_of, notice_of
 
 from grail.codec import encode
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooLarge, TooNew

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
+from fakes.passkeys import ORIGIN, Signer, base64url, fido2_takes
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from passkeys import ORIGIN, Signer, base64url, fido2_takes
-from sample_size import sample_size
 
 from grail.errors import InvalidInput, PasskeyInvalid
 from grail.protocol.keystore.passkey import (

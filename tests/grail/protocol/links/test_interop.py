@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from link_world import CONFIGURATION, NETWORK
 from noise.connection import Keypair, NoiseConnection
+from scenarios.link_world import CONFIGURATION, NETWORK
 
 from grail.crypto.schnorr import tagged_hash
 from grail.native import NoiseSession

@@ -6,8 +6,19 @@ from dataclasses import replace
 from itertools import pairwise
 
 import pytest
-from forged_documents import MEASUREMENT, PCRS
-from link_world import AUTHORITY, NETWORK, POLICY, World, liar, linked, module, own, pair, shake
+from adversaries.forged_documents import MEASUREMENT, PCRS
+from scenarios.link_world import (
+    AUTHORITY,
+    NETWORK,
+    POLICY,
+    World,
+    liar,
+    linked,
+    module,
+    own,
+    pair,
+    shake,
+)
 
 from grail.codec import decode, encode
 from grail.crypto.schnorr import KeyPair

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable
 
 import pytest
-from link_world import World, own
+from scenarios.link_world import World, own
 
 from grail.errors import LinkInvalid, TooLarge
 from grail.protocol.links import switchboard

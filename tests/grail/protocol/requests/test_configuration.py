@@ -7,7 +7,7 @@ from dataclasses import fields, replace
 from pathlib import Path
 
 import pytest
-from made_chain import MadeChain
+from fakes.made_chain import MadeChain
 
 from grail.bitcoin.network import MAINNET, REGTEST, Network
 from grail.bitcoin.spv import PinnedHeader

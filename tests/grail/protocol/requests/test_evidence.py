@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import pytest
+from fakes.made_chain import MadeChain
+from generators.spellbook import FIRST, NETWORK, ZKBTC, guard, person
 from hypothesis import given
 from hypothesis import strategies as st
-from made_chain import MadeChain
-from spellbook import FIRST, NETWORK, ZKBTC, guard, person
 
 from grail import codec
 from grail.bitcoin.psbt import Psbt

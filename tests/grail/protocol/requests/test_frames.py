@@ -5,11 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-import cpu
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
-from simulator import (
+from fakes.simulator import (
     CONFIGURATION,
     NETWORK,
     NFT,
@@ -23,6 +20,9 @@ from simulator import (
     scope,
     shown,
 )
+from harness import cpu
+from hypothesis import given
+from hypothesis import strategies as st
 
 from grail.bitcoin.addresses import Roster
 from grail.codec import decode, encode

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-import ceremonies
 import pytest
-from simulator import CONFIGURATION, NETWORK, TIP, keys, proposal, scope, voted
-from simulator import acceptors as made_acceptors
+from fakes.simulator import CONFIGURATION, NETWORK, TIP, keys, proposal, scope, voted
+from fakes.simulator import acceptors as made_acceptors
+from scenarios import ceremonies
 
 from grail.codec import decode, encode
 from grail.errors import DecodeError, InvalidInput, TooLarge

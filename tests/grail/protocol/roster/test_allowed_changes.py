@@ -5,7 +5,16 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from roster_world import GROUP, IMAGE, OTHER_IMAGE, exchanged, first_state, following, keys, spare
+from scenarios.roster_world import (
+    GROUP,
+    IMAGE,
+    OTHER_IMAGE,
+    exchanged,
+    first_state,
+    following,
+    keys,
+    spare,
+)
 
 from grail.errors import InvalidInput, Refused
 from grail.protocol.requests.attesting import Attesting

@@ -6,7 +6,7 @@ import random
 from dataclasses import replace
 
 import pytest
-from roster_world import (
+from scenarios.roster_world import (
     GROUND,
     OTHER_IMAGE,
     Member,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from roster_world import BEST, GROUND, keys
+from scenarios.roster_world import BEST, GROUND, keys
 
 from grail.errors import InvalidInput, SignatureInvalid
 from grail.protocol.roster.heartbeat import Heartbeat

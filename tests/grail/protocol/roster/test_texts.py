@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from roster_world import first_state, following, keys
+from scenarios.roster_world import first_state, following, keys
 
 from grail.protocol.roster.state import Seat
 from grail.protocol.roster.texts import REMEMBERED, RosterTexts

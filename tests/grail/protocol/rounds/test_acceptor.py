@@ -6,7 +6,7 @@ import hashlib
 from dataclasses import replace
 
 import pytest
-from simulator import (
+from fakes.simulator import (
     TIP,
     acceptors,
     balloted,

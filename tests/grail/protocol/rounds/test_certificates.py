@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from simulator import CONFIGURATION, NETWORK, NFT, TIP, keys, proposal, scope
+from fakes.simulator import CONFIGURATION, NETWORK, NFT, TIP, keys, proposal, scope
 
 from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import InvalidInput, Refused

@@ -6,8 +6,8 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from enclave_world import KEYS, QUORUM
-from forged_documents import PCRS
+from adversaries.forged_documents import PCRS
+from scenarios.enclave_world import KEYS, QUORUM
 from simulation import Ask, Event, Schedule, Unsafe, drawn, play
 from simulation.campaigns import why
 from simulation.elders import ROUNDS, Elders, Sight

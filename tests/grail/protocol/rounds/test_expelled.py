@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from simulator import (
+from fakes.simulator import (
     TIP,
     acceptors,
     keys,

@@ -8,7 +8,7 @@ from exploration.members import Members
 from exploration.network import Network
 from exploration.search import search
 from explorer import LARGE, ONE, SMALL, explore
-from simulator import proposal
+from fakes.simulator import proposal
 
 from grail.errors import InvalidInput
 from grail.protocol.rounds import memory

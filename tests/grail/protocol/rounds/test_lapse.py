@@ -5,9 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
-from simulator import (
+from fakes.simulator import (
     TIP,
     Chain,
     acceptors,
@@ -20,6 +18,8 @@ from simulator import (
     shown,
     voted,
 )
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from grail.errors import Refused
 from grail.protocol.rounds import memory

@@ -6,7 +6,7 @@ import hashlib
 from dataclasses import replace
 
 import pytest
-from simulator import (
+from fakes.simulator import (
     TIP,
     Chain,
     acceptors,
@@ -18,7 +18,7 @@ from simulator import (
     proposal,
     voted,
 )
-from simulator import promised as promises
+from fakes.simulator import promised as promises
 
 from grail.errors import Refused
 from grail.protocol.rounds import memory

@@ -6,10 +6,10 @@ import hashlib
 from dataclasses import replace
 
 import pytest
+from fakes.simulator import CONFIGURATION, NETWORK, NFT, TIP, keys, proposal, scope
+from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from sample_size import sample_size
-from simulator import CONFIGURATION, NETWORK, NFT, TIP, keys, proposal, scope
 
 from grail.bitcoin.addresses import Roster
 from grail.codec import decode, encode

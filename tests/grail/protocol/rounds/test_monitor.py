@@ -7,7 +7,8 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from enclave_world import KEYS, QUORUM, N
+from fakes.simulator import TIP, outpoint, proposal
+from scenarios.enclave_world import KEYS, QUORUM, N
 from simulation import Ask, Event, Schedule, Unsafe, second_opinion, supply
 from simulation.book import book
 from simulation.campaigns import why
@@ -18,7 +19,6 @@ from simulation.monitor import ALL_CHECKS, Monitor, check_work
 from simulation.rivals import Rivals, check_mempool
 from simulation.stage import Play
 from simulation.station import read
-from simulator import TIP, outpoint, proposal
 
 from grail.bitcoin.tx import Tx, TxIn
 from grail.protocol.requests import frames

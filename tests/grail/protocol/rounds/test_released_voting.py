@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 import pytest
-from simulator import (
+from fakes.simulator import (
     CONFIGURATION,
     NETWORK,
     NFT,

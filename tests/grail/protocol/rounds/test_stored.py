@@ -6,9 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
-from simulator import (
+from fakes.simulator import (
     TIP,
     Chain,
     acceptors,
@@ -24,6 +22,8 @@ from simulator import (
     shown,
     voted,
 )
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from grail.compat.voting import acceptor as released
 from grail.compat.voting.spent import SpentLog

@@ -4,8 +4,8 @@
 
 from contextvars import ContextVar
 
-import corrected_apps
 import pytest
+from sample_apps import corrected_apps
 
 import grail
 from grail import U64, action

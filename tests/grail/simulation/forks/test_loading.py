@@ -3,8 +3,8 @@
 import pickle
 
 import pytest
-from forked_apps import ADDRESS, Notary, Permit, Savings
 from forked_networks import fork_completely, list_contracts, read_state
+from sample_apps.forked_apps import ADDRESS, Notary, Permit, Savings
 
 import grail
 from grail.bitcoin.addresses import to_address

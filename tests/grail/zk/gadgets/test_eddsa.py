@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from signed_circuit import signed_message
+from sample_apps.signed_circuit import signed_message
 
 from grail import native
 from grail.crypto import babyjub as reference

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from math import isqrt
 
 import pytest
-from forging import every_edit_is_refused, first_failure, forged
+from adversaries.forging import every_edit_is_refused, first_failure, forged
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

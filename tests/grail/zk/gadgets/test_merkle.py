@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 import pytest
-from forging import every_edit_is_refused, first_failure, forged
+from adversaries.forging import every_edit_is_refused, first_failure, forged
 
 from grail.crypto.poseidon import poseidon as reference
 from grail.errors import InvalidInput, Unsatisfied

@@ -9,7 +9,7 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from forging import every_edit_is_refused, first_failure, forged
+from adversaries.forging import every_edit_is_refused, first_failure, forged
 
 from grail.crypto import poseidon as reference
 from grail.errors import InvalidInput, Unsatisfied

@@ -12,7 +12,7 @@ import itertools
 import math
 
 import pytest
-from forging import Gadget, deviations
+from adversaries.forging import Gadget, deviations
 
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import Bool, equal, from_bits, is_zero, select, to_bits

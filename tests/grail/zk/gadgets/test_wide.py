@@ -7,7 +7,7 @@ from itertools import product
 from random import Random
 
 import pytest
-from forging import Gadget, deviations, first_failure, forged
+from adversaries.forging import Gadget, deviations, first_failure, forged
 
 from grail import native
 from grail.errors import Unsatisfied

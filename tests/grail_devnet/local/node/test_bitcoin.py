@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from payer import PAYER, owned, split
+from generators.payer import PAYER, owned, split
 
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.script import op_return

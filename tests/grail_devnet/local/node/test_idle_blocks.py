@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import anyio
 import pytest
+from generators.payer import PAYER, split
+from harness.sample_size import sample_size
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
-from payer import PAYER, split
-from sample_size import sample_size
 
 from grail.bitcoin.network import REGTEST, Network
 from grail.bitcoin.tx import Tx

@@ -6,7 +6,7 @@ import threading
 import time
 
 import pytest
-from payer import PAYER, ecdsa_spends, owned, split
+from generators.payer import PAYER, ecdsa_spends, owned, split
 
 from grail.bitcoin.tx import Tx
 from grail.errors import NodeError, Unavailable

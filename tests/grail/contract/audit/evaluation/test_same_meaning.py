@@ -4,7 +4,7 @@ from itertools import product
 from random import Random
 
 import pytest
-from proved_apps import module_of
+from sample_apps.proved_apps import module_of
 
 from grail.contract.audit.invariant import Step
 from grail.contract.audit.named_values import OWNERS

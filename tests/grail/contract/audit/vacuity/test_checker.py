@@ -3,7 +3,7 @@
 import warnings
 
 import pytest
-from proved_apps import induction, proved, written
+from sample_apps.proved_apps import induction, proved, written
 
 import grail
 from grail.apps.pool.rules import Pool

@@ -6,7 +6,7 @@ import warnings
 from contextlib import suppress
 
 import pytest
-from proved_apps import written
+from sample_apps.proved_apps import written
 
 import grail
 from grail.contract.audit import search

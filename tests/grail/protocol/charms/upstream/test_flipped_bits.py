@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import upstream_real as real
+from reference_models import upstream_real as real
 
 from grail.protocol.charms.upstream.parts import Part
 

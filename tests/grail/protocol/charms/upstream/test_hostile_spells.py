@@ -9,11 +9,11 @@ from functools import partial
 from pathlib import Path
 
 import cbor2
-import cpu
 import pytest
-import upstream_real as real
+from harness import cpu
 from hypothesis import given
 from hypothesis import strategies as st
+from reference_models import upstream_real as real
 
 from grail.codec import Reader
 from grail.errors import DecodeError

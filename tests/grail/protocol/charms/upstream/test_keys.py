@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from skips import lacks
+from harness.skips import lacks
 
 from grail.protocol.charms.upstream import keys
 from grail.protocol.charms.upstream.versions import TABLE

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 import upstream_mutations as mutations
-import upstream_oracle as oracle
-import upstream_real as real
+from reference_models import upstream_oracle as oracle
+from reference_models import upstream_real as real
 
 from grail import native
 from grail.bitcoin.script import op_return

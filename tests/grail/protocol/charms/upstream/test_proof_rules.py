@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import upstream_real as real
+from reference_models import upstream_real as real
 
 from grail import native
 from grail.errors import DecodeError, ProofInvalid, SpellIncorrect, Unavailable
@@ -44,7 +44,7 @@ key that upstream publishes (src/bin/mock-groth16-pk.bin of CharmsDev/charms, ci
 @pytest.mark.nightly
 def test_C4_the_mock_proof_is_a_valid_one(found: Enchanted, vectors: Path) -> None:
     """By pairings in pure Python, which take seconds."""
-    import bls12_381
+    from reference_models import bls12_381
 
     key = (vectors / "charms" / "vk" / "mock_groth16_vk.bin").read_bytes()
     mock = replace(found, spell=replace(found.spell, mock=True))

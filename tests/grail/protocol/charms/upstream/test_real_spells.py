@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import upstream_real as real
+from reference_models import upstream_real as real
 
 from grail.errors import SpellIncorrect
 from grail.protocol.charms.upstream import proof

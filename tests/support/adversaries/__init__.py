@@ -1,0 +1,1 @@
+"""Dishonest provers and deployers, tampered documents, and searches for leaked secrets."""

@@ -1,0 +1,1 @@
+"""Stand-ins for chains, nodes, transports, passkeys and AWS."""

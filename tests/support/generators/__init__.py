@@ -1,0 +1,1 @@
+"""Builders of test inputs: random methods and apps, transactions, keys and files."""

@@ -1,0 +1,1 @@
+"""How the suite runs: tiers, skips, sample sizes, isolation and reports."""

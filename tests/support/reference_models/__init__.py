@@ -1,0 +1,1 @@
+"""Independent implementations, and the code that compares the product with them."""

@@ -1,0 +1,1 @@
+"""Apps and circuits that several tests use."""

@@ -1,0 +1,1 @@
+"""Networks, operators and markets in a prepared state, and steps that several tests share."""
