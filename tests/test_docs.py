@@ -6,6 +6,7 @@ import inspect
 import re
 import tomllib
 import traceback
+from datetime import date
 from pathlib import Path
 from runpy import run_path
 
@@ -138,6 +139,15 @@ def test_changelog_gives_each_version_short_lines_and_upgrade_steps() -> None:
         lines = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", text).strip().splitlines()
         assert max(map(len, lines)) <= 140, version
         assert "**To upgrade**" in lines or version == "0.1.0"
+
+
+def test_changelog_dates_each_release_and_lists_the_newest_first() -> None:
+    changelog = (ROOT / "CHANGELOG.md").read_text()
+    releases = re.findall(r"^## ([\d.]+)\n\n(.*)", changelog, re.MULTILINE)
+    versions = [tuple(map(int, version.split("."))) for version, _ in releases]
+    dates = [date.fromisoformat(line.removeprefix("Released on ")[:-1]) for _, line in releases]
+    assert versions == sorted(set(versions), reverse=True)
+    assert dates == sorted(dates, reverse=True)
 
 
 def test_diagrams_are_what_their_script_draws() -> None:
