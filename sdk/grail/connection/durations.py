@@ -35,10 +35,10 @@ def read_travel_blocks(blocks: object, days: object) -> int:
         )
     rounded = round(exact_blocks)
     if abs(rounded - exact_blocks) > MAX_ROUNDING_ERROR * exact_blocks:
-        # Short steps are made in loops, and `warnings.warn` shows a repeated message only once.
+        # Short steps are made in loops, so the text is fixed: Python then shows it only once.
         warnings.warn(
-            f"travel: a step of {10 * exact_blocks:.3g} minutes is rounded to {10 * rounded}, "
-            "because a block takes 10 minutes. The difference is not carried to the next step. "
+            "travel: this short step is rounded to whole blocks of 10 minutes, perhaps to none. "
+            "The difference is not carried to the next step. "
             "Give whole blocks, as in net.travel(1), or take longer steps",
             stacklevel=3,
         )

@@ -4,6 +4,7 @@
 
 import io
 import pickle
+import warnings
 from dataclasses import dataclass
 from enum import Enum
 from unittest.mock import patch
@@ -256,9 +257,16 @@ def test_travel_takes_days_or_blocks(sim, chain):
 def test_a_short_step_is_rounded_with_a_warning(sim, chain, minutes, blocks):
     for net in (sim, chain):
         height = net.height
-        with pytest.warns(UserWarning, match=f"{minutes} minutes") as caught:
+        with pytest.warns(UserWarning, match="rounded") as caught:
             assert net.travel(days=minutes / 1_440) == height + blocks
         assert caught[0].filename == __file__
+
+
+def test_a_loop_of_short_steps_warns_once(sim):
+    with warnings.catch_warnings(record=True, action="default") as caught:
+        for minutes in (1, 2, 8):
+            sim.travel(days=minutes / 1_440)
+    assert len(caught) == 1
 
 
 def test_too_long_a_step_names_the_limit_in_days(chain):
