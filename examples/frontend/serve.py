@@ -1,4 +1,4 @@
-"""Serves the swap box, with a network in this process: `python examples/frontend/serve.py`."""
+"""Serves the swap card, with a network in this process: `python examples/frontend/serve.py`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def main() -> None:
         net.mine()
         origin = f"http://127.0.0.1:{server.server_port}"
         page = net.page(allow_origins=[origin])
-        print(f"the swap box: {origin}/#{page.url}", flush=True)
+        print(f"the swap card: {origin}/#{page.url}", flush=True)
         with contextlib.suppress(KeyboardInterrupt):
             server.serve_forever()
 
