@@ -86,6 +86,10 @@ class LocalConnection(Connection):
 
         The state stays in memory, until the network ends.
         """
+        if not self._saved:
+            notebook.note(
+                "saved in memory, so a restart of Python loses it; a devnet saves to disk"
+            )
         self._saved[name] = self.snapshot()
 
     def revert(self, to: SavedState | str) -> None:

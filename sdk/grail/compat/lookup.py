@@ -14,6 +14,7 @@ from inspect import getattr_static, signature, unwrap
 from types import ModuleType
 from typing import Any
 
+from grail import errors
 from grail.compat.modules import MODULES, SPLIT
 from grail.compat.names import ARGUMENTS, MEMBERS, MOVED, NAMES
 from grail.compat.removed import REMOVED
@@ -32,6 +33,11 @@ def find(name: str) -> ModuleSpec | None:
     return None
 
 
+def _is_error_class(name: str) -> bool:
+    value = vars(errors).get(name)
+    return isinstance(value, type) and issubclass(value, errors.GrailError)
+
+
 def name_in(module: str, name: str) -> object:
     """What `name` meant in `module`.
 
@@ -41,7 +47,10 @@ def name_in(module: str, name: str) -> object:
     if home is None:
         if find(f"{module}.{name}") is not None:
             return import_module(f"{module}.{name}")
-        raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        error = AttributeError(f"module {module!r} has no attribute {name!r}")
+        if module == "grail" and _is_error_class(name):
+            error.add_note(f"hint: write grail.errors.{name}")
+        raise error
     target, advice = home
     # The import of an old module has already warned.
     is_silent = module in MODULES or f"{module}:{name}" in MOVED

@@ -481,7 +481,7 @@ class _FunctionChecker:
             self._reject_node(
                 node,
                 f"`{ast.unparse(node.value)}` is a class, so a change to it is not stored on chain",
-                "assign a field of the pool, or of one coin",
+                "assign a field of the app, or of one coin",
             )
         if isinstance(node.value, ast.Name):
             name = node.value.id

@@ -120,7 +120,10 @@ def plot_columns(table: Any, names: Iterable[str], *, x: str | None = None, **st
         defaults |= {"title": titles, "legend": False}
     if "ax" not in style:
         defaults["figsize"] = (PANEL[0], PANEL[1] * (len(names) if "title" in defaults else 1) + 1)
-    return data.plot(**defaults | style)
+    axes = data.plot(**defaults | style)
+    if "ax" not in style and "title" in defaults and len(names) > 1:
+        axes.flat[0].figure.subplots_adjust(hspace=0.4)  # room for each panel's title
+    return axes
 
 
 def list_numeric_columns(table: Any) -> list[str]:

@@ -161,9 +161,11 @@ def notify_call_resumed(call_name: str, receipt: Receipt) -> None:
 
 def notify_call_repeated(call_name: str, receipt: Receipt) -> None:
     """Tell a user that this call took the place of an equal one, and is not a second payment."""
-    earlier_txids = ", ".join(map(str, receipt.retry_of))
+    attempts = ", ".join(map(str, receipt.retry_of))
+    if len(receipt.retry_of) > 1:
+        attempts = f"receipt.retry_of lists its {len(receipt.retry_of)} attempts"
     _log_warning(
-        f"an equal {call_name} did not take place: {earlier_txids}. This call, {receipt.txid}, "
+        f"an equal {call_name} did not take place: {attempts}. This call, {receipt.txid}, "
         "counts as its retry, so only one of them pays. Make the call again if you want a second "
         f"{call_name}. To keep equal calls apart, give each its own key: once=KEY or --once KEY",
         notebook.note,

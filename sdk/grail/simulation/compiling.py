@@ -75,6 +75,15 @@ class Checked(Listed[Row]):
         )
         self.unreached = Listed[Row]("unreached sides", ("app", "method", "side"), tuple, unreached)
 
+    def _title(self) -> str:
+        if not self.unreached:
+            return super()._title()
+        return (
+            f"{super()._title()}\nAn outcome that no sample call reached is not an error, and may "
+            "be impossible.\nTo compare it with Python, reach it in a call here, and run "
+            "sim.replay(net)."
+        )
+
     def __reduce__(self) -> tuple[Any, ...]:
         return Checked, ([*self], [*self.unreached])
 
@@ -151,7 +160,9 @@ def _make_warning_key(app: Deployed) -> object:
 
 def _warn_of_error(app: Deployed, error: GrailError) -> None:
     hint = f". Hint: {error.hint}" if error.hint not in str(error) else ""
-    message = f"{app.plain.rules.app.__name__} runs here, but could not be deployed: {error}{hint}"
+    name = app.plain.rules.app.__name__
+    message = f"{name} runs here, but could not be deployed: {error}{hint}"
+    message += "\nThe same mistake may also make its simulated calls fail."
     user_warnings.warn(DeployWarning(message))
 
 

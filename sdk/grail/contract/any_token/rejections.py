@@ -36,7 +36,7 @@ def make_escrow_error(action: str) -> InvalidInput:
     return InvalidInput(
         f"{action} takes escrows, and may also move a token that no Token field of the pool names",
         hint="settle the escrows in an action without coins of any token, and without calls "
-        "through an interface. A pool with an app as a value in a field cannot take escrows",
+        "through an interface. An app with an app as a value in a field cannot take escrows",
     )
 
 

@@ -94,7 +94,7 @@ def resolve_pairs(app: Description, trades: Trades) -> list[tuple[Sale, Sale]]:
         )
 
     def resolve_sale(field: str, action: str, *, is_first: bool) -> Sale:
-        method = app.method(action)
+        method = _get_trade_method(app, action)
         required = {n: t for n, t in method.types.items() if n not in method.defaults}
         amounts = _find_amount_parameters(method)
         directions = [n for n, t in required.items() if t in _DIRECTION_TYPES]
@@ -114,10 +114,18 @@ def resolve_pairs(app: Description, trades: Trades) -> list[tuple[Sale, Sale]]:
     return [(first, resolve_sale(trades.second, trades.actions[-1], is_first=False))]
 
 
+def _get_trade_method(app: Description, name: str) -> Method:
+    try:
+        return app.method(name)
+    except InvalidInput as error:
+        error.hint = f"grail.Trades names it, so it needs @grail.action above it; {error.hint}"
+        raise
+
+
 def _resolve_list_pairs(
     app: Description, trades: Trades, fields: list[int]
 ) -> list[tuple[Sale, Sale]]:
-    method = app.method(trades.actions[0])
+    method = _get_trade_method(app, trades.actions[0])
     required = [name for name in method.types if name not in method.defaults]
     amounts = _find_amount_parameters(method)
     token_parameters = _find_parameters_of_type(method, frozenset({TOKEN}))

@@ -119,10 +119,13 @@ def _diagnose_missing_attribute(owner: object, name: str) -> tuple[str, str]:
         hint = _SOLIDITY_HINTS.get(name) or nearest(name, public_names) or "see help(grail.Call)"
         return f"tx has no {name}", hint
     fields = (n for c in type(owner).__mro__ for n in dir(c) if not n.startswith("_"))
-    suggestion = nearest(name, [*fields, *vars(owner)]) if hasattr(type(owner), "holds") else ""
-    return f"{kind} has no {name}", suggestion or _SOLIDITY_HINTS.get(
-        name
-    ) or _HINTS_BY_MESSAGE.get(repr(kind), "")
+    is_coin = hasattr(type(owner), "holds")
+    suggestion = nearest(name, [*fields, *vars(owner)]) if is_coin else ""
+    hint = suggestion or _SOLIDITY_HINTS.get(name) or _HINTS_BY_MESSAGE.get(repr(kind), "")
+    if not hint and is_coin and not name.startswith("_"):
+        hint = f"if it is a field, declare it in the class, as in `{name}: U64 = 0`"
+        hint += ": see docs/how-to/write-an-app.md"
+    return f"{kind} has no {name}", hint
 
 
 def _suggest_replace_call(file: str, line: int) -> str:

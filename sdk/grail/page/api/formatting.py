@@ -6,7 +6,12 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from grail.client.app_coins import INTERNAL_FIELDS, CoinView, iter_changed_parts
+from grail.client.app_coins import (
+    INTERNAL_FIELDS,
+    CoinView,
+    get_displayed_fields,
+    iter_changed_parts,
+)
 from grail.client.app_results import ActionResult, CalledApp, list_field_changes
 from grail.client.maps.views import MapView, Published, Record, SetView, get_entry_label, is_removed
 from grail.contract.bytes32.halves import HexBytes
@@ -114,6 +119,11 @@ def format_change_rows(
             text = f"{format_held(old, token)} {ARROW} {format_held(new, token)}"
             rows.append((f"app {label}", text))
             continue
+        if name == "shares" and before is not None:
+            shown = [get_displayed_fields(state)[name] for state in (before, after)]
+            if shown != [old, new]:  # the shares have decimals
+                rows.append(("issued", f"{shown[0]} {ARROW} {shown[1]}"))
+                continue
         for path, old_part, new_part in iter_changed_parts(label, old, new):
             rows.append((path, f"{format_inline(old_part)} {ARROW} {format_inline(new_part)}"))
     return rows + _format_write_rows(published)

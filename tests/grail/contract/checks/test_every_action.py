@@ -110,3 +110,4 @@ def test_a_check_names_what_no_sample_has_reached():
     assert "'tiny'" in missed
     assert missed.endswith(f":{made.run.__code__.co_firstlineno + 3}")
     assert "tiny" in str(checked)
+    assert "replay" in str(checked)
