@@ -82,7 +82,7 @@ def numbers(*names: str) -> dict[str, int]:
 @needs_all
 def test_A13_no_socket_but_of_the_machine_itself(inside: Inside, monkeypatch) -> None:
     # The shared filter is made at import, before tests/scripts/guards.py takes its rules out.
-    monkeypatch.setattr("support.sandboxes.FOUND", sandbox.find())
+    monkeypatch.setattr("drivers.sandboxes.FOUND", sandbox.find())
     families = {"unix": 1, "inet": 2, "inet6": 10, "netlink": 16, "packet": 17, "alg": 38}
     families |= {"vsock": 40, "xdp": 44, "bluetooth": 31}
     found = inside(
