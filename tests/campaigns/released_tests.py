@@ -182,6 +182,18 @@ def pytest_collection_modifyitems(items: list) -> None:
     items.sort(key=lambda item: "with_a_node" in item.extra_keyword_matches)
 
 
+@pytest.fixture(autouse=True, scope="module")
+def forget_apps_of_commands(tmp_path_factory):
+    """Tests run commands in their own process, where a loaded app would affect the next file."""
+    yield
+    folders = {each for each in sys.path if each.startswith(str(tmp_path_factory.getbasetemp()))}
+    sys.path[:] = [each for each in sys.path if each not in folders]
+    for folder in folders:
+        for file in Path(folder).glob("*.py"):
+            if getattr(sys.modules.get(file.stem), "__file__", None) == str(file):
+                del sys.modules[file.stem]
+
+
 def pytest_runtest_logreport(report) -> None:
     is_outcome = not report.passed or report.when == "call"
     if is_outcome and "PYTEST_XDIST_WORKER" not in os.environ:

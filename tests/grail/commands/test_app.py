@@ -56,11 +56,13 @@ def net(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[LocalConnec
     with grail.local(1, 1, proofs=False) as net:
         monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(net))
         monkeypatch.chdir(tmp_path)
+        monkeypatch.setattr(sys, "path", [*sys.path])  # a command adds the app's folder
         (tmp_path / "jar.py").write_text(JAR)
         net.wallet("alice").issue(1_000, "GOLD")
         net.wallet("bob")
         net.mine()
         yield net
+    sys.modules.pop("jar", None)
 
 
 def test_an_app_from_the_shell(net: LocalConnection, tmp_path: Path) -> None:
