@@ -20,6 +20,7 @@ import pytest
 if TYPE_CHECKING:
     from grail.contract.guarded import PooledApp
 
+ERRORS_KEY = "grail_compile_errors"
 COUNTS_KEY = "grail_coverage"
 """The key of a worker's counts in its output."""
 
@@ -98,11 +99,14 @@ class CoveragePlugin:
         self._recording = stack.enter_context(record_calls())
         self._coverage = Coverage()
         self._failures: list[str] = []
+        self._compile_errors: set[str] = set()
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
         """Add the counts of a worker. A worker that crashed has none."""
-        self._coverage.add_json(getattr(node, "workeroutput", {}).get(COUNTS_KEY, "[]"))
+        output = getattr(node, "workeroutput", {})
+        self._coverage.add_json(output.get(COUNTS_KEY, "[]"))
+        self._compile_errors.update(output.get(ERRORS_KEY, ()))
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Count the calls, write the file, and compare with the threshold."""
@@ -112,6 +116,7 @@ class CoveragePlugin:
             self._collect_coverage()
         if hasattr(self._config, "workeroutput"):
             self._config.workeroutput[COUNTS_KEY] = self._coverage.to_json()
+            self._config.workeroutput[ERRORS_KEY] = list(self._compile_errors)
             return
         if lcov := self._config.option.grail_coverage_lcov:
             self._write_lcov(self._config.invocation_params.dir / lcov)
@@ -128,9 +133,11 @@ class CoveragePlugin:
         if not self._has_run_tests(exitstatus):
             return
         terminalreporter.section("coverage of apps")
+        for error in sorted(self._compile_errors):
+            terminalreporter.write_line(error, yellow=True)
         if self._coverage.items:
             terminalreporter.write_line(self._coverage.text(self._config.rootpath))
-        else:
+        elif not self._compile_errors:
             source_paths = ", ".join(map(str, self._sources or [self._config.rootpath]))
             terminalreporter.write_line(
                 f"the tests imported no app from {source_paths}", yellow=True
@@ -164,7 +171,11 @@ class CoveragePlugin:
         deployed_apps = self._recording.deployed
         imported_apps = self._list_imported_apps()
         with warnings.catch_warnings(action="ignore"):  # deploying has shown them
-            apps = _deduplicate_apps([*deployed_apps, *imported_apps])
+            apps, errors = _compile_apps([*deployed_apps, *imported_apps])
+            for app in filter(self._is_measured, errors):
+                is_base = any(app in other.__mro__[1:] for other in (*apps, *errors))
+                if not is_base:  # a base class may be incomplete
+                    self._compile_errors.add(errors[app])
             endings = [*self._recording.endings]
             for app in {rules: other_app for other_app, rules in apps.items()}.values():
                 endings += find_callee_rejections(app, self._recording.endings)
@@ -220,17 +231,21 @@ class CoveragePlugin:
         return path.is_relative_to(self._config.rootpath.resolve()) and not is_installed
 
 
-def _deduplicate_apps(apps: Iterable[Any]) -> dict[type[PooledApp], object]:
-    """Return each app with its rules. A function may make the same class in each test."""
+def _compile_apps(apps: Iterable[Any]) -> tuple[dict[type[PooledApp], object], dict[type, str]]:
+    """Return the rules of each distinct app, and the error of each that does not compile."""
     from grail.contract.measure.recording import fingerprint_app, format_class_origin
     from grail.contract.pooled_compiler import describe
     from grail.errors import GrailError
 
+    errors = {}
+    # A function may make the same class in each test.
     unique_apps: dict[tuple[str, object], type[PooledApp]] = {}
     for app in dict.fromkeys(apps):
-        with suppress(GrailError):  # nobody can deploy the class, so it has no calls to cover
+        try:
             unique_apps.setdefault((format_class_origin(app), fingerprint_app(describe(app))), app)
-    return {app: rules for (_, rules), app in unique_apps.items()}
+        except GrailError as error:
+            errors[app] = f"{app.__name__} cannot be compiled, so it is not measured: {error}"
+    return {app: rules for (_, rules), app in unique_apps.items()}, errors
 
 
 def _iter_subclasses(base: type[PooledApp]) -> Iterator[type[PooledApp]]:

@@ -132,6 +132,14 @@ def test_calls_count_only_for_the_class_that_ran(project):
     ]
 
 
+def test_an_app_that_does_not_compile_is_named_with_its_error(pytester):
+    typo = APP.format(name="Typo").replace("+= n", "+= self.cuont")
+    pytester.makepyfile("import typo\ndef test_nothing(): pass", typo=typo)
+    done = pytester.runpytest_inprocess(*OPTIONS, "--grail-coverage")
+    done.stdout.fnmatch_lines(["*coverage of apps*", "Typo*typo.py:*cuont*"], consecutive=True)
+    assert done.ret == pytest.ExitCode.OK
+
+
 def test_a_threshold_fails_where_no_app_was_found(pytester):
     pytester.makepyfile("def test_nothing(): pass")
     assert pytester.runpytest_inprocess(*OPTIONS, "--grail-coverage").ret == 0

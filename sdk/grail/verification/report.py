@@ -111,6 +111,7 @@ class Verdicts(Renderable):
     """The warnings about invariants that check less than they seem to, or never run."""
     skipped: tuple[str, ...] = ()
     """A line for each inherited invariant that is not checked, with the reason."""
+    _compile_errors: tuple[str, ...] = field(default=(), compare=False)
 
     @property
     def invariants(self) -> Mapping[str, Verdict]:
@@ -128,7 +129,7 @@ class Verdicts(Renderable):
     def _title(self) -> str:
         warnings = (f"warning: {each}" for each in self.warnings)
         notes = (f"note: {each}" for each in self.skipped)
-        return "\n".join((self._summarize(), *warnings, *notes))
+        return "\n".join((*self._compile_errors, self._summarize(), *warnings, *notes))
 
     def _summarize(self) -> str:
         if not self.promises:

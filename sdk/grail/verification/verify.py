@@ -11,13 +11,14 @@ from itertools import islice
 
 from grail.contract import syntax
 from grail.contract.abi.types import prefix_errors
+from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.invariant import Invariant, list_invariants
 from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
-from grail.contract.audit.wording import Reworded, fill_template
+from grail.contract.audit.wording import Reworded, fill_template, get_display_text
 from grail.contract.call import DEPLOY, check_asserts
 from grail.contract.checks.edited_source import warn_if_source_differs
 from grail.contract.declarations.invariants import explain_skipped_invariants, has_invariant
@@ -106,7 +107,8 @@ def verify(
         except samples.ModelMismatch as error:
             return make_undecided_report(error.args[0])
         except Unreadable as error:
-            return make_undecided_report(str(error))
+            reasons = dict.fromkeys((DEPLOY, *actions_of(app)), str(error))
+            return _add_compile_errors(make_undecided_report(str(error)), chain, reasons)
         violations = _find_violations(chain, invariants, accepted)
         outcomes = proof.prove(step)
         verdicts = {}
@@ -125,7 +127,23 @@ def verify(
         unused = tuple(action for action in unsampled if not proof.can_succeed(action))
         checker.observe_calls(accepted)
     warnings = ignored + _check_vacuity(checker, proof, depth)
-    return Verdicts(app.__name__, verdicts, unused, count, warnings, skipped)
+    report = Verdicts(app.__name__, verdicts, unused, count, warnings, skipped)
+    return _add_compile_errors(report, chain, proof.unreadable)
+
+
+def _add_compile_errors(
+    report: Verdicts, chain: AuditChain, unreadable: Mapping[str, str]
+) -> Verdicts:
+    """Display the compiler's error for each unreadable action that has one, such as a typo."""
+    circuits = Circuits(chain)
+    errors = {name: error for name in unreadable if (error := circuits.find_compile_error(name))}
+    reasons = {name: Reworded(unreadable[name], "fix the compile error first") for name in errors}
+    verdicts = {}
+    for name, verdict in report.invariants.items():
+        reworded = {step: why for step, why in reasons.items() if verdict.actions.get(step) == why}
+        verdicts[name] = replace(verdict, actions={**verdict.actions, **reworded})
+    texts = tuple(map(get_display_text, errors.values()))
+    return replace(report, promises=verdicts, _compile_errors=texts)
 
 
 def _check_vacuity(checker: VacuityChecker, proof: Induction, depth: int) -> tuple[str, ...]:

@@ -19,6 +19,7 @@ from grail.contract.audit.steps import (
     iter_coin_refs,
     list_escrows,
 )
+from grail.contract.audit.wording import Reworded
 from grail.contract.bytes32.halves import split_field_values
 from grail.contract.call import DEPLOY
 from grail.contract.declarations.list_parameters import Items
@@ -59,8 +60,13 @@ class Circuits:
         try:
             self._compile_method(action)
         except InvalidInput as exc:
-            return f"{action} cannot be compiled: {exc.args[0]}"
+            error = f"{action} cannot be compiled: {exc.args[0]}"
+            return Reworded(error, f"{error}\nhint: {exc.hint}") if exc.hint else error
         return ""
+
+    def list_compile_errors(self, actions: Iterable[str]) -> tuple[str, ...]:
+        """Return the error of each action that the compiler rejects."""
+        return tuple(filter(None, map(self.find_compile_error, actions)))
 
     def list_events(self) -> set[str]:
         """Return the names of the events on all execution paths of the actions that compile."""

@@ -143,6 +143,7 @@ class Audit(PlainTexts, Renderable):
     has_invariants: bool | None = None
     """Whether the class has invariants, apart from overrides. Earlier releases did not store it."""
     _display_texts: tuple[tuple[str, str], ...] = field(default=(), compare=False)
+    _compile_errors: tuple[str, ...] = field(default=(), compare=False)
 
     def __bool__(self) -> bool:
         return not (self.broken or (self.strict and self.losses))
@@ -176,16 +177,21 @@ class Audit(PlainTexts, Renderable):
         # The pickles of early releases lack `all_broken`.
         return BrokenPromise(self.promise, self.broken, self.story, self.doubt, self.theft)
 
+    @property
+    def _displayed_locks(self) -> tuple[BrokenPromise, ...]:
+        # The action that does not compile may be the one that withdraws the funds.
+        return () if self._compile_errors else self.locks
+
     def _title(self) -> str:
         summary, *reasons = self._summarize()
-        if self.locks and (self.losses or self.broken):
+        if self._displayed_locks and (self.losses or self.broken):
             summary += "; it also MAY LOCK FUNDS"
         warnings = (f"warning: {each}" for each in self.warnings)
         notes = (f"note: {each}" for each in self.skipped)
         return "\n".join((f"{self._qualify_verdict()}: {summary}", *reasons, *warnings, *notes))
 
     def _qualify_verdict(self) -> str:
-        if self.verdict == "FAIL" and not self.broken:
+        if self.verdict == "FAIL" and not (self.broken or self._compile_errors):
             return "FAIL (incomplete)" if self.locks else "FAIL (incomplete, no bug found)"
         if self.verdict == "PASS" and self.has_invariants is False:
             return "PASS (built-in checks only)"
@@ -193,10 +199,13 @@ class Audit(PlainTexts, Renderable):
 
     def _summarize(self) -> Iterator[str]:
         """Yield the reason for the verdict, and then what the author should add."""
+        yield from map(self._reword, self._compile_errors)
         if self.losses:
-            yield f"in {self.app}, {self.losses[0].story[-1]}"
+            loss = _select_example(self._group_alarms()[0])
+            yield f"in {self.app}, {loss.story[-1]}"
         if self.broken:
             yield f"{self.app} breaks an invariant: {self._reword(self.broken)}"
+        if self.broken or self._compile_errors:
             return
         lacks_books = self.passed and self.has_invariants is False
         if self.losses:
@@ -237,32 +246,39 @@ class Audit(PlainTexts, Renderable):
         return [*groups, *others]
 
     def _describe_alarms(self, alarms: Sequence[BrokenPromise]) -> str:
-        """Return one counterexample, and how to override the checks that flag it."""
+        """Return the calls that the title describes, and how to override the failed checks."""
         main = next((each for each in alarms if each not in self.losses), alarms[0])
-        doubt = [f"not confirmed: {main.doubt}"] if main.doubt else []
+        example = _select_example(alarms)
+        calls = [self._describe_calls(example)]
+        if main is not example:
+            calls.append(f"These calls break {main.name}:\n{self._describe_calls(main)}")
         # The class itself says that a trade has a price, so do not offer to silence every check.
         overridden = [each for each in alarms if each.name == _UNPAID] or alarms
         first, *others = sorted(overridden, key=lambda each: each is not main)
         parts = (
-            "\n".join((*map(self._reword, main.story), *doubt)),
-            _wrap_lines(dict.fromkeys(each.cause for each in alarms if each.cause)),
+            *calls,
             _wrap_lines(map(self._reword, first.hints)),
             first.declaration,
             *(each.declaration for each in others),
         )
         return "\n\n".join(part.rstrip() for part in parts if part)
 
+    def _describe_calls(self, alarm: BrokenPromise) -> str:
+        doubt = [f"not confirmed: {alarm.doubt}"] if alarm.doubt else []
+        cause = ["", _wrap_lines([alarm.cause])] if alarm.cause else []
+        return "\n".join((*map(self._reword, alarm.story), *doubt, *cause))
+
     def _describe_problems(self) -> Iterator[Section]:
         for alarms in self._group_alarms():
             names = ", ".join(each.name or each.says for each in alarms)
             if alarms[-1] in self.losses:
                 heading = f"Possible loss ({names}):"
-            elif self._first_broken in alarms:
+            elif alarms[0] in (*self.losses, self._first_broken):
                 heading = f"Counterexample ({names}):"
             else:
                 heading = f"It also breaks {names}: {self._reword(alarms[-1].says)}"
             yield heading, self._describe_alarms(alarms)
-        for lock in self.locks:
+        for lock in self._displayed_locks:
             yield f"Possible lock ({lock.name}):", self._describe_alarms([lock])
         if self.unnoticed:
             yield (
@@ -357,7 +373,7 @@ class Audit(PlainTexts, Renderable):
             "transactions": self.transactions,
             "broken": self.broken or None,
             "story": list(self.story),
-            "theft": self.theft or None,
+            "theft": self._first_broken.theft or None,  # the others are in "also_broken"
             "doubt": self.doubt or None,
             "unused": list(self.unused),
             "actions": {name: {"done": n, "refused": no} for name, n, no in self.actions},
@@ -375,6 +391,11 @@ class Audit(PlainTexts, Renderable):
             ],
             **{name: items for name, items in more.items() if items},
         }
+
+
+def _select_example(alarms: Sequence[BrokenPromise]) -> BrokenPromise:
+    """Return the alarm whose calls come first. An unpaid trade also shows its group's loss."""
+    return next((each for each in alarms if each.name == _UNPAID), alarms[0])
 
 
 def _convert_alarm(alarm: BrokenPromise) -> dict[str, Any]:

@@ -87,6 +87,47 @@ def test_an_action_that_was_never_reached_has_a_remedy():
     assert "deploy=" in str(audit)
 
 
+def make_alarm(name, **fields):
+    steps = f"calls of {name}", f"gain of {name}"
+    return report.BrokenPromise(name, name, steps, hints=("hint",), actions=("sell",), **fields)
+
+
+@pytest.mark.parametrize("name", ["trades_are_paid_for", "owners_keep_the_pool"])
+def test_the_headline_and_each_cause_describe_calls_that_are_shown(name):
+    loss = make_alarm("strangers_gain_nothing", cause="cause of the loss")
+    broken = make_alarm(name)
+    audit = report.Audit("App", 1, name, broken.story, (), (), all_broken=(broken,), losses=(loss,))
+    headline, body = str(audit).split("\n", 1)
+    assert f"calls of {headline.split()[-1]}" in body
+    assert broken.story[0] in body
+    assert (loss.cause in body) == (loss.story[0] in body)
+
+
+def test_theft_has_the_program_of_a_later_invariant(monkeypatch):
+    alarms = iter(
+        [make_alarm("promise"), make_alarm("no_price_is_manipulated", theft="rob()"), None]
+    )
+    monkeypatch.setattr(report, "_find_broken_invariant", lambda *_: next(alarms))
+    audit = written("pass", "True").audit(progress=False)
+    assert audit.theft == audit.as_dict()["also_broken"][0]["theft"] == "rob()"
+    assert audit.as_dict()["theft"] is None
+
+
+@pytest.mark.parametrize("check", [report.audit, grail.verify])
+@pytest.mark.parametrize("invariant", ["self.a == 0", "self.a == 1"])
+def test_a_typo_leads_the_report(check, invariant):
+    result = check(written("self.a = self.typo", invariant), progress=False)
+    assert "typo" in str(result).splitlines()[0]
+    assert "does not support" not in str(result)
+    assert b"Reworded" not in pickle.dumps(result)
+
+
+def test_a_lock_is_not_displayed_until_the_class_compiles():
+    lock = make_alarm("funds_can_leave")
+    audit = report.Audit("App", 1, "", (), ("typo",), (), locks=(lock,), _compile_errors=("typo",))
+    assert lock.name not in str(audit)
+
+
 def interrupt(*_):
     raise KeyboardInterrupt
 
