@@ -65,7 +65,8 @@ class Checked(Listed[Row]):
 
     def __init__(self, rows: Sequence[Row], unreached: Sequence[Row]) -> None:
         def format_row(row: Row) -> tuple[str, ...]:
-            app_sides = [f"{method}: {side}" for app, method, side in unreached if app == row[0]]
+            sides = dict.fromkeys(unreached)  # unnamed apps of one class share their name
+            app_sides = [f"{method}: {side}" for app, method, side in sides if app == row[0]]
             suffix = f", and {len(app_sides) - 1:,} more in .unreached" * (len(app_sides) > 1)
             return *row, "".join(app_sides[:1]) + suffix
 
@@ -272,7 +273,7 @@ def find_deploy_error(world: World, app: Deployed) -> InvalidInput | None:
     """Compile an app's class. Returns why it could not be deployed, with the name of the app."""
     entries = _collect_first_entries(world).get(app.key, {})
     try:
-        description = describe(app.plain.rules.app)
+        description = describe(app.plain.rules.app, warns=False)
         packed_description(description)
         _check_first_entries(app, entries, description)
     except InvalidInput as error:
@@ -315,6 +316,10 @@ def compile_all_apps(world: World) -> Checked:
     unreached = list[Row]()
     errors = list[tuple[str, InvalidInput]]()
     first_entries = _collect_first_entries(world)
+    # An earlier app keeps its old class, whatever the author reloads.
+    classes = [state.app.plain.rules.app for state in world.apps.values()]
+    for newest_class in {(cls.__module__, cls.__qualname__): cls for cls in classes}.values():
+        warn_if_source_differs(newest_class, next_step=", and deploy it")
     with showing("check", len(world.apps), shown=True) as step:
         for app in (state.app for state in world.apps.values()):
             step(name := world.app_name(app))

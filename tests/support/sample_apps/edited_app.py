@@ -93,9 +93,19 @@ class Tap(Strict, grail.PooledApp):
     @grail.invariant
     def is_small(self, step):
         return self.total < 10**30
+
+    def reset(self, tx):
+        self.total = 0
+
+    def start(self, tx): 'Open it.'; self.paused = False
+
+    # more hooks
+    # more invariants
 '''
 
 NEW_ACTION = "@action\n    def bump(self, tx):\n        self.total += 2 * STEP"
+NEW_HOOK = 'def before(self, tx): tx.require(self.total != 77, "stuck")'
+NEW_INVARIANT = "@grail.invariant\n    def is_running(self, step): return not self.paused"
 
 EDITS = {
     "lines above": ("tap", "import grail\n", "import grail\n" + "# a comment\n" * 6),
@@ -111,6 +121,14 @@ EDITS = {
     "property": ("tap", "return 7", "return 8"),
     "invariant": ("tap", "10**30", "10"),
     "new action": ("tap", "# more actions", NEW_ACTION),
+    "new hook": ("tap", "# more hooks", NEW_HOOK),
+    "new invariant": ("tap", "# more invariants", NEW_INVARIANT),
+    "removed hook": ("tap", "def start(self, tx): 'Open it.'; self.paused = False", ""),
+    "added @action": ("tap", "def reset", "@action\n    def reset"),
+    "removed @action": ("tap", "@action\n    def take", "def take"),
+    "removed @invariant": ("tap", "@grail.invariant\n    def is_small", "def is_small"),
+    "wrapped action": ("tap", "def take(", "@at_most(600)\n    def take("),
+    "default": ("tap", 'amount: U64):\n        """', 'amount: U64 = 4):\n        """'),
     "base": ("tap", "Tap(Strict,", "Tap(Lax,"),
     "decorator argument": ("tap", "at_most(500)", "at_most(400)"),
     "decorated action": ("tap", "amount + CAP", "3 * amount + CAP"),
@@ -119,17 +137,21 @@ EDITS = {
     "imported constant": ("tap_library", "CAP = 900", "CAP = 901"),
     "decorator": ("tap_library", "<= limit", "< limit"),
     "mixin": ("tap_library", "!= 13", "!= 14"),
+    "new hook in a mixin": ("tap_library", "class Strict:", f"class Strict:\n    {NEW_HOOK}"),
     "record default": ("tap_library", "int = 2", "int = 3"),
     "identity test in a record": ("tap_library", "not stopped", "stopped is not True"),
 }
+
+UNPATCHABLE = "assert grail\n"
+"""A footer whose addition or removal makes `%autoreload` run the whole module again."""
 
 # Python's `.pyc` files only notice a time that differs by a second.
 _save_times = itertools.count(int(time.time()), 2)
 
 
-def save(folder: Path, edits: Iterable[str] = ()) -> None:
-    """Write the app with these edits."""
-    texts = {"tap_library": LIBRARY, "tap": APP}
+def save(folder: Path, edits: Iterable[str] = (), footer: str = "") -> None:
+    """Write the app with these edits, and with a footer in each module."""
+    texts = {"tap_library": LIBRARY + footer, "tap": APP + footer}
     for module, old, new in (EDITS[name] for name in edits):
         assert old in texts[module]
         texts[module] = texts[module].replace(old, new)

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import inspect
+
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
+from grail.contract.declarations.methods import is_action, names_of
 from grail.contract.description import Description
+from grail.contract.held import INHERITED
+from grail.contract.plain.app import PlainApp
 
 
 def warn_of_field_assignment(description: Description, name: str) -> None:
@@ -18,9 +23,9 @@ def warn_of_field_assignment(description: Description, name: str) -> None:
 
 
 def make_missing_attribute_error(
-    description: Description, name: str, actions: list[str]
+    description: Description, name: str, actions: list[str], plain: PlainApp | None
 ) -> AttributeError:
-    """Return the error for a name that a handle lacks, with a hint if the app's state has it."""
+    """Return the error for a name that a handle lacks, with a hint if its state or class has it."""
     if name in dict(description.coins[0].fields):
         return AttributeError(f"{name} is a field of the app's pool: read app.state.{name}")
     error = AttributeError(
@@ -31,6 +36,16 @@ def make_missing_attribute_error(
         error.add_note(f"hint: write app.state.{name}")
     elif name == "holds":
         error.add_note("hint: write app.state.holds(token)")
+    elif plain is not None and name not in INHERITED:
+        method = getattr(plain.rules.app, name, None)
+        if is_action(method):
+            error.add_note(
+                f"hint: {name} became an action after this deploy: deploy the class again"
+            )
+        elif inspect.isfunction(method) and "tx" in names_of(method):
+            error.add_note(
+                f"hint: to let wallets call {name}, put @grail.action above it, and deploy again"
+            )
     return error
 
 

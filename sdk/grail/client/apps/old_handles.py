@@ -8,16 +8,15 @@ from __future__ import annotations
 
 import sys
 from dataclasses import dataclass, field
-from functools import lru_cache
-from types import CodeType, FunctionType
+from types import FunctionType
 from weakref import WeakKeyDictionary
 
 from grail.client.app_reader import AppReader
+from grail.contract.checks.snapshots import snapshot_members, snapshot_value
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import Pooled, collect_app_code
-from grail.contract.plain.constants import is_plain_data, make_comparable_copy
-from grail.contract.reflection.instructions import normalize, summarize_bytecode
-from grail.contract.reflection.source_text import unwrap_code
+from grail.contract.plain.constants import is_plain_data
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.display import notebook
 from grail.protocol.charms.app import App, Contract
 from grail.wallet.names import Labels
@@ -51,7 +50,9 @@ class DeployedClass:
         """Return whether a function that the class uses, or a constant of a module, has changed."""
         pairs: list[tuple[object, object]] = [(old, f.__code__) for f, old in self._codes.items()]
         pairs += [(old, f.__globals__.get(name)) for (f, name), old in self._globals.items()]
-        return any(old is not new and _summarize(old) != _summarize(new) for old, new in pairs)
+        return any(
+            old is not new and snapshot_value(old) != snapshot_value(new) for old, new in pairs
+        )
 
     def change(self) -> str:
         """Describe how the class has changed since its deploy, or return an empty string."""
@@ -68,29 +69,8 @@ class DeployedClass:
         )
 
 
-def _summarize(value: object) -> object:
-    code = getattr(value, "__code__", value)
-    return _summarize_code(code) if isinstance(code, CodeType) else make_comparable_copy(value)
-
-
-@lru_cache(1024)
-def _summarize_code(code: CodeType) -> object:
-    """Leave out the lines, which an edit further up in the file moves."""
-    return code.co_name, normalize(unwrap_code(code))
-
-
-def _snapshot_attributes(app: type) -> dict[tuple[type, str], object]:
-    """The methods and plain values of a class and its bases. `%autoreload` replaces their code."""
-    attributes: dict[tuple[type, str], object] = {}
-    for base in app.__mro__[:-1]:
-        for name, value in vars(base).items():
-            if hasattr(value, "__code__") and name != "__annotate_func__":  # of Python 3.14
-                attributes[base, name] = _summarize(value), value.__doc__
-            elif not name.startswith("__") and (
-                isinstance(value, int | str) or is_plain_data(value)
-            ):
-                attributes[base, name] = make_comparable_copy(value)
-    return attributes
+def _snapshot_attributes(app: type) -> list[dict[str, object]]:
+    return [snapshot_members(base) for base in app.__mro__[:-1]]
 
 
 @dataclass

@@ -7,6 +7,7 @@ and a mix of versions after `%autoreload`, which does not repeat all that an imp
 from __future__ import annotations
 
 import ast
+import inspect
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -17,11 +18,13 @@ from types import FunctionType, ModuleType
 
 from grail.calls import user_warnings
 from grail.contract import source
+from grail.contract.checks.snapshots import snapshot_members
 from grail.contract.declarations.app_code import AppCode
+from grail.contract.declarations.methods import is_action, is_invariant
 from grail.contract.held import Pooled, collect_app_code, get_app_fields, refresh_class_caches
 from grail.contract.plain.constants import is_plain_data, make_comparable_copy
 from grail.contract.reflection import module_runs, source_text, statements
-from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.instructions import iter_code_objects, summarize_bytecode
 from grail.contract.reflection.module_runs import ModuleRun
 from grail.contract.reflection.source_match import is_module_source
 from grail.contract.reflection.statements import Statement
@@ -32,10 +35,12 @@ Difference = tuple[str, str]
 """What differs from the files, and the module to reload."""
 
 
-def warn_if_source_differs(app: type[Pooled], app_code: AppCode | None = None) -> None:
+def warn_if_source_differs(
+    app: type[Pooled], app_code: AppCode | None = None, *, next_step: str = ""
+) -> None:
     """Warn of the first difference between the files and a class, its callees or its children.
 
-    Give the `app_code` if you have just collected it.
+    Give the `app_code` if you have just collected it. `next_step` ends the hint.
     """
     apps = [app]
     for each in apps:
@@ -43,7 +48,7 @@ def warn_if_source_differs(app: type[Pooled], app_code: AppCode | None = None) -
             refresh_class_caches(each)
             code = app_code if app_code and each is app else collect_app_code(each)
             for problem, module in _iter_differences(code):
-                hint = source_text.format_reload_hint(module)
+                hint = source_text.format_reload_hint(module) + next_step
                 message = f"{each.__name__} may not do what its source says: {problem}"
                 user_warnings.warn(UserWarning(f"{message}. Hint: {hint}"))
                 return
@@ -53,6 +58,11 @@ def warn_if_source_differs(app: type[Pooled], app_code: AppCode | None = None) -
 
 def _iter_differences(code: AppCode) -> Iterator[Difference]:
     bases = dict.fromkeys(base for class_ in code.classes for base in class_.__mro__)
+    for class_ in (*bases, *(value for value in code.objects if isinstance(value, type))):
+        if name := _find_unpatched_member(class_):
+            problem = f"%autoreload has updated {name} only in a newer copy of {class_.__name__}"
+            importer = class_ if code.app.__module__ == "__main__" else code.app
+            yield problem, importer.__module__
     for base in bases:
         newest = module_runs.get_newest_class(base)
         if newest is not base and _describe_fixed_parts(base) != _describe_fixed_parts(newest):
@@ -72,6 +82,32 @@ def _iter_differences(code: AppCode) -> Iterator[Difference]:
         file = PurePath(function.__code__.co_filename).name
         problem = f"Python runs another {name} than {file} has, from memory or from __pycache__"
         yield problem, function.__globals__.get("__name__", "")
+
+
+def _find_unpatched_member(cls: type) -> str:
+    """Return a member in which a class differs from the one that its module has now, or "".
+
+    A full reload updates all copies of a class, but IPython 9 patches only the module's own.
+    """
+    if not module_runs.is_autoreloaded(cls.__module__):
+        return ""
+    module = sys.modules[cls.__module__]
+    current = _look_up(module, cls.__qualname__.split("."))
+    if current is cls or not isinstance(current, type):
+        return ""
+    definition = module_runs.get_definition(cls)
+    if definition and definition[0].text == module_runs.read_loaded_text(module):
+        return ""  # nothing was patched, but a sweep may have assigned to the class
+    old = snapshot_members(cls)
+    new = snapshot_members(current)
+    changed = {name for name in old.keys() & new.keys() if old[name] != new[name]}
+    return min(changed | (old.keys() ^ new.keys()), default="")
+
+
+def _look_up(owner: object, path: Sequence[str]) -> object:
+    for name in path:
+        owner = getattr(owner, "__dict__", {}).get(name)
+    return owner
 
 
 def _find_deleted_globals(run: ModuleRun) -> Iterator[Difference]:
@@ -139,13 +175,14 @@ def _find_edited_input(
 
 def _is_applied(edit: Statement, module: ModuleType) -> bool:
     """Return False for an edited statement that has not taken effect in its reloaded module."""
-    owner: object = module
-    for class_name in edit.path:
-        owner = getattr(owner, class_name, None)
-    has_run = statements.list_statements(module_runs.find_module_run(module).text)
+    owner = _look_up(module, edit.path)
+    run = module_runs.find_module_run(module)
+    has_run = statements.list_statements(run.text)
     match edit.node:
         case ast.ClassDef(name) if edit not in has_run:  # IPython ignores an edited header
             return not any(old.path == edit.path and name in old.names for old in has_run)
+        case ast.FunctionDef(name) if edit not in has_run and not name.startswith("__"):
+            return _has_definition(_look_up(owner, [name]), edit.node, run)
         case ast.Assign([ast.Name(name)], value) | ast.AnnAssign(ast.Name(name), value=value):
             if is_dataclass(owner) or hasattr(owner, "_fields"):  # its constructor has the defaults
                 return edit in has_run
@@ -156,6 +193,23 @@ def _is_applied(edit: Statement, module: ModuleType) -> bool:
             if isinstance(value, ast.Constant) and type(actual) is type(value.value):
                 return bool(actual == value.value)
     return True
+
+
+def _has_definition(member: object, node: ast.FunctionDef, run: ModuleRun) -> bool:
+    """Return False if a function is missing, or its code or its role is not that of its source."""
+    function = source.unwrap_function(member)
+    if function is None:
+        return member is not None
+    inner = source.unwrap_function(inspect.unwrap(function)) or function
+    code = source_text.unwrap_code(inner.__code__)
+    if run.code and any(code is old for old in iter_code_objects(run.code)):
+        return False  # a patch always replaces the code
+    marks = {"action": is_action(function), "invariant": is_invariant(function)}
+    decorators = {ast.unparse(each).rpartition(".")[2] for each in node.decorator_list}
+    # Any other decorator may set a mark too.
+    if decorators <= marks.keys() and decorators != {name for name in marks if marks[name]}:
+        return False
+    return not source_text.differs_from_file(function)
 
 
 def _describe_fixed_parts(value: object) -> object:

@@ -16,6 +16,10 @@ from grail.contract.reflection.source_match import parse_text
 ANY_NAME = "*"
 """Stands for what `from config import *` or a call such as `configure(30)` defines."""
 
+_LOOKUPS_BY_STRING = frozenset(
+    {"getattr", "attrgetter", "methodcaller", "globals", "locals", "vars", "__dict__", "eval"}
+)
+
 
 @dataclass(frozen=True)
 class Statement:
@@ -108,13 +112,27 @@ def find_used_names(names: Iterable[str], statements: Sequence[Statement]) -> se
 
 def find_inputs(statement: Statement, statements: Sequence[Statement]) -> set[str]:
     """Return the names that a statement reads at import time, also through functions."""
+    names = _find_inputs(statement, statements, reads_strings=False)
+    # A string alone, as in `Trades("btc", "usd", "swap")`, reads nothing at import time.
+    if names & _LOOKUPS_BY_STRING:
+        return _find_inputs(statement, statements, reads_strings=True)
+    return names
+
+
+def _find_inputs(
+    statement: Statement, statements: Sequence[Statement], *, reads_strings: bool
+) -> set[str]:
     functions = [each for each in statements if isinstance(each.node, ast.FunctionDef)]
+
+    def walk(root: ast.AST) -> Iterator[ast.AST]:
+        nodes = _walk_evaluated(root)
+        return (node for node in nodes if reads_strings or not isinstance(node, ast.Constant))
 
     def walk_body(function: ast.AST) -> Iterator[ast.AST]:
         for child in ast.iter_child_nodes(function):
-            yield from _walk_evaluated(child)
+            yield from walk(child)
 
-    names = _list_names(_walk_evaluated(statement.node))
+    names = _list_names(walk(statement.node))
     if isinstance(statement.node, ast.ImportFrom):
         if ANY_NAME in names:
             names = names.union(*(each.names for each in statements))

@@ -14,7 +14,7 @@ from types import SimpleNamespace
 import cloudpickle
 import pytest
 from IPython.extensions.autoreload import AutoreloadMagics
-from sample_apps.edited_app import APP, EDITS, save, save_modules
+from sample_apps.edited_app import APP, EDITS, UNPATCHABLE, save, save_modules
 
 import grail
 from grail.client.apps.old_handles import DeployedClass
@@ -24,9 +24,11 @@ from grail.contract.checks.edited_source import warn_if_source_differs
 from grail.contract.pooled_compiler import describe, trace_rules
 from grail.contract.reflection.source_text import read_line
 from grail.errors import InvalidInput, Unsatisfied
+from grail.simulation.compiling import Checked
 from grail.verification.trees import read_function_source
 
 MODULES = "tap_library", "tap"
+MOVED_LINES = {"lines above", "library lines"}
 PARTIAL_UPDATES = {
     "input of a constant",
     "imported constant",
@@ -76,8 +78,8 @@ def autoreload(load, magics, tmp_path, monkeypatch):
         reloader.deduper_reloader.source_by_modname.pop(name, None)
     reloader.check(do_reload=False)
 
-    def edit(*edits):
-        save(tmp_path, edits)
+    def edit(*edits, footer=""):
+        save(tmp_path, edits, footer)
         reloader.check()
         return app
 
@@ -246,12 +248,81 @@ def test_a_partial_update_by_autoreload_warns(autoreload, edit):
         warn_if_source_differs(autoreload(edit))
 
 
-@pytest.mark.parametrize("edit", ["constant", "computed constant", "helper"])
+@pytest.mark.parametrize(
+    "edit", sorted(EDITS.keys() - MOVED_LINES - {"field type", "wrapped action"})
+)
 def test_an_edit_from_before_autoreload_was_loaded_warns(autoreload, magics, tmp_path, edit):
     save(tmp_path, [edit])
     magics._reloader.check(do_reload=False)
     with expect_warning(EDITS[edit][0]):
         warn_if_source_differs(autoreload(edit))
+
+
+@pytest.mark.parametrize("edit", sorted(EDITS))
+def test_a_patch_after_a_full_reload_is_applied_or_warns(autoreload, load, recwarn, edit):
+    warn_if_source_differs(autoreload(footer=UNPATCHABLE))
+    assert not recwarn
+    app = autoreload(edit, footer=UNPATCHABLE)
+    warn_if_source_differs(app)
+    if recwarn:
+        assert edit not in MOVED_LINES
+        recwarn.clear()
+        *_, module = (importlib.reload(sys.modules[name]) for name in MODULES)
+        warn_if_source_differs(module.Tap)
+        assert not recwarn
+    else:
+        assert "invariant" not in edit
+        assert trace_or_reject(app) == trace_or_reject(load(edit))
+
+
+@pytest.mark.parametrize("tool", [describe, grail.verify, lambda app: app.audit()])
+def test_each_tool_warns_of_a_class_that_a_patch_has_missed(autoreload, tool):
+    autoreload(footer=UNPATCHABLE)
+    app = autoreload("new invariant", footer=UNPATCHABLE)
+    with pytest.raises(UserWarning, match="is_running"):
+        tool(app)
+
+
+def test_a_string_that_names_an_edited_action_is_no_old_value(autoreload, recwarn):
+    footer = 'STEP = len("take")\n'
+    autoreload(footer=footer)
+    autoreload("message", footer=footer)
+    warn_if_source_differs(sys.modules["tap"].Tap)
+    assert [str(each.message) for each in recwarn] == []
+
+
+def test_check_and_replay_do_not_warn_of_a_class_that_was_deployed_again(load, tmp_path, recwarn):
+    sim = grail.simulate()
+    sim.wallet("alice").deploy(load())
+    save(tmp_path, ["new action"])
+    with expect_warning():
+        sim.check()
+    sim.wallet("alice").deploy(importlib.reload(sys.modules["tap"]).Tap)
+    sim.check()
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        sim.replay(net)
+    assert not recwarn
+
+
+def test_check_counts_an_unreached_side_once_for_apps_of_one_name():
+    checked = Checked([("Tap", "Tap", "compiles")] * 2, [("Tap", "take", "a side")] * 2)
+    assert ".unreached" not in str(checked)
+
+
+def test_a_call_of_a_helper_suggests_the_decorator_and_then_a_deploy(autoreload):
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        taps = [each.wallet("alice").deploy(autoreload()) for each in (net, grail.simulate())]
+        for edits, hint in ((), "@grail.action"), (["added @action"], "after this deploy"):
+            autoreload(*edits)
+            for tap in taps:
+                with pytest.raises(AttributeError, match=hint):
+                    tap.reset()
+
+
+def test_a_deploy_with_a_value_for_a_fixed_field_suggests_removing_its_default(load):
+    with pytest.raises(InvalidInput) as rejected:
+        grail.simulate().wallet("alice").deploy(load()(total=5))
+    assert "default" in rejected.value.hint
 
 
 def test_verify_reads_an_autoreloaded_invariant(autoreload):
@@ -266,6 +337,7 @@ def test_verify_reads_an_autoreloaded_invariant(autoreload):
     [
         ("from tap_library import *", "FEE = 1", "= 1", "= 22"),
         ("from tap_library import FEE", "FEE = 1\nFEE = 0", "\nFEE = 0", ""),
+        ("", "N = 1\nFEE = globals()['N']", "= 1", "= 22"),
         ("", "FEE = 1\nFEE += 5", "= 1", "= 22"),
         ("", "N = 1\nFEE = []\nfor n in [N]: FEE.append(n)", "= 1", "= 22"),
         ("", "TEST = 1\nif TEST:\n    def FEE(): return 0", "= 1", "= None"),
@@ -312,7 +384,9 @@ def test_errors_and_the_audit_name_the_lines_of_autoreloaded_methods(autoreload,
     assert list_lines(autoreload(*edits)) == list_lines(load(*edits))
 
 
-@pytest.mark.parametrize("edit", ["constant", "helper", "property", "lines above"])
+@pytest.mark.parametrize(
+    "edit", ["constant", "helper", "property", "lines above", "added @action", "default"]
+)
 def test_a_handle_is_outdated_once_its_rules_are_edited(autoreload, edit):
     deployed = DeployedClass(autoreload())
     warn_if_source_differs(autoreload(edit))

@@ -9,11 +9,12 @@ from random import Random
 
 import pytest
 from jupyter_client.manager import run_kernel
-from sample_apps.edited_app import EDITS, save
+from sample_apps.edited_app import EDITS, UNPATCHABLE, save
 
 SETUP = """
 import importlib, json, sys, warnings
 import grail
+from grail.contract.declarations.methods import is_invariant
 
 alice = grail.local(1, 1, proofs=False, automine=True).wallet("alice")
 
@@ -28,6 +29,8 @@ def deploy(app, log):
         warnings.simplefilter("always")
         try:
             result = alice.deploy(app).contract.vk.hex()
+            # Invariants are no part of the id.
+            result += str([name for name in dir(app) if is_invariant(getattr(app, name))])
         except grail.GrailError as error:
             result = f"raises {error}"
     with open(log, "a") as file:
@@ -62,13 +65,18 @@ def edit_in_kernel(folder, random, steps):
         save(folder)
         run(f"%load_ext autoreload\n{SETUP}\nTap = import_from({str(folder)!r})")
         edits = set()
+        footer = ""
         for step in range(steps):
             mode = MODES[step // 3 % len(MODES)]
             # A class that already warns, or is rejected, would hide what later edits do.
             run(f"{mode}\n{RELOAD_ALL}" if step % 3 == 0 else "pass")
+            if step % 12 == 0:  # after a full reload, IPython patches another copy than `Tap`
+                footer = "" if footer else UNPATCHABLE
+                save(folder, sorted(edits), footer)
+                run("pass")
             edits = {name for name in edits if not name.startswith("identity")}
             edits ^= set(random.sample(sorted(EDITS), random.choice([1, 1, 2])))
-            save(folder, sorted(edits))
+            save(folder, sorted(edits), footer)
             reaction = random.choice(REACTIONS)
             history.append((sorted(edits), mode, reaction))
             run(f"{reaction}\ndeploy(Tap, {str(folder / 'kernel.log')!r})")
