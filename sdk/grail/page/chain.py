@@ -81,7 +81,12 @@ def _render_block_tile(session: Session, height: int, block_time: str) -> Html:
 
 
 def _render_marks(session: Session, txids: Sequence[Txid]) -> Html:
-    return tag("span", *(render_mark(session, txid) for txid in txids[:MAX_MARKS]), class_="marks")
+    # The count of the others takes the room of three marks.
+    shown = txids if len(txids) <= MAX_MARKS else txids[: MAX_MARKS - 3]
+    marks = [render_mark(session, txid) for txid in shown]
+    if hidden_count := len(txids) - len(shown):
+        marks.append(tag("small", f"+{hidden_count:,}"))
+    return tag("span", *marks, class_="marks")
 
 
 async def render_block_page(request: PageRequest) -> PageResponse:

@@ -47,7 +47,7 @@ async def render_operators_page(request: PageRequest) -> PageResponse:
         sections.append(section("details", details))
         sections.append(section("links", NetworkGraph(roster).picture(), title="Links"))
     return PageResponse(
-        "Operators", sections, subtitle="Who can sign, and what they were asked to sign."
+        "Operators", sections, subtitle="Who can sign, and what this machine asked them to sign."
     )
 
 

@@ -31,13 +31,14 @@ def render_request_log(request: PageRequest) -> Html:
         for name, entry in entries
         if entry is not None
     ]
+    title = "Requests from this machine"
     if not rows:
         return section(
             "requests",
             tag("p", "None yet. A payment between wallets needs no operator."),
-            title="Requests",
+            title=title,
         )
-    caption = tag("div", tag("h2", "Requests"), pages, class_="split caption")
+    caption = tag("div", tag("h2", title), pages, class_="split caption")
     return section("requests", caption, html_table(("time", "request", "outcome"), rows))
 
 

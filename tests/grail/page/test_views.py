@@ -14,6 +14,7 @@ import pytest
 from grail.apps.token.transactions import draft_transfer
 from grail.bitcoin.network import REGTEST
 from grail.connection.connection import Connection
+from grail.page.chain import MAX_MARKS, _render_marks
 from grail.page.transactions import MAX_COIN_ROWS
 from grail.page.views import ACTIONS, VIEWS
 from grail.payments.request_log import LoggedRequest
@@ -224,3 +225,10 @@ def test_the_page_says_what_a_signets_ledger_has_skipped(net, page, monkeypatch)
     monkeypatch.setattr(net.session, "ledger", skipping)
     assert "may have more" in get(page, f"addresses/{eve.address}").text
     assert "1 confirmations" in get(page, f"transactions/{paid.txid}", 404).text
+
+
+@pytest.mark.parametrize("count", [MAX_MARKS, MAX_MARKS + 1, 31])
+def test_a_tile_counts_the_transactions_that_have_no_mark(net: Connection, count: int) -> None:
+    txid = net.session.ledger.block(net.height)[1][0]
+    html = _render_marks(net.session, [txid] * count)
+    assert html.count("<i ") + int(Tags(html).text or 0) == count
