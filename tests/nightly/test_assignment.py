@@ -21,6 +21,7 @@ OWNER = "tx.require(self.owner == tx.sender, 'not yours')"
 GOAL = "tx.require(self.goal <= self.holds(SATS), 'too early')"
 PAY = "tx.pay_out(SATS, sats)"
 ANSWERS = {"right": [OWNER, GOAL, PAY], "anybody_withdraws": [GOAL, PAY], "erased_tests": [STUB]}
+ANSWERS["undeployable"] = [OWNER, GOAL, "if sats == 0: sats = self.holds(SATS) / 2", PAY]
 
 
 def test_hidden_tests_tell_a_right_answer_from_wrong_ones(tmp_path, monkeypatch):
@@ -49,4 +50,4 @@ def test_hidden_tests_tell_a_right_answer_from_wrong_ones(tmp_path, monkeypatch)
     rows = csv.DictReader(Path("grades.csv").read_text().splitlines())
     grades = {row["student_id"]: float(row["score"]) for row in rows}
     print(grades)
-    assert grades == {"right": 3, "anybody_withdraws": 2, "erased_tests": 0}
+    assert grades == {"right": 3, "anybody_withdraws": 2, "erased_tests": 0, "undeployable": 0}
