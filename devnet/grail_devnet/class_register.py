@@ -6,6 +6,7 @@ signature. A token or an app is named only by the student whose coin created it.
 
 from __future__ import annotations
 
+import secrets
 from datetime import UTC, datetime
 from itertools import count
 from typing import Annotated
@@ -64,13 +65,19 @@ class StudentReport(msgspec.Struct):
 
 
 class ClassRegister:
-    """The students of a class. It outlives `grail devnet load`, which replaces the files."""
+    """The students of a class. `generation` is the id in `class_list.GENERATION_FILE`."""
 
     def __init__(self, store: Store, zkbtc: App) -> None:
         self.store = store
         self.students = class_list.read_students(store)
         self._labels = Labels(store, zkbtc)
         self._faucet = account.Account.find(store, FAUCET, REGTEST)
+        self.generation = store.read(class_list.GENERATION_FILE) or secrets.token_bytes(8)
+        store.write(class_list.GENERATION_FILE, self.generation)
+
+    def is_stale(self) -> bool:
+        """Whether a saved state has replaced the files that this register has read."""
+        return self.store.read(class_list.GENERATION_FILE) != self.generation
 
     def enroll_student(self, student_id: str, name: str | None = None) -> Student:
         """Add or rename a student if necessary, and return the student.

@@ -14,6 +14,8 @@ import uvicorn
 
 import grail
 from grail.http import IDLE_SECONDS
+from grail.quorum.report import format_transport_error
+from grail.quorum.transport import host_refusal
 from grail.storage.store import MemoryStore
 from grail_devnet import classroom
 from grail_devnet.class_register import ClassRegister
@@ -151,3 +153,17 @@ def test_the_server_sends_without_delay_and_outlasts_idle_clients(network, monke
     with listener:
         assert listener.proto == socket.IPPROTO_TCP  # only then does asyncio set TCP_NODELAY
     assert server.config.timeout_keep_alive > IDLE_SECONDS
+
+
+def test_a_wallet_reads_why_an_operator_does_not_answer(room, monkeypatch):
+    async def refuse(*_):
+        raise httpx.ConnectError("refused")
+
+    async def post():
+        token = f"ann.{room.server._derive_secret('ann', 16)}"
+        return await room.http.post("/operator-01/v1/turn", auth=("student", token))
+
+    monkeypatch.setattr(httpx.AsyncHTTPTransport, "handle_async_request", refuse)
+    response = anyio.run(post)
+    error = host_refusal("http://teacher", response.status_code, response.content)
+    assert format_transport_error(error) == response.json()["detail"]

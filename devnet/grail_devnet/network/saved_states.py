@@ -24,6 +24,7 @@ from typing import Final
 
 from grail.errors import DecodeError, Unavailable
 from grail.storage import network_file
+from grail.storage.class_list import GENERATION_FILE
 from grail.storage.private_files import private_folder, state_root, unwritable, write_private
 from grail_devnet.backend.processes import PROCESSES_FILE as PROCESSES
 from grail_devnet.image.launch import removed
@@ -33,8 +34,8 @@ MANIFEST: Final = "manifest.json"
 """The file of a state that has a fingerprint of each other file. Not every state has one: earlier
 versions wrote none, and neither does `set_aside`."""
 
-LEFT: Final = {"run", "requests", "stopped", PROCESSES, MANAGER_FILE, MANIFEST}
-"""Files that are not copied, because only running processes or only a saved state need them."""
+LEFT: Final = {"run", "requests", "stopped", PROCESSES, MANAGER_FILE, MANIFEST, GENERATION_FILE}
+"""Files that are not copied, because only the present network or only a saved state need them."""
 
 
 def folder_of(name: str) -> Path:

@@ -13,14 +13,17 @@ from typing import Any
 
 import anyio
 import httpx
+import msgspec
 
 from grail.errors import DecodeError, GrailError, InvalidInput, Refused, Unavailable
+from grail.payments.outbox import discard_outgoing
 from grail.payments.session import Session
 from grail.protocol.charms.app import identity_of
 from grail.storage import network_file
+from grail.storage.class_list import GENERATION_FILE, Progress
 from grail.storage.network_file import NetworkFile
 from grail.storage.private_files import read_private, state_root, write_private
-from grail.storage.store import FAUCET, WALLETS
+from grail.storage.store import FAUCET, WALLETS, DiskStore
 from grail.wallet import class_names
 from grail.wallet.account import Account
 from grail.wallet.class_names import ClassNames, hash_wallet_claim
@@ -31,6 +34,10 @@ CLASSES_FOLDER = "joined"
 
 LAST_CLASS_FILE = "last"
 """The file in `CLASSES_FOLDER` that names the class that was joined last."""
+
+PROGRESS_FILE = "progress.json"
+"""The file in a class's folder with the student's results there. The file beside a notebook is not
+sent, because it may have the results of other students."""
 
 LESSON_SECONDS = 12 * 3_600
 """How long after `grail.join` the results of exercises go to the teacher."""
@@ -122,10 +129,32 @@ def _encode_base64_values(values: Mapping[str, bytes]) -> dict[str, str]:
 def send_report(
     file: NetworkFile, report: Mapping[str, Any], timeout: float = REPORT_TIMEOUT
 ) -> dict[str, Any]:
-    """Send a report to a joined network's teacher. Raises the errors of `post_to_teacher`."""
-    return post_to_teacher(
+    """Send a report to a joined network's teacher. Raises the errors of `post_to_teacher`.
+
+    If the teacher has loaded a state since the last report, this discards what this machine would
+    otherwise send again: its transactions and its results.
+    """
+    response = post_to_teacher(
         file.node_url.removesuffix("/node"), "class", report, file.token, timeout
     )
+    generation = str(response.get("generation", "")).encode(errors="replace")
+    known_generation = read_private(file.folder / GENERATION_FILE)
+    if generation and generation != known_generation:
+        store = DiskStore.open(file.folder)
+        if known_generation is not None:
+            discard_outgoing(store)
+            store.remove(PROGRESS_FILE)
+        store.write(GENERATION_FILE, generation)
+    return response
+
+
+def sync_with_teacher(file: NetworkFile) -> bool:
+    """Learn of a reset by an empty report. Returns whether the teacher's machine answered."""
+    try:
+        send_report(file, {})
+    except GrailError:
+        return False
+    return True
 
 
 def save_last_class(folder: Path) -> None:
@@ -133,16 +162,25 @@ def save_last_class(folder: Path) -> None:
     write_private(folder.with_name(LAST_CLASS_FILE), folder.name.encode())
 
 
-def send_results(results: Mapping[str, Any]) -> None:
-    """Send results of exercises to the teacher, if the user has joined a class today.
+def send_attempt(exercise: str, *, solved: bool, hints: int) -> None:
+    """Send the result of a check to the teacher, if the user has joined a class today.
 
     Errors are ignored: the next check sends all results again.
     """
     last_class_file = state_root() / CLASSES_FOLDER / LAST_CLASS_FILE
-    with contextlib.suppress(GrailError, OSError, ValueError):
+    with contextlib.suppress(GrailError, OSError, ValueError, msgspec.DecodeError):
         if time.time() - last_class_file.stat().st_mtime < LESSON_SECONDS:
             folder = last_class_file.with_name((read_private(last_class_file) or b"").decode())
-            send_report(network_file.load(folder), {"results": results})
+            file = network_file.load(folder)
+            is_reachable = sync_with_teacher(file)
+            raw = read_private(folder / PROGRESS_FILE) or b"{}"
+            results = msgspec.json.decode(raw, type=dict[str, Progress])
+            previous = results.get(exercise, Progress())
+            if not previous.solved:
+                results[exercise] = Progress(solved, previous.tries + 1, max(hints, previous.hints))
+                write_private(folder / PROGRESS_FILE, msgspec.json.encode(results))
+            if is_reachable:
+                send_report(file, {"results": msgspec.to_builtins(results)})
 
 
 def post_to_teacher(

@@ -1,7 +1,7 @@
 """Records which exercises a student solved, and collects these records for a teacher.
 
 Each check of an answer writes to a file in the folder of the notebook. In a class, it also sends
-the results to the teacher.
+its result to the teacher.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import Any
 from unicodedata import category
 
 from grail import browser
-from grail.connection.classmates import send_results
+from grail.connection.classmates import send_attempt
 from grail.display import Cell, Renderable, Table, notebook
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unavailable
@@ -65,8 +65,7 @@ def record_attempt(name: str, *, solved: bool, hints: int) -> None:
         _write_file_atomically(path, json.dumps(results, indent=1))
     except (OSError, ValueError) as error:
         notebook.note(f"your result was not saved in {RESULTS_FILE}: {error}")
-    else:
-        send_results(results)
+    send_attempt(name, solved=solved, hints=hints)
 
 
 def _write_file_atomically(path: Path, text: str) -> None:

@@ -16,6 +16,10 @@ from grail.storage.store import Store
 FILE = "class.json"
 NO_MINING = "class-may-not-mine"
 
+GENERATION_FILE = "class-generation"
+"""The file with a random id that changes when the teacher loads a state, because saved states lack
+the file. The class's server and the students' machines detect a reset by it."""
+
 ExerciseName = Annotated[str, msgspec.Meta(pattern=r"^[0-9]{1,2}[a-z]? [a-z_]{1,20}\Z")]
 Count = Annotated[int, msgspec.Meta(ge=0, le=1_000_000)]
 
