@@ -109,7 +109,7 @@ def _format_transaction(session: Session, tx: Tx) -> str:
     height = session.ledger.confirmed_at(tx.txid)
     place = "unconfirmed" if height is None else f"block {height}"
     summary = summarize_transaction(session, tx, flow_of(tx, session.ledger, session.labels))
-    return f"{place:11}  {str(tx.txid)[:8]}  {summary}"
+    return f"{place:11}  {summary}  (txid {tx.txid})"
 
 
 class DevnetCopy:

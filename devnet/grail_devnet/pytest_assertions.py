@@ -6,10 +6,11 @@ middle. It has no hook for that, so this module edits the finished message.
 
 from __future__ import annotations
 
+import ast
 import contextlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from textwrap import indent
+from textwrap import dedent, indent
 
 ESCAPED_NEWLINE = "\\n"
 
@@ -46,6 +47,22 @@ def format_assertion(message: str, values: Iterable[object]) -> str:
     for excerpt in sorted(labels, key=len, reverse=True):  # containers before their items
         message = message.replace(excerpt, " or ".join(sorted(labels[excerpt])))
     return "\n\n".join([_unescape_changed_tables(message, operands), *tables])
+
+
+def append_named_tables(message: str, statement: str, variables: Mapping[str, object]) -> str:
+    """Append the tables that an `assert` names, but that its message lacks.
+
+    pytest leaves out the origin of an item, as in `bob.balance()["USD"]`, and of a compared dict.
+    """
+    nodes = list(ast.walk(ast.parse(dedent(statement))))
+    if not any(isinstance(node, ast.Assert) for node in nodes):
+        return message
+    for name in dict.fromkeys(node.id for node in nodes if isinstance(node, ast.Name)):
+        for operand in _collect_operands([variables.get(name)]):
+            if operand.is_table and operand.text.partition("\n")[0] not in message:
+                # `net.undo()` may have changed a wallet since the assertion.
+                message += f"\n\n{name}, after the test:\n{indent(operand.text, '  ')}"
+    return message
 
 
 def _collect_operands(values: Iterable[object]) -> list[_Operand]:

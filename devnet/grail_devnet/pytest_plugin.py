@@ -30,6 +30,7 @@ that would damage this devnet should use `fresh_devnet` instead.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
@@ -221,8 +222,12 @@ def pytest_runtest_makereport(
 def _format_failed_assertion(failure: pytest.ExceptionInfo[BaseException]) -> None:
     match failure.value:
         case AssertionError(args=[str(message)]) as error:
-            values = list(failure.traceback[-1].locals.values())
-            error.args = (pytest_assertions.format_assertion(message, values),)
+            entry = failure.traceback[-1]
+            message = pytest_assertions.format_assertion(message, list(entry.locals.values()))
+            with contextlib.suppress(Exception):  # the source may be missing, or not valid alone
+                statement = str(entry.statement)
+                message = pytest_assertions.append_named_tables(message, statement, entry.locals)
+            error.args = (message,)
 
 
 def _get_skip_reason(call: pytest.CallInfo[None]) -> str:

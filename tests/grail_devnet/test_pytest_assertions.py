@@ -40,3 +40,15 @@ def test_tables_have_real_line_breaks_and_strings_stay_escaped(pytester, verbosi
     assert ["sats", "100,000,000"] in [line.split() for line in balance.splitlines()]
     assert "99,995,000" in undo
     assert string.endswith("'one\\ntwo'")
+
+
+def test_an_assert_on_an_item_prints_the_wallet_that_it_names(pytester):
+    pytester.makepyfile("""
+        def test_item(net):
+            alice, bob = net.wallet("alice"), net.wallet("bob")
+            bob.issue(1_287, "USD")
+            assert bob.balance()["USD"] == 1
+    """)
+    [failure] = pytester.inline_run("--grail-network=simulate").getfailures()
+    assert "1,287" in failure.longrepr.reprcrash.message
+    assert "alice" not in failure.longrepr.reprcrash.message

@@ -63,6 +63,7 @@ def test_junit_xml_has_only_the_tests_own_transactions(pytester, kind):
     undone, setup = read_reports(pytester, TESTS, kind)
     [line] = undone.splitlines()
     assert all(word in line for word in ("alice", "2,222 sats", "bob"))
+    assert kind == "simulate" or re.search(r"\b[0-9a-f]{64}\b", line)
     assert "dave" in setup
     assert "alice" not in setup
 
