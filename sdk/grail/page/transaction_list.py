@@ -11,9 +11,9 @@ from grail.client.tracing.from_chain import list_actions_in_tx
 from grail.display import Html, amount, tag
 from grail.display.transfers import CREATED, DESTROYED
 from grail.page.api.values import format_app_name
-from grail.page.names import abbreviate_id
+from grail.page.names import abbreviate_id, build_named_flow
 from grail.page.widgets import TxColumn, render_tx_row, render_tx_table
-from grail.payments.flow import VAULT, Flow, flow_of, format_senders
+from grail.payments.flow import VAULT, Flow, format_senders
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE
@@ -40,7 +40,7 @@ def render_tx_list(request: PageRequest, txs: Iterable[Tx], name: str) -> Html:
 
 
 def _render_row(session: Session, tx: Tx) -> Html:
-    flow = flow_of(tx, session.ledger, session.labels)
+    flow = build_named_flow(session, tx)
     action, summary = describe_transaction(session, tx, flow)
     action_link = link(action, "transactions", str(tx.txid))
     doubt = ""

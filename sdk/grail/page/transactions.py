@@ -19,10 +19,10 @@ from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
-from grail.page.names import abbreviate_id, find_view_path
+from grail.page.names import abbreviate_id, build_named_flow, find_view_path
 from grail.page.requests import render_signers_section
 from grail.page.transaction_list import compute_fee, describe_transaction, list_sender_calls
-from grail.payments.flow import VAULT, Flow, Part, flow_of, format_charms, format_senders, named
+from grail.payments.flow import VAULT, Flow, Part, format_charms, format_senders, named
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE, Validated
@@ -97,7 +97,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
             hint="check whether the network was reset since you got this txid",
         )
     height = ledger.confirmed_at(txid)
-    flow = flow_of(tx, ledger, session.labels)
+    flow = build_named_flow(session, tx)
     depth = ledger.confirmations(txid)
     finality = "final" if depth >= session.network.k else f"final at {session.network.k}"
     location = "unconfirmed"

@@ -1,0 +1,22 @@
+"""The web UI names the parties of transactions that another program has sent."""
+
+import grail
+from grail.page.names import build_named_flow
+from grail.payments.flow import flow_of
+
+
+def test_the_faucet_and_deposits_have_the_names_that_the_sender_saw():
+    with grail.local(1, proofs=False) as net:
+        bob = net.wallet("bob")
+        deposit = bob.deposit(500_000, max_fee=9_000)
+        net.mine(6)
+        bob.peg_in(deposit)
+        net.mine()
+        session = net.session
+        txs = list(session.ledger.newest())[:3]
+        summaries = [flow_of(tx, session.ledger, session.labels).happened for tx in txs]
+        assert "faucet" in summaries[-1]
+        for tx, summary in zip(txs, summaries, strict=True):
+            session.labels.owners.clear()
+            session.labels.seen.clear()
+            assert build_named_flow(session, tx).happened == summary
