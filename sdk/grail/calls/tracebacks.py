@@ -22,6 +22,14 @@ def is_internal_frame(frame: FrameType) -> bool:
     return find_origin(module) in OURS or module.partition(".")[0] in _CALL_WRAPPERS
 
 
+def find_rejection(error: object) -> Unsatisfied | None:
+    """Return an app's rejection: the error itself, or the cause of a failed swap or quote."""
+    if isinstance(error, Unsatisfied):
+        return error
+    cause = error.__cause__ if isinstance(error, InvalidInput) else None
+    return cause if isinstance(cause, Unsatisfied) and cause.call else None
+
+
 def shorten_traceback(error: BaseException) -> None:
     """Replace the SDK's frames in an `Unsatisfied` by those of the app, where a debugger stops.
 
@@ -29,9 +37,13 @@ def shorten_traceback(error: BaseException) -> None:
     SDK's frames too. So do notebooks, which show errors in their own way.
 
     A plain `InvalidInput`, such as a mistake in an app's class, only loses the SDK's frames.
+    If a rejection caused it, it also gets that rejection's `explanation`.
     """
     if not isinstance(error, Unsatisfied) and type(error) is not InvalidInput:
         return
+    if type(error) is InvalidInput and (rejection := find_rejection(error)):
+        shorten_traceback(rejection)
+        vars(error)["explanation"] = rejection.explanation
     app_entries = get_app_traceback_entries(error)
     keeps_all = sys.flags.dev_mode or _is_in_notebook()
     app_frames = {entry.tb_frame for entry in app_entries}

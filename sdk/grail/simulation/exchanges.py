@@ -237,6 +237,13 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
         CARRIER * (len(plan.coins) + len(plan.others)),
         bool(other_payments),
     )
+    if not run.gets[1 - side]:
+        other_tokens = (
+            world.denomination(plan.tokens[token_index]).name
+            for token_index, amount in enumerate(gets[:-1])
+            if amount > 0 and token_index not in token_indexes
+        )
+        run = run._replace(other_tokens=tuple(other_tokens))
     if not state.app.plain.uses_others:
         return run
     tokens = {token for call in (plan, *plan.called) for token in call.tx.read_apps}

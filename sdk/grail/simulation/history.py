@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from grail.calls.tracebacks import find_rejection
 from grail.client.app_coins import beside
 from grail.client.app_history import (
     AppEvent,
@@ -31,7 +32,7 @@ from grail.contract.debug.trace import (
 from grail.contract.plain.coins import Coin
 from grail.display.amounts import Denomination
 from grail.display.frames import Columns, rows_to_columns
-from grail.errors import InvalidInput, Unsatisfied
+from grail.errors import InvalidInput
 from grail.payments.receipt import Receipts
 from grail.protocol.charms.app import Contract
 from grail.simulation.log import Log
@@ -304,11 +305,11 @@ def build_history(
 
 def build_trace(world: World, subject: Any) -> Trace:
     """See `Simulation.trace`."""
-    if isinstance(subject, Unsatisfied):
-        call = get_rejected_call(subject)
+    if rejection := find_rejection(subject):
+        call = get_rejected_call(rejection)
         if not isinstance(call.app, tuple):
             raise InvalidInput("got a refusal of another network", hint="give it to that network")
-        return Trace(calls=[_make_tracer(*call.app).build_trace(call, rejection=str(subject))])
+        return Trace(calls=[_make_tracer(*call.app).build_trace(call, rejection=str(rejection))])
     steps = getattr(subject, "steps", None) or [subject]
     plans: Any = world.last if subject is None else [getattr(step, "plan", None) for step in steps]
     if not plans or not all(isinstance(plan, Plan) for plan in plans):

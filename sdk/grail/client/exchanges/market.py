@@ -54,6 +54,7 @@ class Run(NamedTuple):
     - `sats`: the sats that the sender pays. `carriers` of them may carry the call's new outputs.
     - `takes_more`: whether the sender also pays a third token.
     - `called`, `read`: the other apps that the call makes act, and that it reads, at any depth.
+    - `other_tokens`: the names of third tokens that the sender gets, for a failed trade's hint.
     """
 
     gets: tuple[int, int]
@@ -64,6 +65,7 @@ class Run(NamedTuple):
     takes_more: bool = False
     called: frozenset[Contract] = frozenset()
     read: frozenset[Contract] = frozenset()
+    other_tokens: tuple[str, ...] = ()
 
 
 class Fill(NamedTuple):
@@ -258,15 +260,32 @@ class Market:
             )
         if amount_in < 1 or amount_out < 1:
             message = f"{amount(units, self.denomination(side))} buys nothing at {self.name}"
-            idle_hint = (
-                "its action takes nothing now. If it only moves the price, as across a gap between "
-                "ranges, send it once with wallet.use(..); else try another exchange"
-            )
-            raise InvalidInput(message, hint="pay in more" if amount_in > 0 else idle_hint)
+            raise InvalidInput(message, hint=self._explain_empty_trade(side, units, run))
         if len(self._fills) >= MAX_CACHED_FILLS:
             self._fills.clear()
         fill = self._fills[side, units] = Fill(units, amount_in, amount_out, run)
         return fill
+
+    def _explain_empty_trade(self, side: int, units: int, run: Run) -> str:
+        """Return the hint for an offer that buys nothing."""
+        wanted = self.names[1 - side]
+        advice = "check which token it pays out, with app.preview(..)"
+        if not run.gets[1 - side]:
+            if run.other_tokens:
+                return f"its action pays {' and '.join(run.other_tokens)} but no {wanted}: {advice}"
+            if run.gets[side] == -units:
+                return "pay in more"
+            if run.gets[side]:
+                # Only net amounts are known, so a payout looks the same as a partly taken offer.
+                returned = amount(units + run.gets[side], self.denomination(side))
+                return (
+                    f"its action gives back {returned} but pays no {wanted}: {advice}. "
+                    "If that is only your change, offer more"
+                )
+        return (
+            "its action takes nothing now. If it only moves the price, as across a gap between "
+            "ranges, send it once with wallet.use(..); else try another exchange"
+        )
 
     def tried(self, side: int, units: int) -> Fill | None:
         """As `sell`, but None in place of an error."""

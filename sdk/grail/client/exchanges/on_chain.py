@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from grail.apps.pool.quotes import PoolPort, Side, quote_swap
 from grail.apps.pool.rules import SCALE
@@ -30,6 +30,7 @@ from grail.client.exchanges.market import (
 from grail.client.find_app import find_app
 from grail.contract.circuits.work import OverBudget
 from grail.contract.debug.chain_context import read_call_context, read_main_utxo
+from grail.contract.debug.recorded import Recorded
 from grail.contract.description import Method, Outcome
 from grail.contract.description_checks.sales import OWN_TOKEN, Sale
 from grail.contract.maps.tree import Tree
@@ -39,7 +40,7 @@ from grail.display.amounts import NO_DECIMALS, Denominations
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import CARRIER, Purse
 from grail.draft.other_apps import follow_route
-from grail.errors import GrailError, InvalidInput
+from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, Data, fe, script_fe
 from grail.protocol.charms.fact_list import Name
@@ -205,7 +206,11 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     request = Asked(
         sale.method, private=sale.build_arguments(pair[side].fe, units, pair[1 - side].fe)
     )
-    outcome = chain.ask(request, sender)
+    try:
+        outcome = chain.ask(request, sender)
+    except Unsatisfied as exc:
+        exc.call = _record_rejection(app, chain, request, sender) or exc.call
+        raise
     coins = outcome.way.coins
     sender_id = script_fe(sender)
     payments = [
@@ -245,7 +250,27 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
         takes_more=any(n < 0 for token, n in flows.items() if token not in pair),
         called=frozenset(callees),
         read=frozenset(contract for contract, method in uses if not method),
+        other_tokens=tuple(
+            chain.shown(token) for token, n in flows.items() if n > 0 and token not in pair
+        ),
     )
+
+
+def _record_rejection(
+    app: AsyncDeployedApp, chain: AppOnChain, request: Asked, sender: bytes
+) -> Recorded | None:
+    """Repeat a rejected call with the app's class, if known, so that its record can be replayed.
+
+    A swap opens the app by its id alone, and a description has no source lines.
+    """
+    plain = app.session.known_apps.exchange_classes.get(app.contract)
+    if plain is not None and chain.description.python is None:
+        description = replace(chain.description, python=plain)
+        try:
+            replace(chain, description=description).ask(request, sender)
+        except Unsatisfied as exc:
+            return cast(Recorded, exc.call)
+    return None
 
 
 def _draft_on_credit(chain: AppOnChain, request: Asked, sender: bytes) -> Planned:

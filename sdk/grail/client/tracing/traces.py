@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from grail.calls.tracebacks import find_rejection
 from grail.client.app_reader import AppReader
 from grail.client.tracing.callees import attach_callees, flatten_call_tree
 from grail.client.tracing.from_chain import read_calls_in_tx
@@ -17,7 +18,7 @@ from grail.contract.debug.trace import (
     make_no_trace_error,
 )
 from grail.display.amounts import Denomination
-from grail.errors import InvalidInput, Unsatisfied
+from grail.errors import InvalidInput
 from grail.payments.receipt import txid_of
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
@@ -28,7 +29,7 @@ FROM_CHAIN_NOTE = "read from the chain, which has no arguments and no lines"
 
 def is_unsent(subject: object) -> bool:
     """Return whether this is a rejection or a preview, which have no transaction."""
-    return isinstance(subject, Unsatisfied) or bool(_list_previewed_calls(subject))
+    return bool(find_rejection(subject) or _list_previewed_calls(subject))
 
 
 def _list_previewed_calls(subject: Any) -> list[Recorded]:
@@ -39,10 +40,9 @@ def _list_previewed_calls(subject: Any) -> list[Recorded]:
 
 async def build_trace(session: Session, subject: Any = None) -> Trace:
     """See `Connection.trace`."""
-    if isinstance(subject, Unsatisfied):
-        return Trace(
-            calls=[*_iter_call_traces(session, get_rejected_call(subject), rejection=str(subject))]
-        )
+    if rejection := find_rejection(subject):
+        call = get_rejected_call(rejection)
+        return Trace(calls=[*_iter_call_traces(session, call, rejection=str(rejection))])
     if calls := _list_previewed_calls(subject):
         return Trace(calls=[trace for call in calls for trace in _iter_call_traces(session, call)])
     if subject is None and not session.receipts:
