@@ -72,7 +72,7 @@ def needs_engine(campaign):
 
 def run_campaign(root, campaign):
     """Return whether a campaign passes. Print pytest's last line, or all its output if it fails."""
-    print(f"starting {campaign}", flush=True)
+    print(f"starting {campaign}\n", end="", flush=True)  # one write, since two threads print
     engine = [".ci/engine"] if needs_engine(campaign) else []
     result = subprocess.run(
         [*engine, *PYTEST, campaign],
