@@ -9,6 +9,7 @@ from itertools import combinations, product
 
 from grail.contract import syntax
 from grail.contract.declarations.app_code import AppCode
+from grail.contract.declarations.methods import read_docstring
 from grail.contract.held import Pooled, collect_app_code, get_app_fields
 from grail.contract.interfaces.signatures import find_child_classes
 from grail.contract.language.edition import Correction, Edition, Variant, list_distinct_editions
@@ -24,6 +25,7 @@ def list_compilers(app: type[Pooled], deployed_by: int | None = None) -> Iterato
     """Yield each earlier edition, the newest first, in the variants that may affect this class.
 
     If the edition `deployed_by` is known, only that one is yielded; none if it compiles as today's.
+    Today's edition is yielded too, in the variants that edits and reloads can cause.
     """
     editions = list_distinct_editions()
     if deployed_by is not None:
@@ -45,6 +47,17 @@ def list_compilers(app: type[Pooled], deployed_by: int | None = None) -> Iterato
     if any(map(_may_fail_source_checks, codes)):
         for edition in editions if deployed_by and editions else (Edition.CURRENT, *editions):
             yield Variant(edition, checks_source=False)
+    for inherits in (True, False):
+        if any(_changes_docstrings(code, inherits=inherits) for code in codes):
+            yield Variant(Edition.CURRENT, inherits_docstrings=inherits)
+
+
+def _changes_docstrings(code: AppCode, *, inherits: bool) -> bool:
+    return any(
+        read_docstring(code.app, function, inherits=inherits)
+        != read_docstring(code.app, function, inherits=None)
+        for function in code.functions
+    )
 
 
 def _may_fail_source_checks(code: AppCode) -> bool:

@@ -46,6 +46,9 @@ class Variant(NamedTuple):
     """Whether a class that cloudpickle had copied numbered its actions and coins by name."""
     checks_source: bool = True
     """False if the checks read another text than Python ran, as they could up to release 0.9."""
+    inherits_docstrings: bool | None = None
+    """Whether a method without a docstring had its base's. None leaves that to `inspect.getdoc`,
+    which finds no base for a class that a reload has replaced."""
 
 
 class Correction(Enum):

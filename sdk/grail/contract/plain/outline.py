@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
@@ -13,6 +12,7 @@ from grail.contract.abi.scalars import IDENTITY, JOURNAL, U64
 from grail.contract.bytes32.halves import HIGH, list_high_piece_fields
 from grail.contract.call import DEPLOY, STATE
 from grail.contract.declarations.chosen_tokens import Chosen
+from grail.contract.declarations.methods import read_docstring
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.description import SATS as SATS_REF
 from grail.contract.description import (
@@ -40,6 +40,7 @@ from grail.contract.held import (
     questions_of,
     several_of,
 )
+from grail.contract.language.edition import get_variant
 from grail.contract.layout import Layout
 from grail.contract.maps import key_removal
 from grail.contract.maps.declared import Map, Set
@@ -129,7 +130,7 @@ def describe_method(
         if not isinstance(ref, Chosen)
     }
     parameter_defaults = {} if name == STATE else given_defaults(method, parameter_types)
-    docstring = inspect.getdoc(method) or ""
+    docstring = read_docstring(layout.app, method, inherits=get_variant().inherits_docstrings)
     return Method(
         name, is_action, docstring, type_names, amount_tokens, tuple(paths), parameter_defaults
     )
