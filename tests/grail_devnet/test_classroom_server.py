@@ -13,7 +13,9 @@ import pytest
 import uvicorn
 
 import grail
+from grail.errors import Unavailable
 from grail.http import IDLE_SECONDS
+from grail.node.http_line import NEW_CLASS_HINT, HttpNodeTransport
 from grail.quorum.report import format_transport_error
 from grail.quorum.transport import host_refusal
 from grail.storage.store import MemoryStore
@@ -137,6 +139,18 @@ def test_a_join_code_with_a_lone_surrogate_is_a_wrong_code(room):
 
     response = anyio.run(join)
     assert (response.status_code, response.json()["title"]) == (401, "TokenMissing")
+
+
+def test_a_token_of_an_earlier_network_sends_the_student_to_the_teacher(room):
+    transport = httpx.ASGITransport(room.server.build_asgi_app())
+    cookie = room.server.network.node_cookie
+    node = HttpNodeTransport(
+        "http://teacher/node", cookie, timeout=60, max_reply=4_096, transport=transport
+    )
+    with pytest.raises(Unavailable) as caught:
+        anyio.run(node.ask, "getblockcount", {})
+    assert caught.value.hint == NEW_CLASS_HINT
+    assert anyio.run(room.http.post, "/class").json()["hint"] == NEW_CLASS_HINT
 
 
 def test_an_rpc_method_with_a_lone_surrogate_is_rejected(room):
