@@ -46,6 +46,13 @@ PENDING_HINT = (
     "again: you pay only once. A repeated call uses the price at that time"
 )
 
+CONFLICT_HINT = (
+    "another transaction came first: probably somebody else used the app. A retry cannot finish "
+    "this one. Make the same call again on this machine: you pay only once, at the price of "
+    "that time"
+)
+"""Only for a call that is still pending: the wallet recognises its repeat even without a key."""
+
 REPEAT_HINT = (
     "{txid} is stored, and may be paid already: make the same call again, and you pay only once. "
     f"That holds until {REPEAT_BLOCKS} blocks (a day) after it was paid, and for ever with "

@@ -239,6 +239,8 @@ async def retry_all(session: SendContext, script: bytes) -> Receipts:
         except CoinsTaken:
             continue  # another call works on it
         except (Refused, NodeError, Superseded) as exc:
+            if isinstance(exc, Superseded) and not status.dead:
+                exc.hint = hints.CONFLICT_HINT
             errors.append(exc)
     if errors:
         raise errors[0]

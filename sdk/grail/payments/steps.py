@@ -25,6 +25,7 @@ from grail.payments import ancestor_fees, coin_selection, hints
 from grail.payments.checks import cluster_room, operators_rules, stored_apps
 from grail.payments.flow import flow_of
 from grail.payments.hints import (
+    CONFLICT_HINT,
     OUTDATED_HINT,
     PENDING_HINT,
     REPEAT_HINT,
@@ -175,7 +176,9 @@ async def sign_transaction(
             hint=exc.hint or (OUTDATED_HINT if exc.rule in OUTDATED else PENDING_HINT),
         ) from exc.__cause__
     except Refused as exc:
-        if not exc.hint or exc.rule == "InputSpent":  # the host may be wrong about InputSpent
+        if exc.rule == "OutpointTaken":
+            exc.hint = CONFLICT_HINT
+        elif not exc.hint or exc.rule == "InputSpent":  # the host may be wrong about InputSpent
             exc.hint = "the transaction is stored: make the same call again, and you pay only once"
         raise
     return signatures.tx, signatures
