@@ -53,7 +53,7 @@ from grail.protocol.charms.app import TOKEN, App, script_fe
 from grail.types import OutPoint, TxOut
 from grail.wallet.coins import Coin
 from grail.wallet.named_tokens import has_token_with_decimals
-from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
+from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName, label_owner
 from grail.wallet.payee import scripts
 
 INTERNAL_FIELDS = frozenset({"last_block", "opened", "shares"})
@@ -152,7 +152,9 @@ class CoinView(Renderable):
         names = list(fields)
         if self.fields.keys() >= INTERNAL_FIELDS:  # the main UTXO: the author's fields come first
             names.sort(key=lambda name: name in INTERNAL_FIELDS)
-        rows: list[Sequence[Cell]] = [(name, format_field_value(fields[name])) for name in names]
+        rows: list[Sequence[Cell]] = [
+            (name, format_field_value(label_owner(fields[name]))) for name in names
+        ]
         tokens = get_display_denominations(self.holds)
         holdings = [amount(units, tokens.of(token)) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
@@ -435,7 +437,14 @@ class CoinViews:
             if script is not None:
                 with suppress(InvalidInput):  # a prover may name any output, such as an OP_RETURN
                     address = addresses.to_address(script, self._session.network.chain.hrp)
-            self._owners[number] = OwnerName(name or address or f"{number:064x}", number, address)
+            labels = self._session.labels
+            label = labels.owners.get(script, "") if script and not name else ""
+            self._owners[number] = OwnerName(
+                name or address or f"{number:064x}",
+                number,
+                address,
+                _label=label if label in labels.class_wallets else "",
+            )
         return self._owners[number]
 
     @cached_property

@@ -25,6 +25,7 @@ from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract, units
 from grail.types import Txid
+from grail.wallet.named_values import label_owner
 from grail.web.site import link, render_icon
 
 MAX_CHANGES = 3
@@ -90,7 +91,8 @@ class Activity:
         before, event = self.steps[tx.txid]
         icon, action = self._describe_action(event)
         yield tag("td", icon, link(action, "transactions", str(tx.txid)), class_="action")
-        sender = render_owner_link(self.app.session, event.sender) if event.sender else "unknown"
+        owner = label_owner(event.sender)
+        sender = render_owner_link(self.app.session, owner) if owner else "unknown"
         yield tag("td", sender, class_="sender")
         yield from self._iter_payment_cells(tx, event)
         if self.exchange:
@@ -122,7 +124,7 @@ class Activity:
         if flow is None:
             return 0
         spent, created = (
-            sum(part.whose not in (event.sender, NOBODY) for part in parts)
+            sum(part.whose not in (label_owner(event.sender), NOBODY) for part in parts)
             for parts in (flow.spent, flow.made)
         )
         return CARRIER * (spent - created)

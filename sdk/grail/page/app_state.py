@@ -27,6 +27,7 @@ from grail.page.widgets import Tab, format_label
 from grail.payments.flow import Outputs
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, units
+from grail.wallet.named_values import label_owner
 from grail.wallet.payee import learn_owners
 from grail.web.site import facts, section, whole
 
@@ -58,7 +59,7 @@ def render_state_section(
     for name, value in state.fields.items():
         if is_map(value):
             continue
-        text = format_app_value(value)
+        text = format_app_value(label_owner(value))
         if isinstance(text, Id):
             collapsed_rows.append((name, whole(text)))
         elif name == "shares" and value:
@@ -111,7 +112,9 @@ def iter_map_tabs(state: CoinView) -> Iterator[Tab]:
             parts = parts if isinstance(view, MapView) else {}
             head[1:] = parts
             nested_key = format_nested_key(view, key)
-            key_text = format_inline(nested_key) if nested_key else format_app_value(key)
+            key_text = (
+                format_inline(nested_key) if nested_key else format_app_value(label_owner(key))
+            )
             rows.append([key_text, *map(_to_table_cell, parts.values())])
         yield _make_table_tab(f"map-{name}", name, head, rows, len(view))
 
@@ -176,4 +179,4 @@ def _render_long_table(
 
 def _to_table_cell(value: object) -> Cell:
     """A value for a table. Numbers stay numbers, so that they are aligned."""
-    return value if value is None or type(value) is int else format_app_value(value)
+    return value if value is None or type(value) is int else format_app_value(label_owner(value))

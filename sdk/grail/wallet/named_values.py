@@ -46,11 +46,13 @@ class OwnerName(_Name):
     number: int
     address: str
 
-    def __new__(cls, name: str, number: int, address: str = "") -> Self:
-        """Attach an owner to a name."""
+    def __new__(cls, name: str, number: int, address: str = "", *, _label: str = "") -> Self:
+        """Attach an owner to a name. `_label` is for `label_owner`."""
         instance = str.__new__(cls, name)
         instance.number = number
         instance.address = address
+        if _label:
+            vars(instance)["_label"] = _label
         return instance
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -63,6 +65,14 @@ class OwnerName(_Name):
             return True if self.address and other == self.address else None
         number = extract_owner_number(other)
         return None if number is None else number == self.number
+
+
+def label_owner(value: V) -> V | str:
+    """Return a classmate's name for a display, such as `@ann`, and any other value unchanged.
+
+    Programs and JSON get the classmate's address, since students can change their names.
+    """
+    return vars(value).get("_label", value) if isinstance(value, OwnerName) else value
 
 
 def extract_owner_number(value: object) -> int | None:
