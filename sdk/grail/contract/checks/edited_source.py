@@ -22,6 +22,7 @@ from grail.contract.checks.snapshots import snapshot_members
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.declarations.methods import is_action, is_invariant
 from grail.contract.held import Pooled, collect_app_code, get_app_fields, refresh_class_caches
+from grail.contract.language.trades import Trades
 from grail.contract.plain.constants import is_plain_data, make_comparable_copy
 from grail.contract.reflection import module_runs, source_text, statements
 from grail.contract.reflection.instructions import iter_code_objects, summarize_bytecode
@@ -67,6 +68,8 @@ def _iter_differences(code: AppCode) -> Iterator[Difference]:
         newest = module_runs.get_newest_class(base)
         if newest is not base and _describe_fixed_parts(base) != _describe_fixed_parts(newest):
             yield "%autoreload cannot update its bases, decorators or enums", base.__module__
+        if _has_old_trades(base, newest):
+            yield "%autoreload cannot update the fee or the reserves of Trades", base.__module__
     definitions = filter(None, map(module_runs.get_definition, code.app.__mro__))
     for run in dict.fromkeys(run for run, _ in definitions):
         file = PurePath(run.file).name
@@ -82,6 +85,14 @@ def _iter_differences(code: AppCode) -> Iterator[Difference]:
         file = PurePath(function.__code__.co_filename).name
         problem = f"Python runs another {name} than {file} has, from memory or from __pycache__"
         yield problem, function.__globals__.get("__name__", "")
+
+
+def _has_old_trades(cls: type, newest: type) -> bool:
+    """`%autoreload` keeps a value that equals the new one, and `==` ignores options of `Trades`."""
+    pairs = ((old, vars(newest).get(name)) for name, old in vars(cls).items())
+    return any(
+        isinstance(old, Trades) and old == new and vars(old) != vars(new) for old, new in pairs
+    )
 
 
 def _find_unpatched_member(cls: type) -> str:

@@ -409,3 +409,16 @@ def test_an_app_that_was_deployed_without_its_rule_still_opens(load, monkeypatch
         assert tap.state.total == 903
         with pytest.raises(InvalidInput):
             net.app("TAP", load())
+
+
+@pytest.mark.parametrize("option", ["fee=0.01", "fee_on='output'", "reserves='reserves'"])
+def test_an_option_of_trades_that_autoreload_skips_warns(autoreload, magics, tmp_path, option):
+    autoreload()
+    text = "import grail\nclass Tap(grail.PooledApp):\n    trades = grail.Trades('a', 'b', {})\n"
+    for each in "", option:
+        save_modules(tmp_path, {"tap": text.format(each)})
+        app = sys.modules["tap"].Tap
+        magics._reloader.check()
+    with pytest.warns(UserWarning, match="Trades"):
+        warn_if_source_differs(app)
+    warn_if_source_differs(sys.modules["tap"].Tap)
