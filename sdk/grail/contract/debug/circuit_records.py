@@ -13,6 +13,7 @@ from grail.contract.any_token.amounts import Other
 from grail.contract.bytes32.halves import join_field_pieces, join_row
 from grail.contract.call import DEPLOY
 from grail.contract.debug.chain_context import read_call_context, read_foreign_coin
+from grail.contract.debug.messages import add_zero_payout_hint
 from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded, Seen
 from grail.contract.description import (
     Description,
@@ -77,6 +78,7 @@ class CircuitCallRecorder:
         error.call.around = self._build_call_context(has_maps=True)
         if has_class and error.stated:
             error.call.replay.fill_message(error)
+            add_zero_payout_hint(error, error.stated[0])
         return error
 
     def record_acceptance(self, outcome: Outcome) -> Recorded:

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
 from grail.contract import source
+from grail.contract.call import ZERO_PAYOUT
 from grail.contract.reflection.instructions import is_at_raise
 from grail.contract.reflection.source_match import parse_text
 from grail.errors import Unsatisfied
@@ -111,3 +112,12 @@ def _resolve_string_constant(node: ast.AST, module_globals: Mapping[str, object]
         else module_globals.get(getattr(node, "id", ""))
     )
     return value if isinstance(value, str) else None
+
+
+def add_zero_payout_hint(error: Unsatisfied, message: str) -> None:
+    """Tell an app's author how to allow a payout of 0, if the rule with this message forbids it."""
+    if message == ZERO_PAYOUT:
+        error.hint = (
+            "the payout must be more than 0; to accept 0 in the app, write "
+            "tx.pay_out(token, amount, allow_zero=True)"
+        )

@@ -9,7 +9,11 @@ from inspect import CO_OPTIMIZED
 from types import FrameType, TracebackType
 
 from grail.calls.tracebacks import build_traceback
-from grail.contract.debug.messages import format_rejection_message, is_raised_by_author
+from grail.contract.debug.messages import (
+    add_zero_payout_hint,
+    format_rejection_message,
+    is_raised_by_author,
+)
 from grail.contract.debug.recorded import record_call_inputs
 from grail.contract.forms.enums import explain_missing_member
 from grail.contract.language.running import NEGATIVE_ROOT, NO_ITEM
@@ -128,6 +132,7 @@ class Refusal(Exception):
             redacted_text = call.replay.redact_message(self)
             text, values = (text, values) if redacted_text is None else (redacted_text, {})
         error = location.unsatisfied(text, *self._find_blamed_line(steps), values, kind=self.kind)
+        add_zero_payout_hint(error, self.message)
         if self.callers:
             lines = (f"called at {location.place(*caller_line)}" for caller_line in self.callers)
             error.args = ("; ".join([error.args[0], *lines]),)
