@@ -16,17 +16,21 @@ from typing import Any
 
 from grail.connection.connection import Connection
 from grail.connection.minting import can_mint
+from grail.contract.call import DEPLOY
 from grail.display import Cell, Renderable, amount
 from grail.display.progress import showing
 from grail.errors import (
+    InsufficientFunds,
     InvalidInput,
 )
 from grail.simulation.cheats.replayed_mints import collect_mints
 from grail.simulation.compiling import find_deploy_error, is_edited, is_replaced
+from grail.simulation.history import read_logged_call
 from grail.simulation.log import Row
 from grail.simulation.replayer import Replayer, TwinReplayer
 from grail.simulation.rows import KIND, iter_deploys
-from grail.simulation.world import ZKBTC, Deployed, World
+from grail.simulation.world import CHEAT, SATS_NUMBER, ZKBTC, Deployed, World
+from grail.wallet.payee import wallet_names
 
 
 @dataclass(frozen=True, repr=False)
@@ -80,6 +84,7 @@ def replay_history(
         )
     deployed = [world.apps[deploy.key].app for deploy in iter_deploys(steps)]
     left_out = {app.key for app in deployed if _is_left_out(world, app)}
+    _check_wallets_funded(world, net, steps, left_out)
     replayer = Replayer(world, net, left_out)
     is_complete = len(steps) == len(world.steps)
     with warnings.catch_warnings():
@@ -110,6 +115,52 @@ def _check_history_complete(world: World) -> None:
             "repeat: nothing was sent",
             hint="replay a simulation whose wallets all have names",
         )
+
+
+def _check_wallets_funded(
+    world: World, net: Connection, steps: Sequence[Row], left_out: set[bytes]
+) -> None:
+    """Raise if a wallet cannot pay its first fee. It creates none, so `funds=` still applies."""
+    existing = set(wallet_names(net.session.store))
+
+    def is_empty(name: str) -> bool:
+        if name not in existing:
+            return not net.funds
+        holdings = net.wallet(name).balance()
+        return not (holdings.sats or holdings.balance.carriers or holdings.immature)
+
+    senders = set(_iter_unpaid_senders(world, steps, left_out))
+    if any(is_empty(name) for name, owner in world.wallets.items() if owner in senders):
+        names = list(filter(is_empty, world.wallets))
+        hint = f"fund each, as in net.faucet(net.wallet({names[0]!r}), 1_000_000)"
+        if existing.isdisjoint(names):
+            hint += ", or open the network with funds=, as in grail.connect(funds=1_000_000)"
+        raise InsufficientFunds(
+            f"on this network, {', '.join(names)} would have no sats for fees: nothing was sent",
+            hint=hint,
+        )
+
+
+def _iter_unpaid_senders(world: World, steps: Sequence[Row], left_out: set[bytes]) -> Iterator[int]:
+    """Yield the wallets that pay a fee before the history can have given them sats."""
+    mints = collect_mints(steps)
+    paid = set(mints.get(SATS_NUMBER, ()))
+    for step in steps:
+        match step:
+            case "faucet", _, owner, *_:
+                paid.add(owner)
+            case "issue", _, owner, token, *_:
+                yield from {owner} - paid
+                paid.update(mints.get(token, ()))  # a token's coin carries sats too
+            case "payment" | "transfer", _, owner, _, _, payee, *_:
+                yield from {owner} - paid
+                paid.add(payee)
+            case "deposit", _, owner, *_:
+                yield from {owner} - paid
+            case kind, key, *_ if kind not in ("wallet", CHEAT):
+                if kind == DEPLOY and key not in left_out:
+                    yield from {read_logged_call(world.apps[key], 0).sender} - paid
+                return  # from here on, an app may have paid any wallet
 
 
 def format_page_hint(world: World, funds: int | None) -> str:

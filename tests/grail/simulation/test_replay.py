@@ -7,7 +7,7 @@ import pytest
 import grail
 from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
 from grail.contract.pooled_compiler import describe
-from grail.errors import InvalidInput, SimulationDiffers
+from grail.errors import InsufficientFunds, InvalidInput, SimulationDiffers, Unsatisfied
 from grail.simulation.history import read_logged_call
 from grail.simulation.replayer import PICKLED_HINT
 
@@ -219,3 +219,46 @@ def test_a_replay_of_a_pickle_says_that_it_cannot_hash_anew(sim, alice, net):
     with pytest.raises(SimulationDiffers) as caught:
         pickle.loads(pickle.dumps(sim)).replay(net)
     assert caught.value.hint == PICKLED_HINT
+
+
+@pytest.mark.parametrize("fix", ["funds", "faucet"])
+def test_an_unfunded_wallet_stops_a_replay_before_the_mint(sim, alice, net, monkeypatch, fix):
+    monkeypatch.setattr(net, "funds", 0)
+    sim.mint(sim.zkbtc, 5_000, alice)
+    alice.issue(9, "GOLD") if fix == "funds" else alice.deploy(Notes())
+    height = net.height
+    with pytest.raises(InsufficientFunds, match="alice"):
+        sim.replay(net)
+    assert net.height == height
+    if fix == "funds":
+        net.funds = 1_000_000
+    else:
+        net.faucet(net.wallet("alice"), 1_000_000)
+    sim.replay(net)
+    assert net.wallet("alice").balance()["zkBTC"] == 5_000
+
+
+def test_a_history_may_fund_its_own_wallets(sim, alice, net, monkeypatch):
+    monkeypatch.setattr(net, "funds", 0)
+    bob = sim.wallet("bob")
+    sim.faucet(alice, 100_000)
+    alice.pay(50_000, bob)
+    bob.pay(5_000, sim.wallet("carol"))
+    sim.replay(net)
+    assert net.wallet("carol").balance().sats == 5_000
+
+
+class Payer(PooledApp):
+    owed: U64 = 0
+
+    @action
+    def collect(self, tx):
+        tx.pay_out(SATS, self.owed)
+
+
+def test_both_networks_suggest_allow_zero_for_a_payout_of_zero(alice, net):
+    for wallet in alice, net.wallet("alice"):
+        payer = wallet.deploy(Payer())
+        with pytest.raises(Unsatisfied) as caught:
+            wallet.use(payer.collect())
+        assert "allow_zero=True" in caught.value.hint
