@@ -6,10 +6,12 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from grail.contract.audit import collecting, losses
+from grail.contract.audit.invariant import has_worth_method
 from grail.contract.audit.locked_funds import Lock
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import UNTRUSTED_KEY, ZOE, NamedId, get_owner_name
-from grail.contract.audit.other_apps import CallWithoutPayments
+from grail.contract.audit.other_apps import CallWithoutPayments, ChainOfApps
+from grail.contract.audit.redemptions import count_shares, read_stated_reserves
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     CoinRef,
@@ -24,7 +26,7 @@ from grail.contract.audit.steps import (
 )
 from grail.contract.audit.theft_code import TheftPlan
 from grail.contract.audit.violations import Violation
-from grail.contract.audit.wording import Reworded
+from grail.contract.audit.wording import Reworded, get_display_text
 from grail.contract.maps.hashes import Note
 from grail.contract.parameters import format_keywords
 from grail.contract.secret import Secret
@@ -72,8 +74,27 @@ def format_violation(chain: AuditChain, violation: Violation) -> Iterator[str]:
     """Yield the steps that break an invariant."""
     for step, result in zip(violation.steps, violation.results, strict=True):
         yield format_step(chain, step, result)
-    if violation.invariant.detail:
-        yield violation.invariant.detail
+    if detail := violation.invariant.detail:
+        yield Reworded(detail, _format_reserve_loss(chain, violation) or get_display_text(detail))
+
+
+def _format_reserve_loss(chain: AuditChain, violation: Violation) -> str:
+    """Say which declared reserve per share fell in the last step, or return ""."""
+    name = violation.invariant.name
+    if name != "shares_keep_their_worth" or hasattr(chain.app, name) or has_worth_method(chain.app):
+        return ""
+    states = [result.state for result in violation.results[-2:]]
+    reserves = [read_stated_reserves(chain, state) for state in states]
+    if reserves[0] is None or reserves[-1] is None:
+        return ""
+    old, new = count_shares(chain, states[0]), count_shares(chain, states[-1])
+    for had, has, unit in zip(reserves[0], reserves[-1], chain.units, strict=True):
+        if has * old < had * new:
+            return (
+                f"the declared reserves per share fell: from {had:,} {unit} for {old:,} shares "
+                f"to {has:,} {unit} for {new:,} shares"
+            )
+    return ""
 
 
 def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
@@ -150,6 +171,8 @@ def _format_step(chain: AuditChain, words: _Wording, step: StepInput, result: St
         result = result.other
     arguments = _format_arguments(chain, words, step)
     late = words.late.format(words.format_amount(step.late, "blocks")) if step.late else ""
+    if late and words is _DISPLAYED and not _may_read_height(chain):
+        late = ""
     if isinstance(step, CallWithoutPayments) and result.state.waiting:
         late += ", and leaves the waiting payments out"
     return "; ".join(
@@ -158,6 +181,12 @@ def _format_step(chain: AuditChain, words: _Wording, step: StepInput, result: St
             *_format_flows(chain, words, step, result),
         ]
     )
+
+
+def _may_read_height(chain: AuditChain) -> bool:
+    """Return whether the height can matter: to the app, a price's age, or an app that it calls."""
+    attributes = "height", "blocks_since_last", "require_signed", "at"
+    return isinstance(chain, ChainOfApps) or chain.layout.code.uses(*attributes)
 
 
 def _format_arguments(chain: AuditChain, words: _Wording, step: StepInput) -> str:

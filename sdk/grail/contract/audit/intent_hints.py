@@ -6,13 +6,27 @@ from grail.contract.audit import collecting, locked_funds, losses, thief
 from grail.contract.audit.invariant import NO_LOCK, has_worth_method
 from grail.contract.audit.wording import Reworded, fill_template
 from grail.contract.declarations.invariants import has_invariant
+from grail.contract.description_checks.sales import find_declared_trades
 from grail.contract.held import Pooled, is_invariant
+from grail.contract.own_tokens.identity import TOKEN_NAMES
 
 _WORTH = Reworded(
     "if the shares own more or less than the pool holds, as with loans or fees, return their total "
     "from a method worth()",
     "If the shares own more or less than the app holds, as with loans or fees, return their total "
     "value from a method worth().",
+)
+
+_DECLARE_RESERVES = Reworded(
+    str(_WORTH),
+    "Check the accounting of these calls. If the app also holds fees or orders, declare what the "
+    'shares own with Trades(.., reserves="METHOD"), and audit it again.',
+)
+
+_CHECK_RESERVES = Reworded(
+    str(_WORTH),
+    "Check the accounting of these calls: the app must hold the reserves that Trades declares, "
+    "and they must not fall per share.",
 )
 
 _IF_INTENDED = Reworded("if {}, state when:", "If this is intended ({}), override the invariant.")
@@ -51,5 +65,13 @@ def list_intent_hints(app: type[Pooled], name: str) -> tuple[str, ...]:
         return ()
     hints = fill_template(_IF_INTENDED, _INTENTS[name]), fill_template(_HOW_TO_OVERRIDE, name)
     if name == "shares_keep_their_worth" and not has_worth_method(app):
-        return _WORTH, *hints
+        return _choose_worth_hint(app), *hints
     return hints
+
+
+def _choose_worth_hint(app: type[Pooled]) -> str:
+    """`worth()` is one number, which does not fit shares of several reserves."""
+    trades = find_declared_trades(app)
+    if trades is None or TOKEN_NAMES & {trades.first, trades.second}:
+        return _WORTH
+    return _DECLARE_RESERVES if trades.reserves is None else _CHECK_RESERVES

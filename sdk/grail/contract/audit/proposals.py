@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from inspect import signature
 from itertools import combinations
 
 from grail.contract.audit.books import Books, ObservedCall, format_field
+from grail.contract.audit.redemptions import read_stated_reserves
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import SearchNode, StepInput
+from grail.contract.description_checks.sales import find_declared_trades
 from grail.contract.values import Number, Token, Wide
 
 SAMPLE = 100
@@ -34,7 +37,7 @@ PRODUCT = '''\
 @grail.invariant
 def the_product_never_falls(self, step):
     """No trade lowers the product of the reserves."""
-    old, new = (p.holds({x}) * p.holds({y}) for p in (step.before, self))
+    old, new = ({x} * {y} for p in (step.before, self))
     return step.action not in {actions} or new >= old
 '''
 
@@ -74,7 +77,7 @@ def propose_invariants(
         *books.propose_totals(),
         *books.propose_share_price(),
         *_propose_backing(chain, unbalanced, calls),
-        *_propose_constant_product(tokens, calls),
+        *_propose_constant_product(chain, _format_reserves(chain, tokens), calls),
         *[ROUND_TRIP] * only_trades,
     ]
 
@@ -136,21 +139,46 @@ def _format_list(actions: list[str]) -> str:
     return str(actions).replace("'", '"')
 
 
+def _format_reserves(chain: AuditChain, tokens: Mapping[int, str]) -> dict[int, str]:
+    """Return the code that reads each token's reserve in a state `p`, if an invariant can."""
+    trades = find_declared_trades(chain.app)
+    if trades is None or trades.reserves is None:
+        return {place: f"p.holds({token})" for place, token in tokens.items()}
+    names = [trades.reserves] if isinstance(trades.reserves, str) else trades.reserves
+    reserves = []
+    for name in names:
+        member = getattr(chain.app, name, None)
+        if callable(member) and "tx" in signature(member).parameters:
+            return {}  # an invariant has no `tx`
+        reserves.append(f"p.{name}()" if callable(member) else f"p.{name}")
+    traded = [f"self.{trades.first}", f"self.{trades.second}"]
+    if trades.first == trades.second:
+        traded = [token for token in tokens.values() if token.startswith(f"self.{trades.first}[")]
+    if len(reserves) == 1:
+        reserves = [f"{reserves[0]}[{index}]" for index in range(len(traded))]
+    by_token = dict(zip(traded, reserves, strict=False))
+    return {place: by_token[token] for place, token in tokens.items() if token in by_token}
+
+
 def _propose_constant_product(
-    tokens: Mapping[int, str], calls: Sequence[ObservedCall]
+    chain: AuditChain, reserves: Mapping[int, str], calls: Sequence[ObservedCall]
 ) -> Iterator[str]:
     """Two tokens fit if even the trades that double a reserve often keep their product."""
-    for x, y in combinations(tokens, 2):
+    for x, y in combinations(reserves, 2):
         trades = [call for call in calls if call.growth(x) * call.growth(y) < 0]
-        products = [
-            [state.pool.holds[x] * state.pool.holds[y] for state in (call.before, call.after)]
+        changes = (
+            [read_stated_reserves(chain, s) or s.pool.holds for s in (call.before, call.after)]
             for call in trades
-            if any(0 < call.before.pool.holds[index] < call.growth(index) for index in (x, y))
-            and min(call.after.pool.holds[index] for index in (x, y)) > 100  # else rounding decides
+        )
+        products = [
+            (before[x] * before[y], after[x] * after[y])
+            for before, after in changes
+            if any(0 < 2 * before[index] < after[index] for index in (x, y))
+            and min(after[x], after[y]) > 100  # else rounding decides
         ]
         if _is_often_true([10 * abs(new - old) < old for old, new in products]):
             actions = sorted({call.action for call in trades})
-            yield PRODUCT.format(x=tokens[x], y=tokens[y], actions=_format_list(actions))
+            yield PRODUCT.format(x=reserves[x], y=reserves[y], actions=_format_list(actions))
             return
 
 
