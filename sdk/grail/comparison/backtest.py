@@ -76,6 +76,7 @@ class Backtest:
         self.hook = None if on_step is None else StepHook(on_step, venue, entry.funds)
         self.liquidity_factor = 1.0  # by which the hook has grown the reserves
         self.has_liquidity_changes = False
+        self.counts_all_holdings = entry.counts_all_holdings
         self.base = entry.base
         self.market_price = entry.market
         self.initial_reserves = venue.market.reserves
@@ -290,6 +291,8 @@ class Backtest:
                 f"has no figures for fees, IL and LVR, because {self.fee.unknown_reason}: "
                 f"{fees.DECLARE_FEE_HINT}"
             )
+            if self.counts_all_holdings and self.fee.unknown_reason == fees.NO_FIXED_FEE:
+                self.warnings["fee"] += ". If it also holds fees or orders, declare reserves= first"
         elif isinstance(self.fee, fees.MeasuredFee) and self.fee.estimate:
             share, error = self.fee.estimate
             self.warnings["estimate"] = (

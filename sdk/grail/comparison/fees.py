@@ -13,7 +13,9 @@ from grail.comparison.venue import Trade, Venue
 MIN_EXACT_RESERVE = 10**7
 """A curve that is no constant product shows its exact fee only with reserves of so many units."""
 
-DECLARE_FEE_HINT = 'state it in Trades(..): fee=0.003, fee=("FIELD", 10_000) or fee="METHOD"'
+NO_FIXED_FEE = "no fixed fee was found that fits its trades and reserves"
+
+DECLARE_FEE_HINT = 'state the fee in Trades(..): fee=0.003, fee=("FIELD", 10_000) or fee="METHOD"'
 
 
 # ---------------------------------------------------------------------- stated fees
@@ -145,7 +147,7 @@ class MeasuredFee:
             if high - low < high / 50:
                 break
         if low > high:
-            self.unknown_reason = "its fee changes with the trades"
+            self.unknown_reason = NO_FIXED_FEE
         elif high == 1:
             self.unknown_reason = "its reserves have too few units to show the fee"
         else:
@@ -184,7 +186,7 @@ class MeasuredFee:
         if not low <= self._product_fees[side] <= high:  # a new block may have another fee
             self._product_fees = _fit_constant_product_fees(market_after, on_output=self._on_output)
         if self._product_fees is None or not low <= self._product_fees[side] <= high:
-            self.unknown_reason = "its fee changes with the trades"
+            self.unknown_reason = NO_FIXED_FEE
             return None
         return _compute_implied_fee(trade.before, side, trade.quoted, 0, on_output=self._on_output)
 
@@ -209,7 +211,7 @@ class MeasuredFee:
                 self._estimate_from_round_trips(venue) if self.estimate else market_after.fee
             )
             if not matches_loss(self._share):
-                self.unknown_reason = "its fee changes with the trades"
+                self.unknown_reason = NO_FIXED_FEE
                 self._share = None
         return self._share
 

@@ -170,6 +170,14 @@ def test_undeclared_holdings_that_no_trade_can_buy_are_a_warning(alice, escrowed
     assert note in str(result)
 
 
+def test_a_fee_that_undeclared_reserves_hide_asks_for_them(alice):
+    plain = type("Booked", (Booked,), {"trades": grail.Trades("a", "b", "sell")})
+    with pytest.warns(UserWarning, match="reserves=") as warnings:
+        grail.compare([alice.deploy(plain(a="A", b="B"))], WALK)
+    [message] = [str(each.message) for each in warnings if "fee=" in str(each.message)]
+    assert "reserves=" in message
+
+
 def test_undeclared_fees_that_an_owner_can_collect_are_a_warning(alice):
     class Collecting(Pegged):
         owner: Owner
