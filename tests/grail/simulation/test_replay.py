@@ -241,6 +241,7 @@ def test_an_unfunded_wallet_stops_a_replay_before_the_mint(sim, alice, net, monk
 def test_a_history_may_fund_its_own_wallets(sim, alice, net, monkeypatch):
     monkeypatch.setattr(net, "funds", 0)
     bob = sim.wallet("bob")
+    sim.mint(sim.zkbtc, 5_000, alice)
     sim.faucet(alice, 100_000)
     alice.pay(50_000, bob)
     bob.pay(5_000, sim.wallet("carol"))
