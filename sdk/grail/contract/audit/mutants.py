@@ -10,9 +10,16 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
+from itertools import product
 from random import Random
 
-from grail.contract.audit.boundaries import find_rejection, generate_boundary_steps
+from grail.contract.audit.boundaries import (
+    find_rejection,
+    generate_boundary_steps,
+    replace_argument,
+)
+from grail.contract.audit.constants import find_computed_constants
+from grail.contract.audit.leaves import get_amounts
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.other_apps import create_mutant_chain
 from grail.contract.audit.random_steps import StepGenerator
@@ -38,6 +45,9 @@ calls, the search tries `VARIATIONS` variations of the call sequences in which i
 RARE_STATES = 0.1
 """A field is seldom set if it differs from 0 in less than this fraction of all states."""
 
+LIMIT_SAMPLES = 8
+"""Number of call sequences of each action that are repeated with amounts at computed limits."""
+
 WORKS = "works"
 IDLE = "does nothing"
 REFUSES = Reworded("refuses what it should allow", "rejects valid calls")
@@ -60,7 +70,40 @@ class MutantSearch:
             if isinstance(outcome, Violation):
                 return outcome
             summary = summary or outcome
-        return summary
+        return summary or self._try_computed_limits(rule)
+
+    def _try_computed_limits(self, rule: Rule) -> Violation | None:
+        """Try the amounts near a limit such as `10**10` that this rule rejects."""
+        sequences = [
+            steps
+            for rejection, steps in self._rejections_at_limits
+            if rejection.file == rule.file and rule.line <= rejection.line <= rule.last_line
+        ]
+        for codes in rule.without if sequences else ():
+            chain = create_mutant_chain(self.chain, codes)
+            for steps in sequences[:REPLAYED]:
+                if violation := self.checker.find_violation(chain, steps):
+                    return self.checker.shrink_violation(chain, list(violation.steps), violation)
+        return None
+
+    @cached_property
+    def _rejections_at_limits(self) -> list[tuple[StepRejected, list[StepInput]]]:
+        """Known sequences whose deploy or last call is rejected with an amount near a limit."""
+        limits = find_computed_constants(self.search.app)
+        amounts = sorted({limit + offset for limit in limits for offset in (-1, 0, 1)})
+        random = Random(0)  # noqa: S311 -- leaves the search's own random numbers as they are
+        groups = filter(None, self.search.accepted.values())
+        samples = [call for calls in groups for call in random.choices(calls, k=LIMIT_SAMPLES)]
+        rejections = []
+        for node, last in samples:
+            known = [*node.list_steps(), last]
+            for index, state in (0, None), (-1, node.state):
+                for path, amount in product(get_amounts(self.chain, known[index]), amounts):
+                    steps = known.copy()
+                    steps[index] = replace_argument(self.chain, known[index], path, amount)
+                    if rejection := find_rejection(self.chain, state, steps[index]):
+                        rejections.append((rejection, steps))
+        return rejections
 
     def _search_mutant(self, rule: Rule, codes: CodeReplacements) -> Violation | str | None:
         chain = create_mutant_chain(self.chain, codes)

@@ -64,6 +64,30 @@ def test_a_promise_that_runs_the_apps_code_notices_a_removed_rule(gauge, text, p
     assert gauge.checker.find_violation(gauge.chain, breach.steps) is None
 
 
+class Bounded(PooledApp):
+    price: U64
+
+    def start(self, tx):
+        tx.require(self.price <= 10**15, "too high")
+
+    @action
+    def set_price(self, tx, price: U64):
+        tx.require(price < (1 << 60) - 1, "too high")
+        self.price = price
+
+    @grail.invariant
+    def is_bounded(self, step):
+        return self.price < 2**60 - 1
+
+
+def test_a_rule_whose_bound_is_a_constant_expression_is_covered():
+    search = Search(Bounded, 1)
+    assert next(search.play()) is None
+    rules = [rule for rule in find_rules(Bounded) if rule.text.startswith("tx.require(")]
+    outcomes = [MutantSearch(search).search_without_rule(rule) for rule in rules]
+    assert [type(outcome) for outcome in outcomes] == [Violation, Violation]
+
+
 class Office(PooledApp):
     class Order(Guarded):
         kind: str
