@@ -12,6 +12,7 @@ from contextlib import suppress
 from copy import copy
 from dataclasses import replace
 from random import Random
+from traceback import walk_tb
 from typing import Any
 
 from grail.contract.audit.invariant import NO_LOCK, Invariant, Step
@@ -71,7 +72,9 @@ def make_no_lock_invariant(
         )
         if others and refused.action not in exits:
             return True
-        return any(map(is_action_allowed, (*later, *others)))
+        return any(map(is_action_allowed, (*later, *others))) or any(
+            _is_resolved_by_setting(chain, call, state, others) for call in known_calls
+        )
 
     def explain(step: Step) -> str:
         overflow = _find_overflow(chain, refused, step.state)
@@ -85,6 +88,35 @@ def make_no_lock_invariant(
         )
 
     return Invariant(NO_LOCK, "No overflow locks the app", holds, explain=explain)
+
+
+def _is_resolved_by_setting(
+    chain: AuditChain, call: StepInput, state: AuditState, next_states: Sequence[AuditState]
+) -> bool:
+    """Return whether a call gets past its overflow after a change of fields, such as a price.
+
+    A later comparison may still reject it, as in an app that is sold out. An earlier rule, such as
+    a pause, only hides the overflow, and so does an action that gives up a user's balance.
+    """
+    if not (overflow := _find_overflow(chain, call, state)):
+        return False
+    balances = state.pool.holds, state.coins, state.maps
+    for after in next_states:
+        if (after.pool.holds, after.coins, after.maps) != balances:
+            continue
+        try:
+            chain.execute(call, after)
+        except StepRejected as exc:
+            is_later = _list_stack_lines(exc) > _list_stack_lines(overflow)
+            if is_later and exc.difference and not exc.is_overflow:
+                return True
+    return False
+
+
+def _list_stack_lines(rejection: StepRejected) -> list[int]:
+    """Return the line of each frame that was running at a rejection, outermost first."""
+    cause = rejection.__context__
+    return [line for _, line in walk_tb(cause.__traceback__)] if cause else []
 
 
 def _list_later_states(chain: AuditChain, state: AuditState) -> list[AuditState]:

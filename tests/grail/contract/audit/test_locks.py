@@ -9,7 +9,9 @@ from typing import Annotated
 import pytest
 
 from grail import I64, SATS, U64, U128, Length, PooledApp, Token, action, ceil_div, invariant
+from grail.contract.audit.locks import make_no_lock_invariant
 from grail.contract.audit.search import Search
+from grail.contract.audit.steps import StepInput
 
 
 class Stakes(PooledApp):
@@ -163,3 +165,52 @@ def test_a_vault_that_rounds_the_other_way_is_shown_with_its_worth_before_and_af
     found = Generous.audit(progress=False)
     assert found.promise == "shares_keep_their_worth"
     assert found.story[-1].count("shares for") == 2
+
+
+class Desk(PooledApp):
+    price: U64 = 1
+    sold: U64 = 0
+
+    @action
+    def sell(self, tx):
+        self.count()
+        tx.pay_out(SATS, self.price)
+
+    def count(self):
+        self.sold += self.price * 10**6
+
+    @action
+    def set_price(self, tx, price: U64):
+        self.price = price
+
+
+class PausableDesk(Desk):
+    pauses: U64 = 0
+
+    @action
+    def sell(self, tx):
+        self.check_open(tx)
+        self.sold += self.price * 10**6
+        tx.pay_out(SATS, self.price)
+
+    def check_open(self, tx):
+        tx.require(self.pauses < 1, "paused")
+
+    @action
+    def set_price(self, tx, price: U64):
+        assert self.price == 1, "the price is final"
+        self.price = price
+
+    @action
+    def pause(self, tx):
+        self.pauses += 1
+
+
+@pytest.mark.parametrize(("app", "is_locked"), [(Desk, False), (PausableDesk, True)])
+def test_a_new_price_resolves_the_overflow_of_an_empty_app_but_a_pause_does_not(app, is_locked):
+    search = Search(app, 1)
+    deploy = search.generator.choose_deployment()
+    sell = StepInput(deploy.sender, "sell", {})
+    search.checker.invariants = [make_no_lock_invariant(search.generator, sell, exits={"sell"})]
+    steps = [deploy, StepInput(deploy.sender, "set_price", {"price": 10**19})]
+    assert bool(search.checker.find_violation(search.chain, steps)) == is_locked
