@@ -265,10 +265,15 @@ def _add_failing_state(proof: Induction, verdict: Verdict, outcome: Outcome) -> 
             state = {name: value.number for name, value in values.items()}
             texts = tuple(value.text for value in values.values())
             hint = "if no calls lead here, add an invariant that excludes it"
+            advice = "If the app cannot reach them, add an invariant that excludes them"
+            if verdict.name not in proof.state_invariants:
+                advice += (
+                    ". If this one does, split it: move its part about the state to an invariant "
+                    "that does not read `step`, which the proof can then assume"
+                )
             note = Reworded(
                 f"{action or 'waiting'} fails as below; {hint}",
-                f"{action or NO_ACTION} breaks it with the values below. "
-                "If the app cannot reach them, add an invariant that excludes them",
+                f"{action or NO_ACTION} breaks it with the values below. {advice}",
             )
             return replace(verdict, state=state, note=note, _state_texts=texts)
     return verdict

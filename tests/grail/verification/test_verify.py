@@ -72,6 +72,13 @@ def test_methods_and_invariants_take_the_length_of_a_string(minimum, expected):
 def test_an_unreachable_state_is_shown_and_breaks_nothing():
     one = verdict("self.a += 2", "self.a != 501")
     assert (one.verdict, one.state) == ("not decided", {"self.a": 499})
+    assert "split" not in str(one)
+
+
+def test_an_invariant_of_both_state_and_step_gets_the_advice_to_split_it():
+    one = verdict("self.b += 1", "self.a == 0 and self.b >= step.before.b")
+    assert one.verdict == "not decided"
+    assert "split" in str(one)
 
 
 def test_a_failing_state_has_only_what_matters_under_the_authors_names():
