@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import inspect
+from typing import TYPE_CHECKING
 
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
 from grail.contract.declarations.methods import is_action, names_of
 from grail.contract.description import Description
 from grail.contract.held import INHERITED
-from grail.contract.plain.app import PlainApp
+
+if TYPE_CHECKING:
+    from grail.contract.plain.app import PlainApp
 
 
 def warn_of_field_assignment(description: Description, name: str) -> None:
