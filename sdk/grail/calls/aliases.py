@@ -73,14 +73,3 @@ def explain_wallet_attribute(name: str) -> Iterator[None]:
         if name in _WALLET_HINTS:
             error.add_note(f"hint: {_WALLET_HINTS[name]}")
         raise
-
-
-@contextmanager
-def explain_result_attribute(result: object, name: str) -> Iterator[None]:
-    """Add a hint to the block's `AttributeError` for `pays`, which receipts print but lack."""
-    try:
-        yield
-    except AttributeError as error:
-        if name == "pays" and hasattr(result, "gets"):
-            error.add_note('hint: what the sender pays is negative in gets: -receipt.gets["sats"]')
-        raise

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from grail.calls.aliases import explain_result_attribute
 from grail.display import Cell, Html, Id, Renderable, Table, amount, frame_of
 from grail.display.user_input import txid
 from grail.errors import InvalidInput
@@ -60,12 +59,6 @@ class Receipt(Renderable, Immutable):
     def told(self) -> str:
         """The same as `summary`."""
         return self.flow.happened if self.flow else ""
-
-    if not TYPE_CHECKING:  # type checkers must still report unknown attributes
-
-        def __getattr__(self, name: str) -> object:
-            with explain_result_attribute(self, name):
-                return object.__getattribute__(self, name)
 
     def __dir__(self) -> list[str]:
         """Leave out the old names for `summary` and `net.tx_status(receipt)`."""

@@ -11,7 +11,6 @@ from functools import cached_property
 from operator import itemgetter
 from typing import Any, NoReturn
 
-from grail.calls.aliases import explain_result_attribute
 from grail.client.app_coins import CoinView, Positions, flow_rows
 from grail.client.app_results import ActionResult, AppReceipt, CalledApp
 from grail.client.apps.changes import CoinChanges
@@ -80,8 +79,7 @@ class Simulated:
         if name in CHAIN_ONLY_MEMBERS:
             message = f"a simulation has no {CHAIN_ONLY_MEMBERS[name]}, so there is no {name}"
             raise NotOnThisNetwork(message, hint=REAL_NETWORK_HINT)
-        with explain_result_attribute(self, name):
-            raise_missing_attribute(self, name, object, "")
+        raise_missing_attribute(self, name, object, "")
 
     def __dir__(self) -> list[str]:
         """Leave out what only the simulation's own modules use."""

@@ -56,9 +56,3 @@ def test_the_hint_names_a_wrong_payout(net, units, payout):
     with pytest.raises(grail.errors.InvalidInput) as failure:
         net.wallet("alice").swap("SHOP", "GOLD", units)
     assert payout in failure.value.hint
-
-
-def test_a_receipt_points_from_pays_to_gets(net):
-    receipt = net.wallet("alice").use(net.app("SHOP").sell(123, forth=True))
-    with pytest.raises(AttributeError, match="gets"):
-        _ = receipt.pays
