@@ -479,9 +479,9 @@ class _PathWalker:
                 return self._record(Opcode.UNKNOWN, node, "", [*arguments, *keywords.values()])
             return self._inline(node, callee, [*callee.operands, *arguments], keywords)
         target = callee.constant
-        name = (
-            target.__name__ if inspect.isroutine(target) or inspect.isclass(target) else callee.name
-        )
+        name = callee.name
+        if inspect.isroutine(target) or inspect.isclass(target):
+            name = getattr(target, "__name__", name)  # a `partial` is a routine since Python 3.14
         if name == "divmod" and len(arguments) == 2:
             results = [self._apply(node, op, arguments) for op in (ast.FloorDiv(), ast.Mod())]
             return self._record(Opcode.COLLECTION, node, "", results)
