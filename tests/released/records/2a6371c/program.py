@@ -29,8 +29,8 @@ def begin(net) -> None:
         file.write_text(f"address,amount\n{bob.address},12.5\n{ADDRESS},100\n")
         alice.deploy(apps.Listed, asset=usd, owed=grail.Amounts(file, "USD"), name="LISTED")
     net.mine()
-    alice.transfer(usd, net.parse_units("1.5 USD"), bob, once="gift")
     alice.use(grants.grant(ADDRESS, Terms(3, 6)))
+    alice.transfer(usd, net.parse_units("1.5 USD"), bob, once="gift")
 
 
 def go_on(net) -> None:
