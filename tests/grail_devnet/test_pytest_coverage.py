@@ -136,7 +136,8 @@ def test_an_app_that_does_not_compile_is_named_with_its_error(pytester):
     typo = APP.format(name="Typo").replace("+= n", "+= self.cuont")
     pytester.makepyfile("import typo\ndef test_nothing(): pass", typo=typo)
     done = pytester.runpytest_inprocess(*OPTIONS, "--grail-coverage")
-    done.stdout.fnmatch_lines(["*coverage of apps*", "Typo*typo.py:*cuont*"], consecutive=True)
+    report = done.stdout.str().partition("coverage of apps")[2].lstrip("= \n")
+    assert re.match(r"Typo.*typo\.py:.*cuont", report)
     assert done.ret == pytest.ExitCode.OK
 
 
