@@ -61,7 +61,7 @@ def _iter_differences(code: AppCode) -> Iterator[Difference]:
     bases = dict.fromkeys(base for class_ in code.classes for base in class_.__mro__)
     for class_ in (*bases, *(value for value in code.objects if isinstance(value, type))):
         if name := _find_unpatched_member(class_):
-            problem = f"%autoreload has updated {name} only in a newer copy of {class_.__name__}"
+            problem = f"%autoreload has updated `{name}` only in a newer copy of {class_.__name__}"
             importer = class_ if code.app.__module__ == "__main__" else code.app
             yield problem, importer.__module__
     for base in bases:
