@@ -15,8 +15,8 @@ from typing import Any
 from unicodedata import normalize
 
 from grail import browser
-from grail.client.lists.number_formats import DECIMAL_MARKS, split_number
 from grail.client.lists.sources import is_missing_cell
+from grail.display.number_formats import DECIMAL_MARKS, split_number
 
 _MISSING_MARKERS = {
     "",

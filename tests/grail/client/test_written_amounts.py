@@ -373,7 +373,9 @@ def test_a_fork_keeps_the_declarations(chain):
         grail.simulate(fork=chain).app("DESK").double("1 ETH")
 
 
-@pytest.mark.parametrize(("text", "readings"), [("1,5", [1.5]), ("2,500", [2.5, 2_500])])
+@pytest.mark.parametrize(
+    ("text", "readings"), [("1,500,000", [1_500_000]), ("2,500", [2.5, 2_500])]
+)
 def test_the_hint_for_a_comma_offers_only_possible_readings(first_sim, text, readings):
     with pytest.raises(InvalidInput) as caught:
         first_sim.parse_units(f"{text} USD")

@@ -4,6 +4,8 @@ from decimal import Decimal
 from random import Random
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from grail.display.amounts import AmountText, Denomination, PriceScale, amount, unit
 from grail.errors import InvalidInput
@@ -23,7 +25,20 @@ def test_an_amount_parses_back_to_its_units():
 
 
 @pytest.mark.parametrize(
-    "text", ["1,500", "1,500,000", "1,5", "1.500,25", "1.2.3", "0.0000001", "1e3", "", ".", "-"]
+    "text",
+    [
+        "1,500",
+        "1,500,000",
+        "1,5,5",
+        "1,00,000.5",
+        "1.500.000",
+        "1.2.3",
+        "0.0000001",
+        "1e3",
+        "",
+        ".",
+        "-",
+    ],
 )
 def test_an_ambiguous_or_inexact_number_is_rejected(text):
     with pytest.raises(InvalidInput):
@@ -38,3 +53,40 @@ def test_zkbtc_is_priced_in_btc_only_beside_decimals():
     zkbtc = Denomination("zkBTC", 0)
     assert PriceScale.from_pair(zkbtc, USD).convert(650.0) == 65_000
     assert PriceScale.from_pair(zkbtc, Denomination("TOK", 0)).convert(650.0) == 650
+
+
+@settings(max_examples=200, derandomize=True)
+@given(
+    integer=st.integers(0, 10**12),
+    fraction=st.text("0123456789", min_size=1, max_size=6),
+    marks=st.sampled_from([".", ",", ",.", ".,", " ,", " .", "'.", "_,", "\u202f,"]),
+)
+def test_a_typed_amount_has_its_value_unless_its_comma_may_separate_thousands(
+    integer, fraction, marks
+):
+    number = f"{integer:,}".replace(",", marks[:-1]) + marks[-1] + fraction
+    assert AmountText.from_text(f"{number} USD") == AmountText(number, "USD")
+    if marks[-1] == "," and 0 < integer < 1_000 and len(fraction) == 3:
+        with pytest.raises(InvalidInput):
+            USD.parse_number(number)
+    else:
+        assert USD.parse_number(number) == Decimal(f"{integer}.{fraction}").scaleb(6)
+
+
+@pytest.mark.parametrize("text", ["5e-05 BTC", "0.00005BTC", "₿0.00005", "0,00005 ₿", ",00005 BTC"])
+def test_bitcoin_is_read_as_people_and_python_write_it(text):
+    written = AmountText.from_text(text)
+    assert (Denomination("BTC", 8).parse_number(written.number), written.unit) == (5_000, "BTC")
+
+
+@pytest.mark.parametrize("text", ["20k", "1e6", "1E-6", "0xFF", "1 000", "1.2E+11 USD", "₿"])
+def test_a_letter_in_a_number_is_not_a_token(text):
+    assert AmountText.from_text(text) is None
+
+
+def test_a_comma_separates_thousands_of_a_token_without_decimals():
+    gold = Denomination("GOLD", 0)
+    assert gold.parse_number("1,500") == 1_500
+    for text in "1,5", "1,00", "0,500", "1 000,000":
+        with pytest.raises(InvalidInput):
+            gold.parse_number(text)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
@@ -13,21 +12,23 @@ from decimal import Context, Decimal
 from typing import NamedTuple, NoReturn
 
 from grail.client.lists.amounts import ROUNDING_MODES, Amounts, check_amounts, reject_narrow_floats
-from grail.client.lists.number_formats import DECIMAL_MARKS, split_number
 from grail.client.lists.schema import RowSchema
-from grail.client.lists.sources import UNREADABLE
 from grail.client.maps.views import Read
 from grail.contract.abi.scalars import TOKEN, U64
 from grail.contract.maps.journal import Column
 from grail.display.amounts import AmountText
+from grail.display.number_formats import (
+    DECIMAL_MARKS,
+    UNREADABLE,
+    has_decimal_comma,
+    split_exact_number,
+)
 from grail.display.user_input import as_given, pasted
 from grail.errors import InvalidInput
 from grail.wallet.named_values import extract_token
 
 _EXACT = Context(prec=500)
-"""Holds every number of `_DIGITS`. The program's own context would round at 28 digits."""
-
-_DIGITS = re.compile(r"[-+]?\d*\.?\d+(?P<exponent>[eE][-+]?0?\d\d?)?")
+"""Holds the number of every cell. The program's own context would round at 28 digits."""
 
 _CURRENCY_SIGNS = {"$": "USD", "US$": "USD", "€": "EUR", "£": "GBP", "₿": "BTC"}
 
@@ -170,20 +171,14 @@ class AmountColumn:
 
     def _split_cell(self, cell: object) -> _AmountCell:
         written = pasted(str(cell))
-        own_text = AmountText.from_text(written)
+        own_text = AmountText.from_plain_text(written)
         text = own_text or replace(self._one, number=written.removeprefix("+"))
         values = {}
         currency = ""
-        # A footnote's mark or a second line would become further digits.
-        if not re.search("[⁰¹²³⁴-⁹\t\r\n]", text.number):
-            for mark in DECIMAL_MARKS if _is_formatted(cell) else ".":
-                number = split_number(text.number, mark)
-                if number is None or not (match := _DIGITS.fullmatch(number.digits)):
-                    continue
-                # `1 234.567` and `1.234e-5` have a decimal point, and no other reading.
-                if len(set(number.separators)) <= (0 if match["exponent"] else 1):
-                    values[mark] = Decimal(number.digits)
-                    currency = number.currency
+        for mark in DECIMAL_MARKS if _is_formatted(cell) else ".":
+            if number := split_exact_number(text.number, mark):
+                values[mark] = Decimal(number.digits)
+                currency = number.currency
         if currency.isalpha():
             text = AmountText(text.number, currency)
         return _AmountCell(text, values, currency, has_unit=own_text is not None)
@@ -191,7 +186,7 @@ class AmountColumn:
     def _convert_cell(self, cell: object, parts: _AmountCell) -> AmountText:
         text = parts.text
         decimals = self._count_decimals(text)
-        if not parts.values and self._decimal_mark != ",":
+        if not parts.values and self._decimal_mark != "," and not has_decimal_comma(text.number):
             return self._check_text(text, "write a number, such as 1250.75, or delete the row")
         value = self._choose_value(cell, parts)
         self._check_precision(cell, value, decimals)
