@@ -6,17 +6,19 @@ that a user has left for the app to take, such as an order.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import InitVar, dataclass, field, replace
 from functools import cached_property
 from itertools import chain
+from operator import attrgetter
 from typing import Any, Literal, Protocol, cast
 
 from grail.bitcoin import addresses
 from grail.client.app_arguments import CoinHandle
 from grail.client.apps import owners
 from grail.client.apps.result_types import find_result_type
+from grail.client.leaf_values import read_state_fields
 from grail.client.maps.views import (
     MapView,
     Read,
@@ -32,10 +34,12 @@ from grail.contract.abi.results import parse_result_type
 from grail.contract.abi.scalars import OWNER, U64
 from grail.contract.abi.types import Scalar, join_path
 from grail.contract.bytes32.halves import join_field_pieces
+from grail.contract.call import DEPLOY
 from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
 from grail.contract.maps.journal import Column
 from grail.display import Cell, Renderable, Table, amount, text_of
 from grail.display.amounts import (
+    UNITS_NOTE,
     Denomination,
     Denominations,
     format_held,
@@ -51,9 +55,14 @@ from grail.markup import is_enum_member
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, script_fe
 from grail.types import OutPoint, TxOut
+from grail.wallet.amount_formatter import (
+    UNDECLARED,
+    AmountFormatter,
+    FormattedAmount,
+)
 from grail.wallet.coins import Coin
 from grail.wallet.named_tokens import has_token_with_decimals
-from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName, label_owner
+from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
 from grail.wallet.payee import scripts
 
 INTERNAL_FIELDS = frozenset({"last_block", "opened", "shares"})
@@ -79,6 +88,10 @@ _VIEW_MEMBERS = ("what", "fields", "holds", "handle")
 class CoinSource(Protocol):
     """Has the attributes in `_VIEW_MEMBERS`, and decodes each when it is first read."""
 
+    @property
+    def formatter(self) -> AmountFormatter:
+        """The formatter of the app's amounts."""
+
     def has_field(self, name: str) -> bool:
         """Whether `fields` has this key."""
 
@@ -100,10 +113,14 @@ class CoinView(Renderable):
     holds: Gets
     handle: CoinHandle | OutPoint
     _warning: str = field(default="", compare=False, kw_only=True)
+    # As a field, it would appear in frames and in `asdict`.
+    _formatter: InitVar[AmountFormatter] = field(default=UNDECLARED, kw_only=True)
 
     _source = cast(CoinSource | None, None)  # see `make_lazy_view`; an annotation would add a field
 
-    def __post_init__(self) -> None:
+    def __post_init__(self, _formatter: AmountFormatter) -> None:  # type: ignore[override]
+        if _formatter.declarations:
+            super().__dict__["_formatter"] = _formatter
         super().__dict__["holds"] = Holds(self.holds, getattr(self.holds, "_labels", None))
 
     @property
@@ -112,6 +129,8 @@ class CoinView(Renderable):
         attributes = super().__dict__
         if (source := self._source) is not None:
             attributes.update({name: getattr(source, name) for name in _VIEW_MEMBERS}, _warning="")
+            if source.formatter.declarations:
+                attributes["_formatter"] = source.formatter
             attributes.pop("_source", None)
         return attributes
 
@@ -152,24 +171,30 @@ class CoinView(Renderable):
         names = list(fields)
         if self.fields.keys() >= INTERNAL_FIELDS:  # the main UTXO: the author's fields come first
             names.sort(key=lambda name: name in INTERNAL_FIELDS)
-        rows: list[Sequence[Cell]] = [
-            (name, format_field_value(label_owner(fields[name]))) for name in names
-        ]
+        rows: list[Sequence[Cell]] = [(name, format_field_value(fields[name])) for name in names]
         tokens = get_display_denominations(self.holds)
         holdings = [amount(units, tokens.of(token)) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
 
 
+def _get_formatter(coin: CoinView) -> AmountFormatter:
+    return cast(AmountFormatter, vars(coin).get("_formatter", UNDECLARED))
+
+
 def get_displayed_fields(coin: CoinView) -> Mapping[str, Any]:
-    """Return a coin's fields, with the SDK's counter of shares in whole tokens."""
+    """Return a coin's fields as displays show them: see `AmountFormatter`.
+
+    The SDK's counter of shares needs no declaration.
+    """
     handle = coin.handle
     if not isinstance(handle, CoinHandle) or handle.kind or handle.contract is None:
-        return coin.fields
+        return _get_formatter(coin).format_fields(coin.what, coin.fields)
+    fields = _get_formatter(coin).format_fields(DEPLOY, coin.fields)
     decimals = get_denominations(coin.holds).of(str(handle.contract.token)).decimals
-    if not decimals or not coin.fields.get("shares"):
-        return coin.fields
-    token = Denomination(coin.what, decimals)
-    return {**coin.fields, "shares": amount(coin.fields["shares"], token)}
+    if shares := coin.fields.get("shares"):
+        token = Denomination(coin.what, decimals)
+        fields["shares"] = FormattedAmount(shares, token) if decimals else shares
+    return fields
 
 
 def format_units_note(*coins: CoinView) -> str:
@@ -184,6 +209,8 @@ def format_units_note(*coins: CoinView) -> str:
             or has_token_with_decimals(values, tokens)
             or any(map(has_map_decimals, values))
         ):
+            if _get_formatter(coin).declarations:
+                return UNITS_NOTE
             return "amounts in fields, maps and events are in the smallest units"
     return ""
 
@@ -200,7 +227,9 @@ class Positions(Table, list[CoinView]):
 
     def to_frame(self) -> Any:
         """A pandas DataFrame with a row for each coin. Raises `Unavailable` without pandas."""
-        return frame(self._head(), self._format_rows(), build_record_columns(self))
+        return frame(
+            self._head(), self._format_rows(attrgetter("fields")), build_record_columns(self)
+        )
 
     def _title(self) -> str:
         return f"positions\n{format_units_note(*self)}".rstrip()
@@ -212,14 +241,18 @@ class Positions(Table, list[CoinView]):
         tokens = Denominations(
             {token.name: token.decimals for token in list_displayed_tokens(self)}
         )
-        return self._format_rows(tokens)
+        return self._format_rows(get_displayed_fields, tokens)
 
-    def _format_rows(self, tokens: Denominations | None = None) -> Sequence[Sequence[Cell]]:
+    def _format_rows(
+        self,
+        get_fields: Callable[[CoinView], Mapping[str, Any]],
+        tokens: Denominations | None = None,
+    ) -> Sequence[Sequence[Cell]]:
         names = self._head()[1:-1]
         return [
             (
                 coin.what,
-                *(_to_table_cell(coin.fields.get(name)) for name in names),
+                *map(_to_table_cell, map(get_fields(coin).get, names)),
                 units_told(coin.holds, tokens),
             )
             for coin in self
@@ -249,10 +282,29 @@ class CoinViews:
         self.classes = app.description.author_classes
         self._owners: dict[int, OwnerName] = {}
 
-    def of(self, coin: Coin) -> CoinView:
+    def make_formatter(self, main_state: Sequence[Any]) -> AmountFormatter:
+        """Return the formatter of the app's amounts, for a state of its main UTXO."""
+        if not self._app.get_declarations():
+            return UNDECLARED
+        main_utxo = self._app.description.coins[0]
+        return self._app.make_formatter(read_state_fields(main_utxo, main_state))
+
+    def _make_formatter_after(self, outcome: Outcome) -> AmountFormatter:
+        if not self._app.get_declarations():
+            return UNDECLARED
+        return self._app.make_formatter(self._evaluate_main_fields(outcome))
+
+    @cached_property
+    def formatter(self) -> AmountFormatter:
+        """The formatter of the app's amounts in its present state."""
+        return self._app.make_formatter(self._app.pool_fields)
+
+    def of(self, coin: Coin, formatter: AmountFormatter | None = None) -> CoinView:
         """The view of a coin on the chain."""
         units = {app: n for app, n in coin.charms.items() if app.tag == TOKEN}
-        return self._build_view(coin.charms[self._app.contract.nft], units, coin.sats, coin)
+        return self._build_view(
+            coin.charms[self._app.contract.nft], units, coin, formatter or self.formatter
+        )
 
     def after(self, outcome: Outcome) -> list[CoinView]:
         """The views of the app's guarded coins after an action. The main UTXO is the first.
@@ -261,6 +313,7 @@ class CoinViews:
         """
         app = self._app
         main_fields = self._evaluate_main_fields(outcome)
+        formatter = self._make_formatter_after(outcome)
         return [
             self.of(
                 Coin(
@@ -270,7 +323,8 @@ class CoinViews:
                         app.contract.nft: app.state(outcome, coin.kind, coin.fields),
                         **app.units(outcome, coin.units, main_fields),
                     },
-                )
+                ),
+                formatter,
             )
             for coin in outcome.way.coins
         ]
@@ -286,6 +340,7 @@ class CoinViews:
                 read,
                 self.classes,
                 has_decimals=self.has_decimals,
+                get_formatter=lambda: _get_formatter(pool),
             )
             for tree in app.trees_at(app.pool)
         }
@@ -301,12 +356,16 @@ class CoinViews:
         coin_fields: Iterable[int] = ()
         if isinstance(of, Outcome):
             coin_fields = (of.value(terms) for coin in of.way.coins for terms in coin.fields)
+            formatter = self._make_formatter_after(of)
+        else:
+            formatter = self.make_formatter(state)
         return published(
             self._app.description.journal,
             state,
             self.part,
             self.classes,
             has_decimals=lambda tokens: self.has_decimals(chain(tokens, coin_fields)),
+            formatter=formatter,
         )
 
     def has_decimals(self, numbers: Iterable[int]) -> bool:
@@ -329,7 +388,11 @@ class CoinViews:
         coin = escrow.coin
         units = {app: coin.units(app) for app in coin.charms}
         return CoinView(
-            escrow_class.name, fields, self._label_holdings(units, coin.sats), coin.outpoint
+            escrow_class.name,
+            fields,
+            self._label_holdings(units, coin.sats),
+            coin.outpoint,
+            _formatter=self.formatter,
         )
 
     def answer(self, method: Method, outcome: Outcome) -> Answer:
@@ -394,7 +457,7 @@ class CoinViews:
         return [outcome.value(terms) for terms in outcome.way.coins[0].fields]
 
     def _build_view(
-        self, state: Sequence[Any], units: Mapping[App, int], sats: int, coin: Coin
+        self, state: Sequence[Any], units: Mapping[App, int], coin: Coin, formatter: AmountFormatter
     ) -> CoinView:
         app = self._app
         kind = state[0]
@@ -407,8 +470,9 @@ class CoinViews:
         return CoinView(
             coin_class.name if kind else self._name,
             fields,
-            self._label_holdings(units, sats),
+            self._label_holdings(units, coin.sats),
             handle,
+            _formatter=formatter,
         )
 
     def _decode_field(self, type_: Scalar, stored: int | bytes) -> Any:
@@ -420,9 +484,7 @@ class CoinViews:
 
     def token(self, number: int) -> TokenName | None:
         """The token with this number, if this machine knows it."""
-        if number not in self._app.tokens:
-            return None
-        return TokenName(self._app.shown(token := self._app.tokens[number]), token)
+        return self._app.name_token(number)
 
     def owner(self, number: int) -> OwnerName:
         """The owner with this number: a name, else an address, else the number."""
@@ -485,6 +547,8 @@ def serial_of(coin: CoinView) -> tuple[int, int]:
 
 
 def _to_table_cell(value: int | bool | str | list[int] | None) -> Cell:
+    if isinstance(value, FormattedAmount):
+        return value
     if isinstance(value, MapView | SetView):
         return told(value)
     if is_enum_member(value) or (isinstance(value, list) and any(map(is_enum_member, value))):
@@ -524,7 +588,7 @@ def coin_told(coin: CoinView) -> str:
     """Format a coin's fields and holdings as one line."""
     fields = [
         f"{name} {format_field_value(value)}"
-        for name, value in coin.fields.items()
+        for name, value in get_displayed_fields(coin).items()
         if name != "serial"
     ]
     return ", ".join([*fields, f"holds {units_told(coin.holds) or 'nothing'}"])

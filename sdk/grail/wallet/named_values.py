@@ -5,7 +5,7 @@ A user passes `alice` and `gold` to an app. So `event.who == alice` and `gets[go
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Self, TypeVar
 
 from grail.contract.held import Sats
@@ -41,6 +41,7 @@ class OwnerName(_Name):
     """An owner as a text. It also equals the owner's wallet or app, its address, or `grail.NOBODY`.
 
     `number` is the hash of the owner's script, as apps store it. `address` is empty if unknown.
+    A classmate's text is their address, which also equals the name that displays show: `@ann`.
     """
 
     number: int
@@ -62,7 +63,8 @@ class OwnerName(_Name):
         if isinstance(other, OwnerName):
             return self.number == other.number
         if isinstance(other, str):
-            return True if self.address and other == self.address else None
+            aliases = self.address, vars(self).get("_label")
+            return True if other and other in aliases else None
         number = extract_owner_number(other)
         return None if number is None else number == self.number
 
@@ -211,3 +213,9 @@ class ByOwner(_ByName[V]):
 
     def _resolve_key(self, raw_key: object) -> object:
         return next((str(name) for name in self._owners if name == raw_key), raw_key)
+
+
+def iter_labelled_owners(values: Mapping[str, V]) -> Iterator[tuple[str, V]]:
+    """Yield the items of a `ByOwner` for a display: see `label_owner`."""
+    labels = {str(owner): label_owner(owner) for owner in getattr(values, "_owners", ())}
+    return ((labels.get(name, name), value) for name, value in values.items())

@@ -11,6 +11,7 @@ from grail.client.app_coins import (
     CoinViews,
     Positions,
     format_field_value,
+    get_displayed_fields,
     iter_changed_parts,
     serial_of,
 )
@@ -55,10 +56,11 @@ class CoinChanges:
                 rows.append((f"{before.what} {serial}", "is closed"))
                 continue
             prefix = f"{before.what} {serial}: " if kind else ""
-            for name, value in after.fields.items():
+            old_fields = get_displayed_fields(before)
+            for name, value in get_displayed_fields(after).items():
                 if not kind and name in INTERNAL_FIELDS:
                     continue
-                for path, old, new in iter_changed_parts(name, before.fields[name], value):
+                for path, old, new in iter_changed_parts(name, old_fields[name], value):
                     text = f"{_format_change(old)} -> {_format_change(new)}"
                     rows.append((prefix + path, text))
         return tuple(rows)
