@@ -25,7 +25,7 @@ from grail.storage.private_files import read_private, write_private
 from grail_host.chain.confirmed_apps import ConfirmedApps
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
-from grail_host.runtime.periodic import run_periodically
+from grail_host.runtime.periodic import ChangeSignal, run_periodically
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.file_store import store_proving_key
 from grail_host.storage.storage_area import StorageArea, StorageClaim
@@ -69,9 +69,26 @@ class AppCopier:
         self._denied: set[tuple[int, bytes]] = set()
         self._retry_seconds = POLL_SECONDS
 
-    async def run(self) -> None:
-        """Call `fetch_missing_files` at intervals until cancelled. Errors are logged."""
-        await run_periodically("stored apps", self.fetch_missing_files, POLL_SECONDS, spread=0.5)
+    async def run(self, changes: ChangeSignal | None = None) -> None:
+        """Call `fetch_missing_files` after `changes`, and while files are due, until cancelled."""
+        await run_periodically(
+            "stored apps",
+            self.fetch_missing_files,
+            POLL_SECONDS,
+            spread=0.5,
+            changes=changes,
+            has_work=self._has_work,
+        )
+
+    def _has_work(self) -> bool:
+        now = time.monotonic()
+        try:
+            return bool(self.last_error) or any(
+                name not in self._backoffs or self._backoffs[name][0] <= now
+                for name in self._store.wanted
+            )
+        except OSError:
+            return True  # the poll logs the error
 
     async def fetch_missing_files(self) -> float | None:
         """Read new blocks, and fetch what is due. Returns a longer pause if a handover is stuck."""

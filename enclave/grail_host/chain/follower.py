@@ -14,11 +14,10 @@ import time
 from grail.bitcoin.spv import MAX_HEADERS
 from grail.errors import NodeError, Unavailable
 from grail.node.node import NOT_FOUND, Node
-from grail.protocol.requests.frames import HEADERS, Frame
+from grail.protocol.requests.frames import HEADERS, Frame, Status
 from grail.protocol.rounds.messages import BestHeader
 from grail.types import BlockHash
 from grail_host.runtime.enclave_client import EnclaveClient
-from grail_host.runtime.periodic import run_periodically
 
 POLL_SECONDS = 1.0
 """Seconds between two polls of the node. A request for a vote also triggers a poll."""
@@ -52,14 +51,6 @@ class Follower:
         self._checked_at = 0.0
         self._lock = asyncio.Lock()
 
-    async def run(self) -> None:
-        """Call `sync` at intervals until cancelled. Errors are logged."""
-
-        async def sync_once() -> None:
-            await self.sync()
-
-        await run_periodically("headers", sync_once, POLL_SECONDS)
-
     async def sync(self) -> BlockHash:
         """Send the enclave the headers that it lacks. Returns the node's best block.
 
@@ -67,14 +58,27 @@ class Follower:
         """
         async with self._lock:
             tip = await self._node.getbestblockhash()
-            now = time.monotonic()
-            if tip != self._synced_tip or now - self._checked_at >= STATUS_REFRESH_SECONDS:
-                best = (await self._enclave.status()).best
-                if best.hash != tip:
-                    await self._send_missing_headers(best)
-                self._synced_tip = tip
-                self._checked_at = now
+            is_due = time.monotonic() - self._checked_at >= STATUS_REFRESH_SECONDS
+            if tip != self._synced_tip or is_due:
+                await self._sync_to(tip)
             return tip
+
+    async def fetch_synced_status(self) -> tuple[BlockHash, Status]:
+        """Like `sync`, and also return the enclave's status after the new headers."""
+        async with self._lock:
+            tip = await self._node.getbestblockhash()
+            status = await self._sync_to(tip)
+        return tip, status if status.best.hash == tip else await self._enclave.status()
+
+    async def _sync_to(self, tip: BlockHash) -> Status:
+        """Send the missing headers. Returns the status that the enclave had before."""
+        now = time.monotonic()
+        status = await self._enclave.status()
+        if status.best.hash != tip:
+            await self._send_missing_headers(status.best)
+        self._synced_tip = tip
+        self._checked_at = now
+        return status
 
     async def _send_missing_headers(self, best: BestHeader) -> None:
         first = await self._find_fork_height(best) + 1

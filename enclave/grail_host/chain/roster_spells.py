@@ -27,10 +27,10 @@ from grail.protocol.requests.frames import RECORD, EpochSeat, Frame, Status
 from grail.types import BlockHash, OutPoint, XOnlyKey
 from grail_host.chain.follower import Follower
 from grail_host.runtime.enclave_client import EnclaveClient
-from grail_host.runtime.periodic import run_periodically
+from grail_host.runtime.periodic import ChangeSignal, run_periodically
 
 POLL_SECONDS = 2.0
-"""Seconds between two calls of `sync_rosters`."""
+"""Minimum number of seconds between two calls of `sync_rosters`."""
 
 BLOCKS_PER_BATCH = 100
 """Maximum number of blocks in one request to the node."""
@@ -67,14 +67,23 @@ class RosterSpellWatcher:
         self._bundles = tuple(bundles)
         self._roster_txs: list[RosterTx] = []
         self._scan_height = 0
+        self._recorded_count = 0
         self._rejected_outpoint: OutPoint | None = None
         self._members: tuple[XOnlyKey, ...] = ()
         self._last_synced: tuple[BlockHash, OutPoint | None] | None = None
         self._reader = BlockReader(node, BLOCKS_PER_BATCH)
 
-    async def run(self) -> None:
-        """Call `sync_rosters` at intervals until cancelled. Errors are logged."""
-        await run_periodically("the Grail NFT's spends", self.sync_rosters, POLL_SECONDS)
+    async def run(self, changes: ChangeSignal | None = None) -> None:
+        """Call `sync_rosters` after `changes`, or at intervals, until cancelled."""
+
+        async def sync_and_notify() -> None:
+            old_count = self._recorded_count
+            await self.sync_rosters()
+            if changes is not None and self._recorded_count != old_count:
+                await changes.notify()  # nobody signs until the key is handed over
+
+        label = "the Grail NFT's spends"
+        await run_periodically(label, sync_and_notify, POLL_SECONDS, changes=changes)
 
     async def sync_rosters(self) -> None:
         """Send the enclave new roster transactions. Raises `Unavailable` or `Refused`."""
@@ -112,6 +121,7 @@ class RosterSpellWatcher:
                     # a retry would get the same refusal
                     self._rejected_outpoint = roster_tx.nft_outpoint
                 raise
+            self._recorded_count += 1
 
     async def _drop_reorged_txs(self) -> None:
         """Forget transactions whose blocks were removed by a reorganisation."""

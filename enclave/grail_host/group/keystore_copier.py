@@ -40,7 +40,7 @@ from grail.types import OutPoint, XOnlyKey
 from grail.wire import U32, Max, read
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
-from grail_host.runtime.periodic import run_periodically
+from grail_host.runtime.periodic import ChangeSignal, run_periodically
 
 POLL_SECONDS: Final = 2.0
 """Seconds between two calls of `sync_entries`, which notices a new roster."""
@@ -113,10 +113,15 @@ class EntryCopier:
         self._next_sync_at = 0.0
         self._rng = random.SystemRandom()
 
-    async def run(self) -> None:
-        """Call `sync_entries` at intervals until cancelled. Errors are logged."""
+    async def run(self, changes: ChangeSignal | None = None) -> None:
+        """Call `sync_entries` after `changes`, and when a comparison is due, until cancelled."""
         await run_periodically(
-            "entries of the keystore", self.sync_entries, POLL_SECONDS, spread=0.5
+            "entries of the keystore",
+            self.sync_entries,
+            POLL_SECONDS,
+            spread=0.5,
+            changes=changes,
+            has_work=lambda: time.monotonic() >= self._next_sync_at,
         )
 
     async def sync_entries(self) -> None:

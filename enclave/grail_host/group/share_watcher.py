@@ -30,7 +30,7 @@ from grail_host.group.key_handover import hand_over_group_key
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.members import Members
 from grail_host.runtime.peers import Peers
-from grail_host.runtime.periodic import run_periodically
+from grail_host.runtime.periodic import ChangeSignal, run_periodically
 
 POLL_SECONDS = 1.0
 """Seconds between two calls of `hand_over_if_due`."""
@@ -83,16 +83,25 @@ class ShareWatcher:
         self._next_attempt: tuple[OutPoint | None, float] = (None, 0.0)
         """The newest roster's id, and the time at which this host makes its next attempt."""
         self._tries = 0
+        self._is_pending = False
 
-    async def run(self) -> None:
-        """Call `hand_over_if_due` at intervals until cancelled. Errors are logged."""
-        await run_periodically("the key's shares", self.hand_over_if_due, self._pause, spread=0.2)
+    async def run(self, changes: ChangeSignal | None = None) -> None:
+        """Call `hand_over_if_due` after `changes`, and during a handover, until cancelled."""
+        await run_periodically(
+            "the key's shares",
+            self.hand_over_if_due,
+            self._pause,
+            spread=0.2,
+            changes=changes,
+            has_work=lambda: self._is_pending,
+        )
 
     async def hand_over_if_due(self) -> None:
         """Hand the key over, if members lack it and it is this host's turn."""
         status = await self._enclave.status()
         roster_id = status.roster
         index = status.index
+        self._is_pending = False
         if index is None or not status.epoch:
             return
         if roster_id == self._completed_roster and status.seats[-1].begun:
@@ -100,6 +109,7 @@ class ShareWatcher:
         if not await self._may_need_handover(status.seats):
             self._completed_roster = roster_id
             return
+        self._is_pending = True
         if self._next_attempt[0] != roster_id:
             hosts_ahead = (index + status.epoch) % len(status.keys)  # each epoch has another order
             self._next_attempt = (roster_id, time.monotonic() + hosts_ahead * self._turn)
