@@ -21,6 +21,9 @@ PRUNED = "pruned"
 OVERLOADED = "overloaded"
 """The node has too many requests at once. This answer is plain text, not JSON."""
 
+TIME_TOO_NEW = "time too new"
+"""The next block's timestamp would be over two hours ahead of the node's clock."""
+
 
 @dataclass(frozen=True, slots=True)
 class Wording:
@@ -40,6 +43,7 @@ WORDINGS = (
     Wording(TOO_LITTLE, re.compile(r"min relay fee not met, (\d+) < (\d+)")),
     Wording(PRUNED, re.compile(r"Block not available \(pruned data\)")),
     Wording(OVERLOADED, re.compile("Work queue depth exceeded")),
+    Wording(TIME_TOO_NEW, re.compile("time-too-new")),
 )
 
 

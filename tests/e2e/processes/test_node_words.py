@@ -101,6 +101,9 @@ def said(node: NodeSync) -> dict[str, NodeError | Unavailable]:
     node.generatetodescriptor(700, PAYER.script)
     node.call("pruneblockchain", 400)
     ask("a block of long ago", node.getblock, node.getblockhash(5))
+    node.call("setmocktime", int(time.time()) - 7_200)
+    ask("a clock that is behind", node.generatetodescriptor, 1, PAYER.script)
+    node.call("setmocktime", 0)
     return found
 
 
