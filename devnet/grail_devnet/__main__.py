@@ -128,7 +128,7 @@ def _print_json_line(**fields: str) -> None:
 
 
 def _print_progress(text: str) -> None:
-    _print_json_line(progress=text)
+    _print_json_line(progress=text, kind=type(text).__name__)
 
 
 if __name__ == "__main__":

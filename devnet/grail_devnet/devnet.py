@@ -16,6 +16,7 @@ import secrets
 import weakref
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Self
 
@@ -41,6 +42,7 @@ from grail.storage.network_file import (
     NetworkFile,
     find,
     folder_of,
+    format_start_command,
     load,
     networks_folder,
     start_time,
@@ -57,6 +59,7 @@ from grail_devnet.network import clusters, miner, reverting, saved_states, statu
 from grail_devnet.network.fault_controls import FaultControls
 from grail_devnet.network.launcher import policy
 from grail_devnet.network.manager_requests import serve_requests
+from grail_devnet.network.progress import show_on_bar
 from grail_devnet.network.restart import format_upgrade_advice, resume, salvage
 from grail_devnet.network.roster_controls import LINE, RosterControls
 from grail_devnet.network.startup import Plan, Progress, Started, zkbtc
@@ -252,9 +255,10 @@ class Devnet(Renderable, FaultControls, RosterControls):
         """Continue a network that was stopped or whose manager died, and return when it is ready.
 
         The network has the same operators, keys, votes, chain, wallets and apps as before.
-        Transactions that were in the node's mempool are sent again. If a wallet's call was
-        interrupted, make it again to complete it. If the folder is a copy of another network's
-        folder, the copy runs beside the original, with other ports.
+        This waits until the operators have caught up with the chain, and reports lost blocks.
+        A clean stop keeps the node's mempool. After a crash, only the unconfirmed transactions of
+        this devnet's wallets are sent again. If a wallet's call was interrupted, make it again to
+        complete it. A copy of a network's folder runs beside the original, with other ports.
 
         When this process ends, or when you call `close()`, the network is stopped again. `down()`
         deletes it.
@@ -294,10 +298,11 @@ class Devnet(Renderable, FaultControls, RosterControls):
         )
         try:
             manager = (os.getpid(), start_time(os.getpid()) or 0)
-            report_progress = progress or (lambda _: None)
-            file = self._portal.call(
-                start_network, old_file, backend, bitcoind, report_progress, manager
-            )
+            with showing("devnet", 2, shown=progress is None) as bar:
+                report_progress = progress or partial(show_on_bar, bar)
+                file = self._portal.call(
+                    start_network, old_file, backend, bitcoind, report_progress, manager
+                )
         except BaseException:
             self._end()
             raise
@@ -313,7 +318,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
         file = load(folder) if folder else find(name)
         if not file.running:
             raise Unavailable(
-                f"devnet {file.name!r} is not running", hint="continue it: grail devnet start"
+                f"devnet {file.name!r} is not running",
+                hint=f"continue it: {format_start_command(file.folder)}",
             )
         self = cls.__new__(cls)
         self._attach_to_network(file)
@@ -401,7 +407,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         return self._portal.call(self._open_faucet().pay, payments, confirm=confirm, fee_rate=rate)
 
     def mine(self, blocks: int = 1) -> list[BlockHash]:
-        """Mine blocks. Raises `InvalidInput`."""
+        """Mine all these blocks, or none. Raises `InvalidInput` or `NodeError`."""
         return self._portal.call(self._open_faucet().mine, whole(blocks, "blocks"))
 
     def _open_faucet(self) -> Faucet:

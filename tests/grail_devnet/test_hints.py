@@ -12,12 +12,12 @@ from grail.errors import InsufficientFunds
 lifecycle = import_module("grail_devnet.cli.lifecycle")  # the package's attribute is its Typer
 
 
-@pytest.mark.parametrize(("name", "option"), [("lesson", " --name lesson"), ("default", "")])
-def test_stop_names_the_command_that_continues_this_network(monkeypatch, capsys, name, option):
+@pytest.mark.parametrize("name", ["lesson", "default"])
+def test_stop_names_the_command_that_continues_this_network(monkeypatch, capsys, name):
     running = SimpleNamespace(name=name, stop=lambda: None)
     monkeypatch.setattr(lifecycle, "attach_devnet", lambda _: nullcontext(running))
     lifecycle.stop()
-    assert f"`grail devnet start{option}`" in capsys.readouterr().out
+    assert f"`grail devnet start --name {name}`" in capsys.readouterr().out
 
 
 def test_a_faucet_with_too_little_gives_no_advice_for_the_users_wallet():

@@ -621,7 +621,8 @@ class ProcessBackend:
             if not process.signal(signum):
                 raise Unavailable(
                     f"{process.name} is not running",
-                    hint=f"start it again: `grail devnet restart {process.node}`",
+                    hint="start it again: "
+                    f"`grail devnet restart {process.node} --name {self.folder.name}`",
                 )
 
     def logs(self, name: str, lines: int = 40) -> str:

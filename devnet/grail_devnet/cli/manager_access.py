@@ -6,6 +6,7 @@ import math
 import re
 import sys
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -43,16 +44,16 @@ def run_manager(name: str, *options: str, steps: int, as_json: bool, secret: str
     """Start a manager in the background, and show its progress until its network is ready."""
     from grail.display.progress import showing
     from grail_devnet.network.daemon import start_daemon
+    from grail_devnet.network.progress import show_on_bar
 
     with showing("devnet", steps, shown=sys.stderr.isatty()) as bar:
-        start_daemon(
-            name, options, bar if sys.stderr.isatty() or as_json else print_progress, secret
-        )
+        progress = partial(show_on_bar, bar) if sys.stderr.isatty() or as_json else print_progress
+        start_daemon(name, options, progress, secret)
 
 
 def print_progress(step: str) -> None:
     """Print progress if there is no terminal: for each kind of step, at most one line a minute."""
-    step_kind = re.split(r" of |\d", step)[0]
+    step_kind = re.split(r" of |(?<!\S)\d", step)[0]  # a digit in a name or a URL is no counter
     if time.monotonic() >= _LAST_PRINTED.get(step_kind, -math.inf) + MINUTE:
         _LAST_PRINTED[step_kind] = time.monotonic()
         print_note(f"devnet: {step}")

@@ -146,7 +146,8 @@ def prepare_export(folder: StateFolder, out_dir: Path) -> ExportPlan:
     if not folder.stopped.exists():
         raise Unavailable(
             f"devnet {folder.path.name!r} is not stopped",
-            hint="run `grail devnet stop` first: a running network keeps changing its files",
+            hint=f"run `grail devnet stop --name {folder.path.name}` first: "
+            "a running network keeps changing its files",
         )
     if any((folder.path / "hosts").glob("operator-*.?.json")):
         raise InvalidInput(

@@ -11,6 +11,7 @@ from importlib import import_module
 
 from grail.errors import InvalidInput, NodeUnfit, TooNew, Unavailable
 from grail_devnet.backend.processes import python
+from grail_devnet.network.progress import Notice, StepUpdate
 
 
 def start_daemon(
@@ -55,7 +56,10 @@ def _wait_until_ready(manager: subprocess.Popen[str], progress: Callable[[str], 
             plain_lines.append(line.rstrip())
             continue
         if "progress" in message:
-            progress(message["progress"])
+            message_type = {"Notice": Notice, "StepUpdate": StepUpdate}.get(
+                message.get("kind"), str
+            )
+            progress(message_type(message["progress"]))
         elif "ready" in message:
             return
         else:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from grail.display import notebook
 from grail.errors import InvalidInput
+from grail_devnet.backend import bitcoind_process
 from grail_devnet.network import clusters, partitions
 from grail_devnet.network.equivocator import Equivocated, equivocate
 from grail_devnet.network.handle import DevnetHandle
@@ -62,6 +64,9 @@ class FaultControls(DevnetHandle):
     def _start_dead_processes(self, name: str) -> None:
         if self._is_manager:
             self._portal.call(restart, self.backend, self.file, self._resolve_node_names(name))
+        elif name in (bitcoind_process.NAME, bitcoind_process.PROCESS):
+            # A reindex takes as long as the chain needs. The manager gives up if it stalls.
+            self._send_manager_request("restart", name, math.inf)
         else:
             self._send_manager_request("restart", name)
 

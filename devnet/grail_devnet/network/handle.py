@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 from grail.calls.sync_calls import Portal
+from grail.node.devnet_transport import DevnetNodeTransport
 from grail.node.node import Node, NodeSync
 from grail.protocol.requests.configuration import Configuration
 from grail.storage.network_file import (
@@ -32,7 +33,8 @@ class DevnetHandle:
         self.folder = StateFolder(file.folder)
         self.backend = backend
         self.configuration = Configuration.from_file(file.configuration)
-        self.node = NodeSync(Node(file.node_url, file.node_cookie), self._portal)
+        node = Node(file.node_url, file.node_cookie, line=DevnetNodeTransport(file))
+        self.node = NodeSync(node, self._portal)
         self._nodes.append(self.node.inner)
 
     def _resolve_node_names(self, name: str) -> list[str]:

@@ -10,10 +10,9 @@ from __future__ import annotations
 import filecmp
 import json
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from importlib.resources import files
 from pathlib import Path
 
@@ -37,9 +36,13 @@ from grail_devnet.bitcoin_core.bitcoind_binary import Progress
 from grail_devnet.bootstrap.zones import nodes_of, operator_of
 from grail_devnet.image.measure import APP_PREFIX
 from grail_devnet.network import clusters, users_node
+from grail_devnet.network.catch_up import wait_until_caught_up
 from grail_devnet.network.host_settings import tell_hosts
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.launcher import Launcher
+from grail_devnet.network.node_restart import resume_node, start_node_again
+from grail_devnet.network.progress import Notice, StepUpdate
+from grail_devnet.network.readiness import wait_for_signers
 from grail_devnet.network.startup import start_nodes
 from grail_devnet.network.state import StateFolder
 from grail_devnet.nsm.__main__ import ALL_READY
@@ -146,18 +149,10 @@ async def _wait_for_enclave_key(
         if status.key != operator.key:
             raise Unavailable(
                 f"{name} restarted with a new key, because its old key never had a seat",
-                hint="replace the operator with `grail devnet change-roster`",
+                hint=f"replace the operator: `grail devnet change-roster --remove {name} --add 1 "
+                f"--name {backend.folder.name}`",
             )
         return
-
-
-async def start_node_again(backend: ProcessBackend, node: Node, start: Callable[[], None]) -> None:
-    """Start the Bitcoin node by calling `start`, and return when the node has its old chain."""
-    log = _get_log_path(backend, PROCESS)
-    log_offset = log.stat().st_size if log.exists() else 0
-    start()
-    await bitcoind_process.wait_until_up(node, backend)
-    await bitcoind_process.wait_until_whole(node, lambda: _read_log_from(log, log_offset))
 
 
 def _read_log_from(log: Path, offset: int) -> str:
@@ -202,12 +197,8 @@ async def _resume_bitcoin_node(
         return
     if binary is None:
         binary = await anyio.to_thread.run_sync(backend.node_binary, progress)
-    port = int(file.node_url.rpartition(":")[2])
-    folder = StateFolder(file.folder)
-    command = bitcoind_process.command(binary, folder.node, port, again=True)
-    start = partial(backend.start, bitcoind_process.NAME, {bitcoind_process.NAME: command})
     async with Node(file.node_url, file.node_cookie) as node:
-        await start_node_again(backend, node, start)
+        await resume_node(file, backend, node, binary, progress)
         await _check_chain_intact(file, node)
         await _rebroadcast_unconfirmed(file, node)
 
@@ -253,8 +244,8 @@ async def resume(
     """Restart a network that was stopped or whose manager died, with everything that it had.
 
     The Bitcoin node and the hosts keep their ports, unless another program has taken one. When this
-    returns, each operator has its key. Raises `Unavailable`, and `InvalidInput` for a network of a
-    version that stored no keys.
+    returns, the operators have caught up, or a `Notice` has named those that are stuck. Raises
+    `Unavailable`, and `InvalidInput` for a network of a version that stored no keys.
     """
     if not StateFolder(old.folder).kms.is_dir():
         raise InvalidInput(
@@ -270,7 +261,7 @@ async def resume(
             zip(taken_urls, (f"http://127.0.0.1:{port}" for port in ports), strict=True)
         )
         for url, new_url in new_urls.items():
-            progress(f"{url} is taken: using {new_url} instead")
+            progress(StepUpdate(f"{url} is taken: using {new_url} instead"))
         operators = tuple(replace(o, url=new_urls.get(o.url, o.url)) for o in old.operators)
         node_url = new_urls.get(old.node_url, old.node_url)
         file = replace(old, node_url=node_url, operators=operators, manager=manager)
@@ -281,8 +272,25 @@ async def resume(
         async with Node(file.node_url, file.node_cookie) as node:
             await check_cluster_support(node, max_unconfirmed)  # it may be another bitcoind now
         await _resume_operators(file, backend, progress)
+    await _wait_until_ready(file, backend, progress)
     file.save()
     return file
+
+
+async def _wait_until_ready(file: NetworkFile, backend: ProcessBackend, progress: Progress) -> None:
+    """Wait for the operators. A devnet that cannot sign still starts: its user may repair it."""
+    configuration = Configuration.from_file(file.configuration)
+    async with Node(file.node_url, file.node_cookie) as node:
+        lagging, has_roster = await wait_until_caught_up(file, node, configuration, progress)
+        if has_roster and not lagging:
+            lagging = await wait_for_signers(file, backend, node, configuration)
+    if lagging:
+        progress(
+            Notice(
+                f"devnet {file.name} runs, but {', '.join(lagging)} cannot sign yet. "
+                f"Look for the cause: `grail devnet logs {lagging[0]} --name {file.name}`"
+            )
+        )
 
 
 async def _resume_operators(file: NetworkFile, backend: ProcessBackend, progress: Progress) -> None:
@@ -334,11 +342,9 @@ def format_upgrade_advice(file: NetworkFile) -> str:
             and json.loads(measurement_file.read_bytes())["0"] in running_pcr0s
         )
         if is_in_use and not _is_installed_build(build):
-            name_option = "" if file.name == "default" else f" --name {file.name}"
             return (
                 f"the enclaves of devnet {file.name} run another build than this version's. Run "
-                f"`grail devnet upgrade{name_option}`, which keeps all keys and coins: "
-                "in a network of an earlier version, a request can lock a coin for ever"
+                f"`grail devnet upgrade --name {file.name}`, which keeps all keys and coins"
             )
     return ""
 

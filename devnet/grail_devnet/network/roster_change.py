@@ -176,7 +176,7 @@ class RosterChange:
             raise Unavailable(
                 f"{', '.join(offline_names)} are down, and may be the last to hold users' backups",
                 hint="start each, so that its backups are copied: "
-                f"grail devnet restart {offline_names[0]}",
+                f"grail devnet restart {offline_names[0]} --name {self.file.name}",
             )
         if {o.key for o in backup_holders} & await self._find_pending_leavers():
             await self._finish_keystore_handover(state)
@@ -214,7 +214,10 @@ class RosterChange:
             ),
         )
         if shortfall := handover.find_handover_blocker(state, statements.values()):
-            raise Unavailable(str(shortfall), hint=f"{shortfall.hint}; see: grail devnet status")
+            raise Unavailable(
+                str(shortfall),
+                hint=f"{shortfall.hint}; see: grail devnet status --name {self.file.name}",
+            )
         keys = "\n".join(
             sorted(
                 self._read_handed_over_keys() | set(map(str, await self._find_pending_leavers()))
@@ -384,7 +387,8 @@ class RosterChange:
                 raise Unavailable(
                     f"{len(ready)} of {len(operators)} operators were {description} in "
                     f"{elapsed:.0f} s",
-                    hint=f"look for the cause in the logs: grail devnet logs {late_names[0]}",
+                    hint="look for the cause in the logs: "
+                    f"grail devnet logs {late_names[0]} --name {self.file.name}",
                 )
             await anyio.sleep(POLL_SECONDS)
 

@@ -147,7 +147,8 @@ class RosterControls(DevnetHandle):
         if not self._is_manager:
             raise Unavailable(
                 "only the program that runs this network can move its operators",
-                hint="call devnet.upgrade() in that program, or run `grail devnet upgrade`",
+                hint="call devnet.upgrade() in that program, "
+                f"or run `grail devnet upgrade --name {self.file.name}`",
             )
         with showing("upgrade", len(self.file.operators) + 3, shown=progress is None) as bar:
             report_progress = progress or bar

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import shlex
+import shutil
+import sys
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import Any
@@ -160,7 +162,7 @@ class Status(Table):
             ),
             *(
                 f"security modules ended, so enclaves cannot make new links; run: "
-                f"grail devnet restart {module}"
+                f"grail devnet restart {module} --name {self.name}"
                 for module in self.modules_down
             ),
             *(
@@ -270,6 +272,19 @@ def format_bitcoin_cli_command(file: NetworkFile) -> str:
     options = [f"-rpcconnect={url.hostname}", f"-rpcport={url.port or 80}"]
     cookie = f"-rpccookiefile={file.node_cookie.absolute()}"
     return shlex.join(["bitcoin-cli", f"-{file.chain}", *options, cookie, "getblockchaininfo"])
+
+
+def format_node_commands(file: NetworkFile) -> str:
+    """Return lines with commands that call the node. At least one works on this machine."""
+    cli_line = f"ask the node: {format_bitcoin_cli_command(file)}"
+    if shutil.which("bitcoin-cli"):
+        return cli_line
+    program = (
+        "from grail_devnet import Devnet; "
+        f'print(Devnet.attach("{file.folder.name}").node.call("getblockchaininfo"))'
+    )
+    python_command = shlex.join([sys.executable, "-c", program])
+    return f"bitcoin-cli is not installed; without it: {python_command}\n{cli_line}"
 
 
 def _strip_url_scheme(url: str) -> str:

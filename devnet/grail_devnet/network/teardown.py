@@ -5,6 +5,7 @@ from __future__ import annotations
 from grail.calls.sync_calls import Portal
 from grail.node.node import Node
 from grail_devnet.backend.processes import ProcessBackend
+from grail_devnet.network.node_restart import stop_cleanly
 from grail_devnet.network.state import Claim
 
 
@@ -12,8 +13,12 @@ def shut_down_network(
     claim: Claim, backend: ProcessBackend, portal: Portal, nodes: list[Node]
 ) -> None:
     """End a network of this process."""
+    # After an interrupted start, even a node that exits normally may still need its reindex.
+    has_started = bool(nodes)
     try:
         _close_connections(portal, nodes)  # first, so that an interrupted start starts nothing more
+        if has_started and claim.kept and claim.folder.is_ours:
+            stop_cleanly(backend)
         backend.stop()
     finally:
         backend.close()

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.requests.configuration import Configuration
-from grail.storage.network_file import NetworkFile, Operator
+from grail.storage.network_file import NetworkFile, Operator, format_start_command
 from grail_devnet.aws.kms_keys import KmsKey
 from grail_devnet.aws.nsm_authority import Authority
 from grail_devnet.aws.nsm_module import EmulatedModule
@@ -46,7 +46,7 @@ def installed(folder: StateFolder, configuration: Configuration) -> Image:
         raise InvalidInput(
             f"the network's {len(configuration.rules)} signing rules differ from this version's "
             f"{len(RULES)}",
-            hint="continue the network with its old enclaves: grail devnet start",
+            hint=f"continue the network with its old enclaves: {format_start_command(folder.path)}",
         )
     new_image = launch.made(folder.build(len(folder.builds) + 1))
     for existing_image in map(measured_before, folder.builds[:-1]):
@@ -110,7 +110,7 @@ class Upgrade:
                     f"{operator.name} could not seal its records under a new key, and runs its old "
                     f"build as before: {exc}",
                     hint="upgrade again, or replace the operator: grail devnet change-roster "
-                    f"--remove {operator.name} --add 1",
+                    f"--remove {operator.name} --add 1 --name {self.file.name}",
                 ) from exc
             authority = Authority.load(self._folder.path)
             build = self.image.measurement(self._folder.configuration.read_bytes())

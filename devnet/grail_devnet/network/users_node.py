@@ -27,7 +27,7 @@ from grail.node.own_node import (
     move_login_to_file,
 )
 from grail.protocol.requests.configuration import Configuration
-from grail.storage.network_file import NetworkFile
+from grail.storage.network_file import NetworkFile, format_delete_command
 from grail.storage.private_files import write_private
 from grail.storage.store import FAUCET
 from grail.wallet.account import Account
@@ -185,7 +185,7 @@ async def recheck_node(file: NetworkFile, node: Node) -> None:
     raise NodeUnfit(
         f"node {node.url}: its chain lacks the first transaction of devnet {file.name}",
         hint="start the node with its earlier -datadir, or delete this devnet: "
-        f"grail devnet down --name {file.name}",
+        f"{format_delete_command(file.folder)}",
     )
 
 

@@ -179,8 +179,11 @@ def _translate_output_errors() -> Iterator[None]:
 
 
 @contextmanager
-def errors_in_one_line() -> Iterator[None]:
-    """Print errors and warnings to stderr, and exit with the code for the error."""
+def errors_in_one_line(*, may_pay: bool = True) -> Iterator[None]:
+    """Print errors and warnings to stderr, and exit with the code for the error.
+
+    If the command `may_pay` from a wallet, Ctrl-C prints what happens to the payment.
+    """
     try:
         with warnings.catch_warnings():
             warnings.showwarning = lambda message, *_, **__: print_note(
@@ -202,7 +205,7 @@ def errors_in_one_line() -> Iterator[None]:
         print_note("grail: stopped")
         if hint := open_payments.get_interrupt_message():
             print_note(f"  hint: {hint}")
-        else:
+        elif may_pay:
             print_note(
                 "  hint: if the command was to pay something, the same command again pays it "
                 "once, not twice. This holds for 144 blocks (a day), or for ever with --once KEY. "

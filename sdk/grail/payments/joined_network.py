@@ -1,4 +1,4 @@
-"""The hosts in a network's file, and the hints that differ on a joined network."""
+"""The hosts in a network's file, and the hints that differ between networks."""
 
 from __future__ import annotations
 
@@ -7,15 +7,18 @@ from collections.abc import Iterable
 from typing import Final
 
 from grail.quorum.transport import NOBODY, Host
-from grail.storage.network_file import NetworkFile, Operator
+from grail.storage.network_file import NetworkFile, Operator, is_in_state_folder
 
 REJOIN_HINT: Final = "join again with the network's invite: that keeps your wallets"
 
 _DEVNET_ADVICE = re.compile(r"; on a devnet[:,] .*?(?=\. [A-Z]|$)")
+_UNNAMED_COMMAND = re.compile(r"`(grail devnet (?:mine|upgrade)(?: \d+)?)`")
 
 
 def adapt_hint_to_network(hint: str, file: NetworkFile) -> str:
-    """Return a hint, without its "on a devnet" part if the network is a joined one."""
+    """Return a hint whose commands name this devnet; on a joined network, without them."""
+    if file.is_devnet and is_in_state_folder(file.folder):
+        return _UNNAMED_COMMAND.sub(rf"`\1 --name {file.folder.name}`", hint)
 
     def replace_advice(match: re.Match[str]) -> str:
         return ": pay the wallet's address from another wallet" if "faucet" in match[0] else ""

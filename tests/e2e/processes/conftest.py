@@ -20,7 +20,7 @@ from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.devnet import Devnet
 from grail_devnet.image import launch
 from grail_devnet.image.measure import Image, measure
-from grail_devnet.network.restart import start_node_again
+from grail_devnet.network.node_restart import start_node_again
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -56,6 +56,7 @@ def test_K12_a_stored_network_moves_to_the_build_of_a_newer_version(
     (after,) = told("roster", "--network", "old")["images"]
     assert after != before
     assert "grail devnet upgrade --name old" in format_upgrade_advice(find("old"))
+    assert "lock" not in format_upgrade_advice(find("old"))  # its locks expire
     done = grail("peg-out", "100000", "--wallet", "alice", "--network", "old", "--json")
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout)["txid"]

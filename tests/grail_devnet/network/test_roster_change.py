@@ -37,7 +37,7 @@ def change(
 
     monkeypatch.setattr(clusters, "SocketTransport", transport)
     monkeypatch.setattr(RosterChange, "_is_enclave_running", lambda *_: True)
-    file = SimpleNamespace(operators=tuple(operators))
+    file = SimpleNamespace(name="lab", operators=tuple(operators))
     return RosterChange(file, None, None, None, world.configuration, lambda _: None)
 
 
