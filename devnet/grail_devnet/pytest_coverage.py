@@ -147,7 +147,9 @@ class CoveragePlugin:
 
     def _has_run_tests(self, exit_status: int) -> bool:
         is_complete = exit_status in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
-        return is_complete and not self._config.option.collectonly
+        # --setup-plan implies --setup-only.
+        is_setup_only = self._config.getoption("setuponly", default=False)
+        return is_complete and not self._config.option.collectonly and not is_setup_only
 
     def _write_lcov(self, path: Path) -> None:
         from grail.commands.output_files import write_files_atomically
