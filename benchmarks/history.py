@@ -23,7 +23,7 @@ from pathlib import Path
 # These packages come first: otherwise `tests/grail` would be imported as `grail`.
 sys.path[:0] = [
     str(Path(__file__).resolve().parents[1] / folder)
-    for folder in ("sdk", "enclave", "tests", "tests/support", "tests/campaigns")
+    for folder in ("sdk", "enclave", "devnet", "tests", "tests/support", "tests/campaigns")
 ]
 
 from fakes.made_pool import TRADERS, MadePool
