@@ -7,12 +7,12 @@ proofs from them are verified in tests/published.
 from __future__ import annotations
 
 import json
-import resource
 import struct
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from harness.memory_limit import assert_memory_growth_below
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -164,11 +164,9 @@ LYING: dict[str, tuple[bytes, type[GrailError]]] = {
 @pytest.mark.parametrize("case", LYING)
 def test_Z22_zkeys_that_lie(case: str) -> None:
     raw, kind = LYING[case]
-    before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    with pytest.raises(DecodeError) as raised:
+    with assert_memory_growth_below(mib=32), pytest.raises(DecodeError) as raised:
         snarkjs.Zkey(raw)
     assert type(raised.value) is kind
-    assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 32 << 10
 
 
 @pytest.mark.parametrize("kind", [3, 5, 6, 7, 8, 9])
