@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from harness.skips import lacks
+from harness.vectors import OWN_VECTORS
 from published import links, psbt
 from published.ledger import Case, Missing, Source, Tally, tally, total, unclaimed
 from published.sources import ELSEWHERE, SOURCES
@@ -30,6 +31,10 @@ EXPECTED = {
 }
 
 
+def find_folder(request: pytest.FixtureRequest, source: Source) -> Path:
+    return OWN_VECTORS if source.is_own else request.getfixturevalue("vectors")
+
+
 def counted(folder: Path, source: Source) -> Tally:
     """What a run over one source finds; without its vectors the test is skipped."""
     try:
@@ -39,8 +44,10 @@ def counted(folder: Path, source: Source) -> Tally:
 
 
 @pytest.mark.parametrize("source", SOURCES, ids=lambda source: source.name)
-def test_every_case_passes_or_has_its_reason(vectors: Path, source: Source) -> None:
-    found = counted(vectors, source)
+def test_every_case_passes_or_has_its_reason(
+    request: pytest.FixtureRequest, source: Source
+) -> None:
+    found = counted(find_folder(request, source), source)
     assert found.failures == []
     assert (found.passed, found.reasons.total()) == EXPECTED[source.name]
 
@@ -101,7 +108,9 @@ def disagrees(source: Source, folder: Path) -> bool:
 
 
 @pytest.mark.parametrize("name", ["BIP 340", "Wycheproof", "Poseidon", "circom", "BIP 371"])
-def test_a_changed_vector_is_noticed(vectors: Path, tmp_path: Path, name: str) -> None:
+def test_a_changed_vector_is_noticed(
+    request: pytest.FixtureRequest, tmp_path: Path, name: str
+) -> None:
     """One digit of the files: the cases that lean on it disagree."""
     changes = {
         "BIP 340": ("bip340/test-vectors.csv", "E907831F80848D10", "E907831F80848D11"),
@@ -112,6 +121,7 @@ def test_a_changed_vector_is_noticed(vectors: Path, tmp_path: Path, name: str) -
     }
     file, old, new = changes[name]
     (source,) = [each for each in SOURCES if each.name == name]
+    vectors = find_folder(request, source)
     copy = tmp_path / file.split("/")[0]
     copy.mkdir()
     for path in (vectors / copy.name).rglob("*"):

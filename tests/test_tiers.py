@@ -69,7 +69,7 @@ def test_a_run_in_ci_names_its_skips_and_fails_a_test_that_leaves_its_folder(tmp
     command = [sys.executable, "-m", "pytest", "--basetemp=inner"]
     command += ["-pharness.skips", "-pharness.own_folders"]
     done = subprocess.run(command, cwd=tmp_path, env=env, stdout=-1, text=True, check=False)
-    assert "\n1 skipped: no vectors\n" in done.stdout
+    assert "\n1 skipped: no vectors\n      1 in test_inner.py\n" in done.stdout
     failed = re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", done.stdout, re.MULTILINE)
     assert failed == ["test_required", "test_outside"]
 

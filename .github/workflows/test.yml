@@ -37,7 +37,7 @@ jobs:
           apt-get install -y --no-install-recommends python3 make nodejs npm  # Node.js runs snarkjs
           rustup component add clippy rustfmt
           make setup
-      # The published vectors are no part of a clone, so their tests skip.
+      # The external vectors are not part of a clone, so their tests skip.
       - run: make test test-slow
         env:
           REQUIRE: setup,snarkjs,chromium

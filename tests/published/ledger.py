@@ -31,11 +31,12 @@ class Case:
 
 @dataclass(frozen=True)
 class Source:
-    """Some files of the folder, and the cases in them."""
+    """Some files of the folder, and the cases in them. Own files are in tests/vectors."""
 
     name: str
     files: tuple[str, ...]
     cases: Callable[[Path], Iterator[Case]]
+    is_own: bool = False
 
 
 @dataclass

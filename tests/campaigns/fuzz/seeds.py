@@ -399,11 +399,10 @@ def circuits(name: str) -> list[bytes]:
 
 
 def ptaus() -> list[bytes]:
-    """The smallest powers of tau, cut from the published ones, with and without phase 2."""
+    """The smallest powers of tau, cut from those of snarkjs, with and without phase 2."""
     found = [b"ptau\x01\x00\x00\x00\x0b\x00\x00\x00"]
-    if ptau_file.PUBLISHED.exists():
-        raw = ptau_file.PUBLISHED.read_bytes()
-        found += [ptau_file.cut(raw, 1, prepared=prepared) for prepared in (True, False)]
+    raw = ptau_file.CEREMONY.read_bytes()
+    found += [ptau_file.cut(raw, 1, prepared=prepared) for prepared in (True, False)]
     return found
 
 

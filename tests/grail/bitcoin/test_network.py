@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
+from harness.vectors import OWN_VECTORS
 
 from grail.bitcoin.network import MAINNET, REGTEST, Network
 from grail.crypto.schnorr import tagged_hash
@@ -12,8 +13,8 @@ from grail.types import OutPoint, Txid
 
 
 @pytest.fixture(scope="module")
-def published(vectors):
-    return json.loads((vectors / "protocol" / "addresses.json").read_text())["network"]
+def published():
+    return json.loads((OWN_VECTORS / "protocol" / "addresses.json").read_text())["network"]
 
 
 def test_network_id(published):

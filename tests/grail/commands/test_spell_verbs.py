@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from harness.vectors import OWN_VECTORS
 from reference_models import upstream_real as real
 from typer.testing import CliRunner, Result
 
@@ -184,8 +185,8 @@ def test_a_version_that_is_not_known_is_no_invalid_proof(
     assert code(grail("spell", "verify", str(tmp_path / "one.hex"), "--keys", keys)) == 1
 
 
-def test_one_of_ours_says_the_same_things(vectors: Path, tmp_path: Path, keys: str) -> None:
-    story = json.loads((vectors / "protocol" / "spells.json").read_text())["spells"]
+def test_one_of_ours_says_the_same_things(tmp_path: Path, keys: str) -> None:
+    story = json.loads((OWN_VECTORS / "protocol" / "spells.json").read_text())["spells"]
     swap = next(spell for spell in story if spell["name"] == "swap")
     tx = Tx.parse(bytes.fromhex(swap["unsigned_tx"]))
     shown = shown_of(tx, tmp_path, keys)
@@ -225,7 +226,7 @@ def test_keys_are_found_by_the_variable_and_where_cargo_unpacks(
 
 def test_ours_and_none_are_told_apart(vectors: Path, tmp_path: Path, keys: str) -> None:
     path = tmp_path / "one.hex"
-    story = json.loads((vectors / "protocol" / "spells.json").read_text())["spells"]
+    story = json.loads((OWN_VECTORS / "protocol" / "spells.json").read_text())["spells"]
     path.write_text(next(spell["unsigned_tx"] for spell in story if spell["name"] == "swap"))
     assert code(grail("spell", "verify", str(path), "--keys", keys)) == 2
     found = real.enchanted(real.raw(vectors, "tx/v12_op_return_283559062cb6.hex"))

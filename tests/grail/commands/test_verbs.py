@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 
 import pytest
+from harness.vectors import OWN_VECTORS
 from typer.testing import CliRunner, Result
 
 from grail.cli import build, prune_unused_commands
@@ -86,8 +87,8 @@ def test_amount_of_a_whole_app() -> None:
     assert parse_token_amount(f"{app}:7") == (app, 7)
 
 
-def test_spell_of_a_file_is_read_without_a_network(vectors: Path, tmp_path: Path) -> None:
-    story = json.loads((vectors / "protocol" / "spells.json").read_text())["spells"]
+def test_spell_of_a_file_is_read_without_a_network(tmp_path: Path) -> None:
+    story = json.loads((OWN_VECTORS / "protocol" / "spells.json").read_text())["spells"]
     swap = next(spell for spell in story if spell["name"] == "swap")
     path = tmp_path / "swap.hex"
     path.write_text(swap["unsigned_tx"] + "\n")

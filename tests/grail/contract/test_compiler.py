@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from drivers.circuits import DIGEST, SHIPPED, compiled
+from harness.vectors import OWN_VECTORS
 
 from grail import codec
 from grail.apps.pool.quotes import first_pool
@@ -28,9 +29,9 @@ ISSUED = [1, 7, 0, 7]
 
 
 @pytest.fixture(scope="session")
-def golden(vectors: Path) -> list[tuple[type[ZkApp], str, list[int], int | None]]:
+def golden() -> list[tuple[type[ZkApp], str, list[int], int | None]]:
     """App, action, facts and F of every transaction of the protocol's vectors that our apps have."""
-    file = json.loads((vectors / "protocol" / "facts.json").read_text())
+    file = json.loads((OWN_VECTORS / "protocol" / "facts.json").read_text())
     found: list[tuple[type[ZkApp], str, list[int], int | None]] = []
     for case in file["expansions"]:
         app, name = APPS.get(case["contract"]), case["action_name"]
@@ -100,9 +101,9 @@ def test_the_bundle_says_what_the_apps_declare() -> None:
 
 
 @pytest.mark.parametrize("contract", ["zkBTC", "POOL"])
-def test_descriptors_agree_with_the_protocols_vectors(vectors: Path, contract: str) -> None:
+def test_descriptors_agree_with_the_protocols_vectors(contract: str) -> None:
     """Kinds, actions, facts and counts are those of the second model, keys aside."""
-    file = json.loads((vectors / "protocol" / "facts.json").read_text())
+    file = json.loads((OWN_VECTORS / "protocol" / "facts.json").read_text())
     (cbor,) = (b["cbor"] for b in file["bundles"] if b["name"] == contract)
     theirs = Bundle.parse(bytes.fromhex(cbor))
     ours = first_pool() if contract == "POOL" else compiled(ZkBtc).bundle

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
 import pytest
+from harness.vectors import OWN_VECTORS
 
 from grail.crypto.poseidon import constants, poseidon
 from grail.errors import InvalidInput
@@ -31,8 +31,8 @@ def test_constants_define_the_hash(count: int) -> None:
     assert from_constants(inputs) == poseidon(inputs)
 
 
-def test_chains_of_facts(vectors: Path) -> None:
-    facts = json.loads((vectors / "protocol" / "facts.json").read_text())
+def test_chains_of_facts() -> None:
+    facts = json.loads((OWN_VECTORS / "protocol" / "facts.json").read_text())
     groups = [group for expansion in facts["expansions"] for group in expansion["groups"]]
     assert groups
     for group in groups:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import hashlib
 import json
-from pathlib import Path
 
 import pytest
 from adversaries.curve import Q, add, negative
+from harness.vectors import OWN_VECTORS
 from hypothesis import given
 from hypothesis import strategies as st
 from sample_apps.sample_circuit import PUBLICS, R1CS, SEED, WTNS, keys, proved
@@ -30,8 +30,8 @@ ALPHA, BETA, GAMMA, DELTA = (slice(0, 2), slice(2, 6), slice(6, 10), slice(10, 1
 # ------------------------------------------------------------------------ proofs made elsewhere
 
 
-def test_simulated_proofs_of_the_protocol_vectors(vectors: Path) -> None:
-    folder = vectors / "protocol"
+def test_simulated_proofs_of_the_protocol_vectors() -> None:
+    folder = OWN_VECTORS / "protocol"
     facts = json.loads((folder / "facts.json").read_text())
     spells = json.loads((folder / "spells.json").read_text())
     vks = {

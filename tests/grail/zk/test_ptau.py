@@ -17,10 +17,9 @@ from grail import native
 from grail.cli import build
 from grail.errors import DecodeError, GrailError, NotCanonical, TooLarge, TrailingBytes, Truncated
 
-pytestmark = pytest.mark.usefixtures("vectors")
-RAW = ptau_file.PUBLISHED.read_bytes() if ptau_file.PUBLISHED.exists() else b""
-SMALL = cut(RAW, 2) if RAW else b""
-PARTS = sections(SMALL) if SMALL else {}
+RAW = ptau_file.CEREMONY.read_bytes()
+SMALL = cut(RAW, 2)
+PARTS = sections(SMALL)
 Q = 21888242871839275222246405745257275088696311157297823662689037894645226208583
 
 
@@ -40,8 +39,10 @@ def swapped(kind: int, size: int, left: int, right: int) -> bytes:
     return joined({**PARTS, kind: b"".join(points)})
 
 
-def test_the_published_ceremony() -> None:
-    found = native.ptau_info(RAW)
+def test_the_published_ceremony(vectors: Path) -> None:
+    whole = (vectors / "circom" / "pot12_final.ptau").read_bytes()
+    assert cut(whole, 5) == RAW
+    found = native.ptau_info(whole)
     assert found == native.PtauInfo(power=12, ceremony_power=12, contributions=2, prepared=True)
 
 
@@ -66,25 +67,21 @@ def test_the_command_says_what_it_holds(tmp_path: Path) -> None:
     }
 
 
-GENERATOR = PARTS.get(2, b"")[:G1]
-MIXED = (
-    {
-        "powers of tau in G1 in another order": swapped(2, G1, 3, 4),
-        "powers of tau in G2 in another order": swapped(3, G2, 2, 3),
-        "powers times alpha in another order": swapped(4, G1, 0, 1),
-        "powers times beta in another order": swapped(5, G1, 2, 3),
-        "beta of another secret in G2": edited(6, 0, PARTS[3][G2 : 2 * G2]),
-        "alpha that is the identity": edited(4, 0, bytes(4 * G1)),
-        "no generator first": swapped(2, G1, 0, 1),
-        "points for phase 2 in another order": swapped(12, G1, 8, 9),
-        "the last block of phase 2 in another order": swapped(12, G1, 14, 13),
-        "points of G2 for phase 2 in another order": swapped(13, G2, 3, 4),
-        "points times alpha for phase 2 in another order": swapped(14, G1, 3, 5),
-        "points times beta for phase 2 in another order": swapped(15, G1, 1, 2),
-    }
-    if PARTS
-    else {}
-)
+GENERATOR = PARTS[2][:G1]
+MIXED = {
+    "powers of tau in G1 in another order": swapped(2, G1, 3, 4),
+    "powers of tau in G2 in another order": swapped(3, G2, 2, 3),
+    "powers times alpha in another order": swapped(4, G1, 0, 1),
+    "powers times beta in another order": swapped(5, G1, 2, 3),
+    "beta of another secret in G2": edited(6, 0, PARTS[3][G2 : 2 * G2]),
+    "alpha that is the identity": edited(4, 0, bytes(4 * G1)),
+    "no generator first": swapped(2, G1, 0, 1),
+    "points for phase 2 in another order": swapped(12, G1, 8, 9),
+    "the last block of phase 2 in another order": swapped(12, G1, 14, 13),
+    "points of G2 for phase 2 in another order": swapped(13, G2, 3, 4),
+    "points times alpha for phase 2 in another order": swapped(14, G1, 3, 5),
+    "points times beta for phase 2 in another order": swapped(15, G1, 1, 2),
+}
 
 
 @pytest.mark.parametrize("case", MIXED)
@@ -102,34 +99,30 @@ def test_Z7_a_ceremony_without_contribution() -> None:
         native.ptau_info(joined({**parts, **same, 6: PARTS[3][:G2]}))
 
 
-LYING: dict[str, tuple[bytes, type[GrailError]]] = (
-    {
-        "2^28 constraints": (edited(1, 36, u32(28) * 2), TooLarge),
-        "2^(2^32 - 1) constraints": (edited(1, 36, u32((1 << 32) - 1)), TooLarge),
-        "2^22 constraints": (edited(1, 36, u32(22) * 2), Truncated),
-        "no constraint": (edited(1, 36, u32(0)), DecodeError),
-        "more than the ceremony": (edited(1, 40, u32(1)), DecodeError),
-        "another curve": (edited(1, 4, bytes(32)), DecodeError),
-        "numbers of another length": (edited(1, 0, u32(48)), DecodeError),
-        "a longer header": (joined({**PARTS, 1: PARTS[1] + b"\0"}), TrailingBytes),
-        "a point more": (joined({**PARTS, 4: PARTS[4] + bytes(G1)}), TrailingBytes),
-        "a point less": (joined({**PARTS, 13: PARTS[13][:-G2]}), Truncated),
-        "2^32 - 1 contributions": (edited(7, 0, u32((1 << 32) - 1)), Truncated),
-        "a coordinate of q": (edited(2, G1, Q.to_bytes(32, "little")), NotCanonical),
-        "no powers times alpha": (
-            joined({kind: body for kind, body in PARTS.items() if kind != 4}),
-            DecodeError,
-        ),
-        "half of phase 2": (
-            joined({kind: body for kind, body in PARTS.items() if kind != 15}),
-            DecodeError,
-        ),
-        "a section of kind 16": (joined({**PARTS, 16: b""}), DecodeError),
-        "a byte after the end": (SMALL + b"\0", TrailingBytes),
-    }
-    if PARTS
-    else {}
-)
+LYING: dict[str, tuple[bytes, type[GrailError]]] = {
+    "2^28 constraints": (edited(1, 36, u32(28) * 2), TooLarge),
+    "2^(2^32 - 1) constraints": (edited(1, 36, u32((1 << 32) - 1)), TooLarge),
+    "2^22 constraints": (edited(1, 36, u32(22) * 2), Truncated),
+    "no constraint": (edited(1, 36, u32(0)), DecodeError),
+    "more than the ceremony": (edited(1, 40, u32(1)), DecodeError),
+    "another curve": (edited(1, 4, bytes(32)), DecodeError),
+    "numbers of another length": (edited(1, 0, u32(48)), DecodeError),
+    "a longer header": (joined({**PARTS, 1: PARTS[1] + b"\0"}), TrailingBytes),
+    "a point more": (joined({**PARTS, 4: PARTS[4] + bytes(G1)}), TrailingBytes),
+    "a point less": (joined({**PARTS, 13: PARTS[13][:-G2]}), Truncated),
+    "2^32 - 1 contributions": (edited(7, 0, u32((1 << 32) - 1)), Truncated),
+    "a coordinate of q": (edited(2, G1, Q.to_bytes(32, "little")), NotCanonical),
+    "no powers times alpha": (
+        joined({kind: body for kind, body in PARTS.items() if kind != 4}),
+        DecodeError,
+    ),
+    "half of phase 2": (
+        joined({kind: body for kind, body in PARTS.items() if kind != 15}),
+        DecodeError,
+    ),
+    "a section of kind 16": (joined({**PARTS, 16: b""}), DecodeError),
+    "a byte after the end": (SMALL + b"\0", TrailingBytes),
+}
 
 
 @pytest.mark.parametrize("case", LYING)

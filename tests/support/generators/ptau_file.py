@@ -1,19 +1,18 @@
-"""Powers of tau in tests: files from known secrets, and files that are cut from a published one."""
+"""Powers of tau in tests: files from known secrets, and files that are cut from one of snarkjs."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cache
 from itertools import accumulate
-from pathlib import Path
 
 from adversaries.curve import Q
+from harness.vectors import OWN_VECTORS
 
 from grail.native import R, generator_multiples
 
-PUBLISHED = (
-    Path(__file__).resolve().parents[4] / "shared" / "vectors" / "circom" / "pot12_final.ptau"
-)
+CEREMONY = OWN_VECTORS / "pot5.ptau"
+"""A ceremony that snarkjs ran for 2^12 constraints, cut to 2^5."""
 G1, G2 = 64, 128
 HEADER = 4 + 32
 """Where the power stands in section 1."""

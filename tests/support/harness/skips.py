@@ -1,7 +1,7 @@
 """A test skips if the machine lacks what it needs, unless the variable REQUIRE lists that."""
 
 import os
-from collections import Counter
+from collections import Counter, defaultdict
 from typing import NoReturn
 
 import pytest
@@ -14,9 +14,14 @@ def lacks(name: str, reason: str) -> NoReturn:
     pytest.skip(reason)
 
 
+@pytest.hookimpl(trylast=True)  # below the reports of CPU time and memory
 def pytest_terminal_summary(terminalreporter):
-    """Print one line for each reason. pytest's `-rs` would print one for each test."""
-    skipped = terminalreporter.stats.get("skipped", ())
-    reasons = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in skipped)
-    for reason, count in reasons.most_common():
-        terminalreporter.write_line(f"{count} skipped: {reason}")
+    """Print each reason with its files. pytest's `-rs` would repeat the reason for each test."""
+    files_by_reason = defaultdict(Counter)
+    for report in terminalreporter.stats.get("skipped", ()):
+        reason = report.longrepr[2].removeprefix("Skipped: ")
+        files_by_reason[reason][report.nodeid.partition("::")[0]] += 1
+    for reason, files in sorted(files_by_reason.items()):
+        terminalreporter.write_line(f"{files.total()} skipped: {reason}")
+        for file, count in sorted(files.items()):
+            terminalreporter.write_line(f"{count:7} in {file}")

@@ -1,4 +1,4 @@
-"""Reads the published protocol vectors into the types that the code under test takes.
+"""Reads the protocol's vectors into the types that the code under test takes.
 
 Their network is of the first format, whose operators had no key together: its spells are judged as
 any, and its guarded outputs move no more.
@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import json
 from functools import cache
-from pathlib import Path
 from typing import Any
 
 import pytest
 from _pytest.mark import ParameterSet
+from harness.vectors import OWN_VECTORS
 
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import REGTEST, Network
@@ -25,32 +25,22 @@ from grail.protocol.charms.roster_record import Epoch, Record
 from grail.protocol.charms.rules import Prevout
 from grail.types import OutPoint
 
-FOLDER = Path(__file__).resolve().parents[4] / "shared" / "vectors" / "protocol"
-"""Where the fixture `vectors` looks too; needed when tests are collected, to make one of each case."""
-
 
 @cache
 def load(name: str) -> Any:
-    """One file of the vectors; empty when they are not there (fixture `vectors` then skips)."""
-    path = FOLDER / name
-    return json.loads(path.read_text()) if path.is_file() else {}
+    """One file of the vectors."""
+    return json.loads((OWN_VECTORS / "protocol" / name).read_text())
 
 
 def entries(name: str, key: str) -> list[dict[str, Any]]:
     """The entries of one list."""
-    found: list[dict[str, Any]] = load(name).get(key, [])
-    return found
+    return load(name)[key]
 
 
 def cases(name: str, key: str, label: str, kind: str | None = None) -> list[ParameterSet]:
-    """The entries of one list as parameters; one empty entry where the vectors are not there.
-
-    A test that takes them takes `vectors` too, which decides what their absence means.
-    """
+    """The entries of one list as parameters."""
     found = [entry for entry in entries(name, key) if kind is None or entry["kind"] == kind]
-    return [pytest.param(entry, id=str(entry[label]).replace(" ", "_")) for entry in found] or [
-        pytest.param({}, id="no_vectors")
-    ]
+    return [pytest.param(entry, id=str(entry[label]).replace(" ", "_")) for entry in found]
 
 
 def network() -> Network:

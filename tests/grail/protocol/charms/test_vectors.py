@@ -1,4 +1,4 @@
-"""The protocol's published vectors, byte for byte: names, addresses, spells, facts, refusals.
+"""The protocol's vectors, byte for byte: names, addresses, spells, facts, refusals.
 
 They were made by a second, slow implementation that shares no code with this one (threat G5).
 """
@@ -23,8 +23,6 @@ from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.case import chain
 from grail.types import OutPoint, XOnlyKey
 from grail.zk import groth16
-
-pytestmark = pytest.mark.usefixtures("vectors")
 
 ADDRESSES, SPELLS, FACTS, NEGATIVE = "addresses.json", "spells.json", "facts.json", "negative.json"
 

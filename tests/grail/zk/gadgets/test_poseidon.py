@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 from adversaries.forging import every_edit_is_refused, first_failure, forged
+from harness.vectors import OWN_VECTORS
 
 from grail.crypto import poseidon as reference
 from grail.errors import InvalidInput, Unsatisfied
@@ -32,9 +33,9 @@ def hasher(n: int) -> Circuit:
 SIZES = range(1, 17)
 
 
-def test_Z17_published_values(vectors: Path) -> None:
+def test_Z17_published_values() -> None:
     """circomlibjs' hashes of 1 to 16 inputs; the vectors of all widths go through the circuit."""
-    file = json.loads((vectors / "poseidon" / "poseidon_bn254.json").read_text())
+    file = json.loads((OWN_VECTORS / "poseidon" / "poseidon_bn254.json").read_text())
     cases = file["cases"]
     widths = set()
     for case in cases[:80]:
