@@ -20,7 +20,7 @@ from grail.errors import DecodeError, InvalidInput
 from grail.protocol.requests.frames import KINDS, Frame
 from grail.zk import snarkjs
 
-SAVED = Path(__file__).with_name("fuzz") / "saved"
+SAVED = Path(__file__).parent / "campaigns" / "fuzz" / "saved"
 FOLDERS = {name.replace(" ", "-").replace("'", ""): name for name in TARGETS}
 EACH = sample_size(150)
 
