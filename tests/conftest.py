@@ -18,8 +18,10 @@ from browsers.tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
 from guards import without
 from harness.own_folders import outer_folders, own_state, same_permissions  # noqa: F401  (fixtures)
 from harness.sample_size import sample_size
+from harness.scale import read_scale
 from harness.skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)
 from harness.tiers import pytest_itemcollected  # noqa: F401  (a hook)
+from harness.vectors import EXTERNAL_VECTORS, NO_EXTERNAL_VECTORS
 from httpx._transports import default
 from hypothesis import HealthCheck, Phase, settings
 
@@ -61,6 +63,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # On Python 3.14 Hypothesis warns of its own generator, whose owner `gc.freeze` has hidden.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random`")
     config.pluginmanager.import_plugin("harness.peak_memory")
+    read_scale()  # an invalid SCALE gets one error, not one for each campaign
     stub = ast.parse((ROOT / "sdk/grail/_native.pyi").read_text())
     named = {each.name for each in stub.body if isinstance(each, ast.ClassDef | ast.FunctionDef)}
     if missing := sorted(named - set(dir(native._native))):
@@ -147,11 +150,10 @@ def devnet() -> Iterator[Devnet]:
 
 @pytest.fixture(scope="session")
 def vectors() -> Path:
-    """The folder of published vectors, which lies beside the repository and is no part of it."""
-    folder = ROOT.parent / "shared" / "vectors"
-    if not folder.is_dir():
-        lacks("vectors", f"the published vectors are not at {folder}")
-    return folder
+    """The folder of external vectors, which is not part of a clone."""
+    if not EXTERNAL_VECTORS.is_dir():
+        lacks("vectors", NO_EXTERNAL_VECTORS)
+    return EXTERNAL_VECTORS
 
 
 @pytest.fixture(autouse=True)

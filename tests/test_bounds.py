@@ -16,6 +16,7 @@ from typing import Any, get_args, get_type_hints
 import pytest
 from fuzz import seeds
 from generators.made_objects import MADE
+from harness.scale import scale_count
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from sample_apps.sample_circuit import R1CS, WTNS, keys
@@ -46,7 +47,9 @@ def test_A14_A10_Z22_lengths_of_four_gibibytes_and_2_28_constraints() -> None:
     assert refused > 2_000
 
 
-@pytest.mark.parametrize("examples", [10, pytest.param(1_000, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    "examples", [10, pytest.param(scale_count(1_000, minimum=20), marks=pytest.mark.nightly)]
+)
 @pytest.mark.parametrize("name", MADE)
 def test_what_is_made_is_read_again_and_no_cut_of_it(name: str, examples: int) -> None:
     """A round trip of any object and of its bytes; these less some, or more, are no object."""

@@ -6,9 +6,11 @@ import pytest
 from nightly_schedule import (
     CampaignHistory,
     choose_campaign,
+    choose_history_name,
     list_campaigns,
     run_campaign,
     run_schedule,
+    shuffle_campaigns,
 )
 
 SECONDS = {"a": 40, "b": 100, "c": 30, "d": 10}
@@ -56,6 +58,26 @@ def test_a_failed_campaign_runs_first_and_keeps_its_last_passing_commit(run_nigh
     history = CampaignHistory(tmp_path / "history.json")
     assert (history["c"].passed_commit, history["d"].passed_commit) == ("first", "second")
     assert list(run_night(1)) == ["c"]
+
+
+def test_a_failed_campaign_runs_before_those_that_never_ran(run_night, tmp_path):
+    CampaignHistory(tmp_path / "history.json").add_failure("c", 30)
+    assert list(run_night(1)) == ["c"]
+
+
+def test_without_a_history_each_campaign_is_first_on_some_commit(tmp_path):
+    history = CampaignHistory(tmp_path / "history.json")
+    orders = [shuffle_campaigns([*SECONDS], f"commit {number}") for number in range(30)]
+    assert {choose_campaign(order, [], history, 1) for order in orders} == SECONDS.keys()
+    assert all(sorted(order) == [*SECONDS] for order in orders)
+    assert shuffle_campaigns([*SECONDS], "commit 0") == orders[0]
+
+
+def test_a_small_run_does_not_count_as_a_full_one(monkeypatch):
+    monkeypatch.setenv("SCALE", "1")
+    assert choose_history_name() == "nightly.json"
+    monkeypatch.setenv("SCALE", "0.01")
+    assert choose_history_name() != "nightly.json"
 
 
 def test_two_campaigns_never_share_the_container_engine(tmp_path):

@@ -34,6 +34,7 @@ from exploration.guards import verified_once
 from exploration.network import Network
 from exploration.search import Explored, Model, search
 from exploration.shares import Shares
+from harness.scale import scale_count
 
 ONE = {"A": "a", "B": "a"}
 TWO = {"A": "ab", "B": "bc"}
@@ -90,8 +91,12 @@ MOST: Mapping[type, int] = {Network: 100_000, Shares: 10_000}
 def explore(name: str) -> Explored:
     """Visit the states of one network."""
     model = LARGE[name](name=name)
+    limit = MOST[type(model)]
+    if name not in SMALL:
+        # The states nearest to the start have no decision, so a smaller search would show nothing.
+        limit = scale_count(limit, minimum=limit // 20)
     with verified_once():
-        return search(model, most=MOST[type(model)])
+        return search(model, most=limit)
 
 
 def main(arguments: list[str]) -> int:

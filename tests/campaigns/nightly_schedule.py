@@ -3,6 +3,7 @@
 A campaign is the nightly tests of one file. The cache records each one's duration and its last
 pass. With --minutes, a campaign starts only if its last duration fits into the remaining time.
 The first always starts, so that a long one gets its turn. No campaign is interrupted.
+Each SCALE has its own history, because a small run says little about a full one.
 """
 
 import argparse
@@ -15,10 +16,16 @@ from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
+from random import Random
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests/support"))
+
+import pytest
+from harness.scale import is_full_size, read_scale
 
 from grail.storage.private_files import cache_root, private_folder, write_private
 
-ROOT = Path(__file__).resolve().parents[2]
 PYTEST = (sys.executable, "-m", "pytest", "-q", "-m", "nightly")
 WORKERS = 2
 
@@ -66,6 +73,15 @@ def list_campaigns(root):
     return sorted({test.partition("::")[0] for test in tests})
 
 
+def shuffle_campaigns(campaigns, commit):
+    """Return the order that breaks ties. Else each new machine would repeat the same campaigns."""
+    return Random(commit).sample(campaigns, len(campaigns))
+
+
+def choose_history_name():
+    return "nightly.json" if is_full_size() else f"nightly-{float(read_scale())}.json"
+
+
 def needs_engine(campaign):
     return campaign.startswith("tests/containers/")
 
@@ -96,7 +112,12 @@ def choose_campaign(waiting, running, history, seconds_left):
         if history[campaign].seconds < seconds_left
         and not (is_engine_taken and needs_engine(campaign))
     ]
-    return min(candidates, key=lambda campaign: history[campaign].passed_at, default=None)
+    # A failed campaign goes before one that has never run.
+    return min(
+        candidates,
+        key=lambda campaign: (history[campaign].passed_at, campaign not in history.records),
+        default=None,
+    )
 
 
 def run_schedule(
@@ -133,8 +154,11 @@ def main():
     seconds = parser.parse_args().minutes * 60
     describe = ["git", "describe", "--always", "--dirty"]
     commit = subprocess.check_output(describe, cwd=ROOT, text=True).strip()
-    history = CampaignHistory(private_folder(cache_root()) / "nightly.json")
-    campaigns = list_campaigns(ROOT)
+    try:
+        history = CampaignHistory(private_folder(cache_root()) / choose_history_name())
+    except pytest.UsageError as error:
+        parser.error(str(error))
+    campaigns = shuffle_campaigns(list_campaigns(ROOT), commit)
     outcomes = run_schedule(
         campaigns, partial(run_campaign, ROOT), history, commit=commit, seconds=seconds
     )

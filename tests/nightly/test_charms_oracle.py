@@ -6,12 +6,13 @@ import os
 from pathlib import Path
 
 import pytest
+from harness.scale import is_full_size, scale_count
 from harness.skips import lacks
 from reference_models import upstream_oracle as oracle
 
 pytestmark = pytest.mark.nightly
 
-COUNT = 10_000
+COUNT = scale_count(10_000, minimum=1_000)
 
 
 def test_C6_upstream_and_we_differ_as_listed_only(vectors: Path) -> None:
@@ -22,4 +23,5 @@ def test_C6_upstream_and_we_differ_as_listed_only(vectors: Path) -> None:
         lacks("charms", f"no reader of upstream: {exc}")
     assert found.transactions == COUNT
     assert found.both_took > COUNT // 10
-    assert set(found.differences) > {"trailing bytes", "undefined for null"}
+    if is_full_size():
+        assert set(found.differences) > {"trailing bytes", "undefined for null"}

@@ -5,10 +5,12 @@ from __future__ import annotations
 import class_crowd
 import pytest
 from crowd import AGAIN, play
+from harness.scale import scale_count
 
 pytestmark = pytest.mark.nightly
 
-USERS, SWAPS = 8, 64
+USERS = 8
+SWAPS = scale_count(64, minimum=32)
 
 
 def test_thirty_follow_the_teaching_page_without_an_error() -> None:

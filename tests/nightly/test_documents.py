@@ -7,13 +7,14 @@ from random import Random
 
 import pytest
 from adversaries.changed_bytes import refused_at
+from harness.scale import scale_count
 from published import nitro
 from simulation import FIRST
 
 pytestmark = pytest.mark.nightly
 
 PARTS = 8
-VALUES = 100
+VALUES = scale_count(100)
 """Of the 255 others that a byte may have."""
 
 

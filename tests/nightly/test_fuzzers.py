@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 from fuzz import campaign
+from harness.scale import scale_count
 
 pytestmark = pytest.mark.nightly
 
-SECONDS = 2 * 900 // len(campaign.NAMES)
+SECONDS = scale_count(2 * 900 // len(campaign.NAMES))
 """Two work side by side."""
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from adversaries.measurement_changes import campaign
+from harness.scale import scale_count
 from simulation import FIRST
 
 pytestmark = pytest.mark.nightly
@@ -13,6 +14,6 @@ pytestmark = pytest.mark.nightly
 
 def test_A2_every_changed_bit_is_noticed(tmp_path: Path) -> None:
     print(f"SEED={FIRST}")
-    made, noticed = campaign(tmp_path, FIRST, each=25)
-    assert made.total() > 100
+    made, noticed = campaign(tmp_path, FIRST, each=scale_count(25))
+    assert made.total() > scale_count(100)
     assert noticed == made

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from random import Random
 
 import pytest
+from harness.scale import scale_count
 from kills import Strike, survive
 from simulation import FIRST
 
@@ -15,7 +16,7 @@ STRIKES = 60
 
 
 def some(strikes: Sequence[Strike], chance: Random) -> Sequence[Strike]:
-    return chance.sample(strikes, min(STRIKES, len(strikes)))
+    return chance.sample(strikes, min(scale_count(STRIKES, minimum=4), len(strikes)))
 
 
 @pytest.mark.filterwarnings("ignore:a call was cut short before")  # that is what it does

@@ -12,6 +12,7 @@ import secrets
 import model_campaign
 import pytest
 from guards import guards
+from harness.scale import is_full_size, scale_cases, scale_count
 from model_campaign import LEAST_CORRECT
 
 pytestmark = pytest.mark.nightly
@@ -20,17 +21,20 @@ FIRST = int(os.environ.get("SEED", "0")) or secrets.randbelow(1 << 48)
 TRANSACTIONS = 20_000
 MODELLED = re.compile(r"grail\.protocol\.charms\.(?!call_)\w+_rules:")
 """The slow model has neither calls between apps nor the enclave's rules for signing."""
+GUARDS = sorted({guard for _, guard in guards() if MODELLED.match(guard)})
 
 
 def test_G5_two_models_agree_on_many() -> None:
     """Every refusal of steps 6 to 12 is met, and a fair share is correct."""
-    compared = model_campaign.compare(FIRST, TRANSACTIONS)
-    assert compared.equal == compared.total == TRANSACTIONS
-    assert compared.correct >= LEAST_CORRECT * TRANSACTIONS
-    assert not compared.missing, compared.distribution()
+    count = scale_count(TRANSACTIONS, minimum=1_000)
+    compared = model_campaign.compare(FIRST, count)
+    assert compared.equal == compared.total == count
+    assert compared.correct >= LEAST_CORRECT * count
+    if is_full_size():
+        assert not compared.missing, compared.distribution()
 
 
-@pytest.mark.parametrize("guard", sorted({guard for _, guard in guards() if MODELLED.match(guard)}))
+@pytest.mark.parametrize("guard", scale_cases(GUARDS, minimum=2))
 def test_G5_a_missing_rule_is_found(guard: str) -> None:
     """The engine without one of its guards, and a transaction tells."""
     assert model_campaign.noticed(guard, FIRST, TRANSACTIONS)

@@ -6,11 +6,12 @@ import os
 import time
 
 import pytest
+from harness.scale import scale_count
 from money_campaign import play
 
 pytestmark = pytest.mark.nightly
 
-SECONDS = 15 * 60
+SECONDS = scale_count(15 * 60)
 
 
 @pytest.mark.filterwarnings("ignore:a call was cut short before")  # the campaign cuts them short

@@ -9,6 +9,7 @@ from functools import partial
 
 import lock_campaign
 import pytest
+from harness.scale import scale_parts
 from simulation import FIRST, campaign, drawn
 
 pytestmark = pytest.mark.nightly
@@ -21,21 +22,27 @@ WITH_WALLETS = 1_000
 
 
 @pytest.mark.parametrize(
-    ("operators", "part"),
-    [(size, part) for size, count in SCHEDULES.items() for part in range(0, count, PART)],
+    ("operators", "part", "count"),
+    [(size, *part) for size, count in SCHEDULES.items() for part in scale_parts(count, PART)],
 )
-def test_S16_K1_P1_many_schedules_hold_every_invariant(operators: int, part: int) -> None:
+def test_S16_K1_P1_many_schedules_hold_every_invariant(
+    operators: int, part: int, count: int
+) -> None:
     """Real enclaves under faults and forks: tests/campaigns/simulation says how."""
-    campaign(FIRST + part, PART, print, draw=partial(drawn, operators=operators))
+    campaign(FIRST + part, count, print, draw=partial(drawn, operators=operators))
 
 
-@pytest.mark.parametrize("part", range(0, LIVING, PART))
-def test_R8_R12_many_schedules_with_living_rosters_hold_every_invariant(part: int) -> None:
+@pytest.mark.parametrize(("part", "count"), scale_parts(LIVING, PART))
+def test_R8_R12_many_schedules_with_living_rosters_hold_every_invariant(
+    part: int, count: int
+) -> None:
     """The same, and in each of them the enclaves keep their roster in step."""
-    campaign(FIRST + part, PART, print)
+    campaign(FIRST + part, count, print)
 
 
-@pytest.mark.parametrize("part", range(0, WITH_WALLETS, PART))
-def test_S16_S23_many_schedules_of_real_hosts_and_wallets_hold_every_invariant(part: int) -> None:
+@pytest.mark.parametrize(("part", "count"), scale_parts(WITH_WALLETS, PART))
+def test_S16_S23_many_schedules_of_real_hosts_and_wallets_hold_every_invariant(
+    part: int, count: int
+) -> None:
     """Nodes refuse and lose transactions: tests/campaigns/lock_campaign.py says how."""
-    print(lock_campaign.campaign(FIRST + part, PART))
+    print(lock_campaign.campaign(FIRST + part, count))

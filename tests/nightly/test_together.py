@@ -10,6 +10,7 @@ from contextlib import ExitStack
 from itertools import count
 
 import pytest
+from harness.scale import scale_cases, scale_count
 from kill_network import Client
 from kill_together_client import Wish
 from scenarios.markets import POOLS, PRICE, Market
@@ -25,7 +26,8 @@ JOBS = {
     "liquidation": ("yan", ["BANK", "DA"]),
     "leverage": ("bob", ["DA", "BANK"]),
 }
-LOANS = 16
+LOANS = 4 + scale_count(12)
+"""One for each liquidation: two without a kill, and one for each step with a kill."""
 TOLD = "request dropped, receipt given"
 
 
@@ -46,7 +48,7 @@ def market():
         yield market
 
 
-@pytest.mark.parametrize("kind", JOBS)
+@pytest.mark.parametrize("kind", scale_cases([*JOBS]))
 def test_kill_9_at_any_step_leaves_all_or_nothing_and_a_repeat_pays_once(market, kind):
     net, (wallet, names), loans = market.net, JOBS[kind], count(1)
     apps = [market[name] for name in names]
@@ -78,7 +80,10 @@ def test_kill_9_at_any_step_leaves_all_or_nothing_and_a_repeat_pays_once(market,
         assert first["signers"] >= 12
         assert [step["app"] for step in first["steps"]] == names
         assert wallet == "bob" or market.holds(wallet) == first["gets"] != {}
-        steps, left = client.steps(wish()), Counter()
+        first_step, *middle_steps, last_step = client.steps(wish())
+        # A kill at the first step leaves nothing, and one at the last leaves all.
+        steps = [first_step, *scale_cases(middle_steps), last_step]
+        left = Counter()
         for number, step in enumerate(steps):
             net.mine()
             lengths, held = [len(app.history()) for app in apps], Counter(market.holds(wallet))

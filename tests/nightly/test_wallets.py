@@ -6,12 +6,13 @@ import os
 import time
 
 import pytest
+from harness.scale import scale_count
 from wallet_campaign import play
 
 pytestmark = pytest.mark.nightly
 
 ROUNDS = 20
-SECONDS = 15 * 60
+SECONDS = scale_count(15 * 60)
 
 
 @pytest.mark.filterwarnings("ignore:a call was cut short before")  # the campaign cuts them short

@@ -92,8 +92,8 @@ def guards(threats: Sequence[str] = ()) -> list[tuple[str, str]]:
     return [(threat, guard) for threat, guard in found if not threats or threat in threats]
 
 
-def noticed(threat: str, guard: str, *, stops_early: bool = True) -> str:
-    """The first test of the threat that fails without the guard; empty when none does."""
+def run_tests_without(threat: str, guard: str, *, stops_early: bool = True) -> str:
+    """Run the threat's tests without the guard, and return pytest's output."""
     files = [str(p) for p in sorted(TESTS.rglob("test_*.py")) if f"_{threat}_" in p.read_text()]
     chosen = ["-k", f"_{threat}_", "-m", "not devnet and not docs and not ext and not nightly"]
     done = subprocess.run(
@@ -115,9 +115,15 @@ def noticed(threat: str, guard: str, *, stops_early: bool = True) -> str:
         check=False,
         timeout=600,  # without a guard, a test may never end
     )
-    failed = re.search(r"^FAILED \S+::(\w+)", done.stdout, re.MULTILINE)
+    failed = find_failed_test(done.stdout)
     if not failed and stops_early and "\nERROR " in done.stdout:  # a fixture has ended the run
-        return noticed(threat, guard, stops_early=False)
+        return run_tests_without(threat, guard, stops_early=False)
+    return done.stdout
+
+
+def find_failed_test(output: str) -> str:
+    """The first test that has failed in pytest's output; empty when none has."""
+    failed = re.search(r"^FAILED \S+::(\w+)", output, re.MULTILINE)
     return failed[1] if failed else ""
 
 
@@ -125,7 +131,7 @@ def main(threats: Sequence[str]) -> int:
     """Print for each guard which test notices that it is gone. 1 when none does."""
     wanted, missed = guards(threats), 0
     with ThreadPoolExecutor(2) as pool:
-        found = pool.map(lambda one: noticed(*one), wanted)
+        found = pool.map(lambda one: find_failed_test(run_tests_without(*one)), wanted)
         for (threat, guard), test in zip(wanted, found, strict=True):
             print(f"{threat} {guard}: {test or 'NO TEST FAILS'}", flush=True)
             missed += not test

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from harness.scale import scale_count
 from scenarios.roster_story import Story, whole
 
 from grail.connection.connection import connect
@@ -15,7 +16,9 @@ pytestmark = pytest.mark.devnet
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize(("outputs", "pools", "deposits"), [(50, 3, 5)])
+@pytest.mark.parametrize(
+    ("outputs", "pools", "deposits"), [(scale_count(50, minimum=3), scale_count(3), 5)]
+)
 def test_R14_S31_G8_one_operator_is_replaced_and_nothing_is_left_behind(
     network: Devnet, outputs: int, pools: int, deposits: int
 ) -> None:

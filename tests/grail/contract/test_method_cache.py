@@ -9,6 +9,7 @@ from random import Random
 from unittest.mock import patch
 
 import pytest
+from harness.scale import scale_count
 
 from grail.contract import app_cache, branches, compression, pooled_compiler
 from grail.contract.checks import same_meaning
@@ -126,7 +127,8 @@ def spy(owner, name):
 
 
 @pytest.mark.parametrize(
-    ("seed", "steps"), [(0, 6), pytest.param(1, 200, marks=pytest.mark.nightly)]
+    ("seed", "steps"),
+    [(0, 6), pytest.param(1, scale_count(200, minimum=6), marks=pytest.mark.nightly)],
 )
 def test_random_edits_give_the_same_with_a_warm_and_an_empty_cache(load, tmp_path, seed, steps):
     random = Random(seed)

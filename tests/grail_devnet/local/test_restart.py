@@ -4,6 +4,7 @@ import random
 from collections import Counter, defaultdict
 
 import pytest
+from harness.scale import scale_count
 
 import grail
 from grail.apps.zkbtc.peg_out import draft_peg_out
@@ -164,8 +165,8 @@ class Saboteur:
     ("kills", "attested"),
     [
         (3, False),
-        pytest.param(50, False, marks=pytest.mark.nightly),
-        pytest.param(50, True, marks=pytest.mark.nightly),
+        pytest.param(scale_count(50, minimum=5), False, marks=pytest.mark.nightly),
+        pytest.param(scale_count(50, minimum=5), True, marks=pytest.mark.nightly),
     ],
 )
 def test_random_kills_during_payments_lose_nothing(kills, attested, monkeypatch):

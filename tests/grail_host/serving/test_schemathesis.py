@@ -14,6 +14,7 @@ from typing import Any
 
 import httpx
 import pytest
+from harness.scale import scale_count
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 from scenarios.enclave_world import World
@@ -28,7 +29,7 @@ from grail_host.serving.service import RELAYED_FRAMES
 EXAMPLES = int(os.environ.get("SCHEMATHESIS_EXAMPLES", "25"))
 """Requests for each path and mode."""
 
-SECONDS = int(os.environ.get("SECONDS_EACH", "600"))
+SECONDS = scale_count(int(os.environ.get("SECONDS_EACH", "600")))
 """What all paths and modes together take at night."""
 
 CHECKS = {

@@ -6,6 +6,7 @@ import secrets
 import false_proofs
 import pytest
 from generators.random_expressions import expressions
+from harness.scale import scale_cases, scale_count
 
 pytestmark = pytest.mark.nightly
 
@@ -24,7 +25,7 @@ SOURCES = [
 ]
 
 
-@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("source", scale_cases(SOURCES))
 def test_no_circuit_allows_what_the_model_refuses(source):
     counts = false_proofs.in_circuits(false_proofs.class_of(f"{false_proofs.ROOT}/{source}"))
     assert counts["allowed"]
@@ -33,15 +34,18 @@ def test_no_circuit_allows_what_the_model_refuses(source):
 
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")  # some expressions are meant to raise
 def test_the_model_agrees_with_the_audit_on_random_expressions():
-    results = [*map(expressions, range(SEED, SEED + 300))]
-    assert sum(read for read, _ in results) > 5_000
+    results = [*map(expressions, range(SEED, SEED + scale_count(300, minimum=20)))]
+    assert sum(read for read, _ in results) > scale_count(5_000)
     assert [each for _, wrong in results for each in wrong] == []
 
 
 def test_no_broken_mutant_is_proved():
     sources = [f"{false_proofs.ROOT}/{each}" for each in SOURCES]
-    assert false_proofs.mutants(sources, 500, SEED)["broken"] > 100
+    assert false_proofs.mutants(sources, scale_count(500, minimum=50), SEED)[
+        "broken"
+    ] > scale_count(100)
 
 
 def test_the_model_agrees_with_python_on_random_methods():
-    assert false_proofs.methods(range(SEED, SEED + 1_000))["calls"] > 2_000
+    seeds = range(SEED, SEED + scale_count(1_000, minimum=50))
+    assert false_proofs.methods(seeds)["calls"] > scale_count(2_000)

@@ -6,12 +6,13 @@ import time
 import forked_networks
 import pytest
 from gallery import NAMES
+from harness.scale import scale_cases
 
 # Random calls get warnings about their size and their privacy.
 pytestmark = [pytest.mark.nightly, pytest.mark.filterwarnings("ignore::UserWarning")]
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", scale_cases([*NAMES]))
 def test_random_calls_agree_on_a_fork_and_its_network(name):
     seed = int(os.environ.get("SEED", time.time_ns() % 10**9))
     print(f"SEED={seed}")

@@ -5,6 +5,7 @@ import time
 
 import pytest
 from generators.grouped_apps import compare_audits, compare_calls
+from harness.scale import scale_count
 
 import grail
 
@@ -16,7 +17,7 @@ def choose_seeds(count):
     if "SEED" in os.environ:
         return [int(os.environ["SEED"])]
     first = time.time_ns() % 10**9
-    return range(first, first + count)
+    return range(first, first + scale_count(count))
 
 
 def test_results_guards_and_imports_in_simulations(tmp_path):

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from drivers.released_install import ROOT, files_of, install
+from harness.scale import scale_count
 
 from grail_devnet.devnet import Devnet
 from grail_devnet.network.state import StateFolder
@@ -17,7 +18,7 @@ pytestmark = [pytest.mark.nightly, pytest.mark.devnet]
 
 RELEASE = "82f20601"
 
-FLOOD = int(os.environ.get("FLOOD", "300"))
+FLOOD = scale_count(300)
 
 RUN_UNTIL_TOLD = """
 from grail_devnet.devnet import Devnet

@@ -4,6 +4,7 @@ from collections import Counter
 
 import pytest
 import serial_orders
+from harness.scale import is_full_size, scale_cases, scale_count
 
 from grail.contract.checks import same_meaning
 from grail.contract.other_apps import reads
@@ -13,12 +14,14 @@ from grail_enclave.rules import signing_rules
 pytestmark = pytest.mark.nightly
 
 
-@pytest.mark.parametrize("part", range(2))
+@pytest.mark.parametrize("part", range(scale_count(2)))
 def test_G20_G21_what_operators_sign_equals_some_order(part):
-    ends = sum((serial_orders.play(seed, 100) for seed in range(part, 60, 2)), Counter())
-    assert ends["signed"] > 1_000
-    assert ends["NoSerialOrder"]
-    assert ends["Unsatisfied"]
+    seeds = range(part, scale_count(60), scale_count(2))
+    ends = sum((serial_orders.play(seed, 100) for seed in seeds), Counter())
+    assert ends["signed"] > scale_count(1_000)
+    if is_full_size():
+        assert ends["NoSerialOrder"]
+        assert ends["Unsatisfied"]
 
 
 def test_calls_through_interfaces_and_deploys_equal_some_order():
@@ -61,7 +64,7 @@ FAULTS = {
 }
 
 
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize("fault", scale_cases([*FAULTS]))
 def test_the_judge_finds_a_fault_of_0_5(fault, monkeypatch):
     FAULTS[fault](monkeypatch)
     monkeypatch.setattr(

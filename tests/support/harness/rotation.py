@@ -13,19 +13,24 @@ import pytest
 PARTS = 3
 
 
+def read_commit():
+    """Return the hash of the current commit, or None outside a git repository."""
+    try:
+        return subprocess.check_output(
+            ["git", "rev-parse", "HEAD"], cwd=Path(__file__).parent, stderr=subprocess.DEVNULL
+        )
+    except (OSError, subprocess.CalledProcessError):
+        return None
+
+
 def choose_part():
     """Return the third to run, or None for all cases, as outside a git repository."""
     if setting := os.environ.get("ROTATION"):
         if setting not in {"all", *map(str, range(PARTS))}:
             raise pytest.UsageError(f"ROTATION: got {setting!r}, expected all, 0, 1 or 2")
         return None if setting == "all" else int(setting)
-    try:
-        commit = subprocess.check_output(
-            ["git", "rev-parse", "HEAD"], cwd=Path(__file__).parent, stderr=subprocess.DEVNULL
-        )
-    except (OSError, subprocess.CalledProcessError):
-        return None
-    return int(commit, 16) % PARTS
+    commit = read_commit()
+    return None if commit is None else int(commit, 16) % PARTS
 
 
 def rotate(cases):

@@ -11,6 +11,7 @@ from random import Random
 
 import pytest
 from adversaries import forged_apps
+from harness.scale import scale_count
 
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, Set, Token, action, codec
@@ -148,7 +149,9 @@ async def use(app, wallet):
             await step()
 
 
-@pytest.mark.parametrize("cases", [30, pytest.param(1_000, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    "cases", [30, pytest.param(scale_count(1_000, minimum=30), marks=pytest.mark.nightly)]
+)
 def test_L12_a_mutated_description_raises_only_the_projects_errors(world, cases):
     net, alice, true = world
     raw, bundle = app_bytes.serialize(true.description), true.description.compiled.bundle

@@ -11,6 +11,7 @@ from random import Random
 from typing import NamedTuple
 
 import pytest
+from harness.scale import scale_count
 
 from grail.client.exchanges.market import Market, Run
 from grail.client.exchanges.paths import find_best_path
@@ -118,7 +119,7 @@ def routed(stalls, give, take, units, **options):
     return hops and tuple(stalls[hop.market.contract.identity[0]] for hop in hops)
 
 
-CASES = [300, pytest.param(20_000, marks=pytest.mark.nightly)]
+CASES = [300, pytest.param(scale_count(20_000, minimum=300), marks=pytest.mark.nightly)]
 
 
 @pytest.mark.parametrize("cases", CASES)
@@ -140,7 +141,10 @@ def test_no_path_that_can_be_sent_leaves_the_seller_with_more(cases):
     assert partial  # some paths have won by what they leave
 
 
-@pytest.mark.parametrize("cases", [CASES[0] // 3, pytest.param(3_000, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    "cases",
+    [CASES[0] // 3, pytest.param(scale_count(3_000, minimum=100), marks=pytest.mark.nightly)],
+)
 def test_no_path_that_can_be_sent_buys_for_less(cases):
     for seed in range(cases):
         random = Random(seed)

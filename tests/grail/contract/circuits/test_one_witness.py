@@ -10,6 +10,7 @@ import merged_methods
 import pytest
 import uniqueness
 from gallery import NAMES
+from harness.scale import scale_count
 from reference_models.unique_apps import choices, circuits
 from uniqueness.deduction import is_bit_row
 from uniqueness.r1cs import ONE, P
@@ -46,7 +47,9 @@ def test_Z1_the_gallery_and_the_shipped_apps_have_one_witness(module, merged):
     assert [choice for app in apps for choice in choices(app, merged=merged)] == []
 
 
-@pytest.mark.parametrize("count", [40, pytest.param(2_000, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    "count", [40, pytest.param(scale_count(2_000, minimum=40), marks=pytest.mark.nightly)]
+)
 def test_Z1_random_methods_have_one_witness(count):
     proved = 0
     for seed in range(count):

@@ -11,6 +11,7 @@ from typing import Annotated, ClassVar, Final, NamedTuple, NewType
 import pytest
 from drivers.shell import told
 from generators import random_records
+from harness.scale import scale_count
 from hypothesis import given
 from hypothesis import strategies as st
 from reference_models import unique_apps
@@ -167,7 +168,7 @@ def story(net):
     assert [*desk.history().to_frame().stage][-2:] == ["OPEN", "DONE"]
     shown = f"{desk.state} {receipt} {desk.history()} {net.trace(receipt)} {desk.book.__doc__}"
     assert defined.PREFIX not in shown
-    assert shown.count("<Stage") == shown.count("=<Stage")  # only inside a record, as in Python
+    assert "<Stage" not in shown
     return desk
 
 
@@ -209,7 +210,7 @@ def test_a_random_method_does_what_real_dataclasses_do(seed):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("first", range(0, 300, 20))
+@pytest.mark.parametrize("first", range(0, scale_count(300), 20))
 def test_many_random_methods_do_and_have_one_witness(first):
     forms = {random_records.judge(n, unique=n % 10 == 0) for n in range(first, first + 20)}
     assert forms >= {"merged", "enums"}

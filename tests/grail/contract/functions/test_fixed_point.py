@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 from adversaries.forging import choices
+from harness.scale import scale_count
 from reference_models.two_meanings import (
     HEAD,
     Compiled,
@@ -97,7 +98,9 @@ def errors(function, count):
                 yield function(*given, round_up=True) - true, true, given
 
 
-@pytest.mark.parametrize("count", [400, pytest.param(50_000, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    "count", [400, pytest.param(scale_count(50_000, minimum=400), marks=pytest.mark.nightly)]
+)
 @pytest.mark.parametrize("function", GADGETS)
 def test_a_result_is_on_its_side_of_the_true_value_and_close_to_it(function, count):
     found = [*errors(function, count)]

@@ -4,6 +4,7 @@ from enum import IntFlag
 from random import Random
 
 import pytest
+from harness.scale import scale_count
 from reference_models.two_meanings import (
     HEAD,
     Compiled,
@@ -43,7 +44,11 @@ def agrees(statement, random):
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(60), pytest.param(range(60, 3_000), marks=pytest.mark.nightly)]
+    "seeds",
+    [
+        range(60),
+        pytest.param(range(60, scale_count(3_000, minimum=120)), marks=pytest.mark.nightly),
+    ],
 )
 def test_random_expressions_are_those_of_python(seeds):
     accepted = 0

@@ -10,6 +10,7 @@ from functools import cache
 from random import Random
 
 import pytest
+from harness.scale import scale_count
 
 from grail import U64, Map, PooledApp, action, codec
 from grail.contract import app_bytes
@@ -89,7 +90,9 @@ def places(value):
             yield from places(part)
 
 
-@pytest.mark.parametrize("changes", [25, pytest.param(1_500, marks=pytest.mark.nightly)])
+@pytest.mark.parametrize(
+    "changes", [25, pytest.param(scale_count(1_500, minimum=25), marks=pytest.mark.nightly)]
+)
 def test_a_changed_journal_gives_an_error_or_an_app_that_can_be_asked(changes):
     random, refused = Random(1), 0
     odd = (0, 1, -1, 9, 255, 2**64, 2**300, True, None, "id", "a b", b"", bytes(64), [], [[]])

@@ -6,6 +6,7 @@ from textwrap import indent
 from unittest import mock
 
 import pytest
+from harness.scale import scale_count
 from merged_methods import Traced, campaign, class_of, compare
 
 import grail
@@ -158,7 +159,7 @@ def test_random_methods():
 @pytest.mark.nightly
 @pytest.mark.filterwarnings("ignore:Bitwise inversion")
 def test_many_random_methods():
-    assert not dict(campaign(range(10, 5_000)))
+    assert not dict(campaign(range(10, scale_count(5_000, minimum=20))))
 
 
 class Five(PooledApp):

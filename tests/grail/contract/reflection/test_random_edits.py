@@ -8,6 +8,7 @@ from collections import Counter
 from random import Random
 
 import pytest
+from harness.scale import scale_count
 from jupyter_client.manager import run_kernel
 from sample_apps.edited_app import EDITS, UNPATCHABLE, save
 
@@ -113,6 +114,6 @@ def test_a_deploy_after_random_edits_is_right_or_warns(tmp_path):
 @pytest.mark.nightly
 def test_a_deploy_after_many_random_edits_is_right_or_warns(tmp_path):
     seed = int(os.environ.get("SEED") or Random().getrandbits(32))
-    outcomes = compare_with_fresh_imports(tmp_path, seed, steps=300)
+    outcomes = compare_with_fresh_imports(tmp_path, seed, steps=scale_count(300, minimum=30))
     print(outcomes)
-    assert outcomes["equal", False] >= 75
+    assert outcomes["equal", False] >= scale_count(75)

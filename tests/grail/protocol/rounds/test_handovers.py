@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from handovers import campaign
+from harness.scale import scale_parts
 
 
 def test_R14_S16_P1_no_two_rivals_are_signed_while_rosters_change() -> None:
@@ -13,7 +14,7 @@ def test_R14_S16_P1_no_two_rivals_are_signed_while_rosters_change() -> None:
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("first", range(100, 500, 50))
-def test_R14_S16_many_handovers(first: int) -> None:
+@pytest.mark.parametrize(("offset", "count"), scale_parts(400, 50))
+def test_R14_S16_many_handovers(offset: int, count: int) -> None:
     """As above."""
-    campaign(first, 50)
+    campaign(100 + offset, count)

@@ -8,6 +8,7 @@ import pytest
 from bare_rounds.stage import FOLLOWED, GAP, drawn, play
 from bare_rounds.voter import OLD
 from exploration.guards import changed
+from harness.scale import scale_parts
 from rounds_alone import SAVED, campaign
 from simulation import Ask, Event, Schedule, replay
 from simulation.campaigns import why
@@ -38,9 +39,9 @@ def test_S33_rounds_hold_with_memory_for_one_outpoint_that_is_not_locked(monkeyp
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("first", range(10_000, 20_000, 500))
-def test_S16_P1_K1_F16_ten_thousand_schedules_of_rounds_alone(first):
-    campaign(first, 500)
+@pytest.mark.parametrize(("offset", "count"), scale_parts(10_000, 500))
+def test_S16_P1_K1_F16_ten_thousand_schedules_of_rounds_alone(offset, count):
+    campaign(10_000 + offset, count)
 
 
 @pytest.mark.parametrize("name", [path.name for path in sorted(SAVED.glob("*.json"))])

@@ -11,6 +11,7 @@ from functools import partial
 
 import pytest
 from guards import without
+from harness.scale import is_full_size, scale_count
 from simulation import (
     SAVED,
     Ask,
@@ -32,7 +33,7 @@ from grail.protocol.rounds.voting import Acceptor
 
 SCHEDULES = 24
 """From seed 1 on: enough to reach every fault. `make nightly` plays thousands, each time others."""
-LIVING = 60
+LIVING = scale_count(60)
 """Of those with a roster, which has more that can befall it."""
 
 
@@ -72,19 +73,21 @@ def test_S16_S17_K1_P1_schedules_with_a_living_roster_hold_every_invariant():
     """Crews of four, eight and sixteen; each thing that can befall a roster does."""
     found = campaign(1, LIVING)
     assert found.counts["rosters"] == LIVING
+    if not is_full_size():
+        return
     assert min(found.befell.values()) >= 3, found.befell
     wanted = {"refused ViewStale", "votes with a fresh view", "kept back", "link refused NotMember"}
     assert wanted - (+found.counts).keys() == set()
 
 
-@pytest.mark.parametrize("name", [path.name for path in sorted(SAVED.glob("*.json"))] or [None])
+@pytest.mark.parametrize("name", [path.name for path in sorted(SAVED.glob("*.json"))])
 def test_S16_what_failed_once_holds_now(name):
-    """Every saved schedule; with none there, that one can be saved and read again."""
-    if name is None:
-        schedule = drawn(7)
-        assert Schedule.from_json(schedule.to_json()) == schedule
-    else:
-        replay(name)
+    replay(name)
+
+
+def test_a_schedule_can_be_saved_and_read_again():
+    schedule = drawn(7)
+    assert Schedule.from_json(schedule.to_json()) == schedule
 
 
 def test_a_seed_plays_the_same_twice():
@@ -108,7 +111,7 @@ def first_conflict(most: int = 40) -> int:
 @pytest.mark.nightly
 def test_S16_without_one_vote_per_outpoint_a_schedule_fails_and_is_made_small(tmp_path):
     """Found by seed, shrunk to two rivals and little else, saved, and played again: red."""
-    with without("grail.protocol.rounds.voting:Acceptor.vote _blocked_by"):
+    with without("grail.protocol.rounds.voting:Acceptor.vote _report_conflict"):
         seed = first_conflict()
         with pytest.raises(AssertionError, match=f"seed {seed}: I3: ") as caught:
             judged(drawn(seed, 4), play, tmp_path)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from harness.scale import scale_cases
 from reference_models import upstream_real as real
 
 from grail.protocol.charms.upstream.parts import Part
@@ -37,7 +38,7 @@ def test_parts_of_all_add_up_to_the_whole(vectors: Path) -> None:
 
 @pytest.mark.nightly
 def test_C6_every_bit_of_every_byte(vectors: Path) -> None:
-    for name in real.names(vectors):
+    for name in scale_cases(real.names(vectors)):
         raw = real.raw(vectors, name)
         seen = real.flips(raw, real.known(vectors), lambda _: range(8))
         assert sum(seen.values()) == 8 * len(raw)
