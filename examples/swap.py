@@ -42,7 +42,7 @@ def main(network: str | None = None) -> None:
             first, second = pair.map(
                 lambda wallet: wallet.swap(pool, net.zkbtc, 5_000, min_out=1), (alice, bob)
             )
-        print("Alice got", first.got, "and Bob", second.got)
+        print("Alice got", first.amount_out, "and Bob", second.amount_out)
         print("overtaken quotes:", [*first.overtaken, *second.overtaken])
         net.mine()
         print(net.balances(alice, bob))

@@ -239,7 +239,7 @@ if TYPE_CHECKING:
             *,
             fee_rate: int | None = None,
             fee_limit: int | None = None,
-            slippage: int = ...,
+            slippage: int | str = ...,
             once: str | None = None,
             patience: float | None = None,
         ) -> AppReceipt: ...
@@ -259,7 +259,7 @@ if TYPE_CHECKING:
         ) -> AppReceipt: ...
         @overload
         def __call__(
-            self, action: AnyAction, *args: object, slippage: int, **kwargs: object
+            self, action: AnyAction, *args: object, slippage: int | str, **kwargs: object
         ) -> AppReceipt: ...
         @overload
         def __call__(

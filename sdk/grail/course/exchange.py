@@ -41,7 +41,7 @@ def _quotes(quote: Callable[[int, int, int], object]) -> Iterator[Tried]:
     for sats, units, amount_in in ((100_000, 400_000, 1_000), (500_000, 50_000, 20_000)):
         with _start_network_with_pool(sats, units) as (net, _, pool, token):
             for token_in, x, y in ((net.zkbtc, sats, units), (token, units, sats)):
-                expected = net.pool(pool).quote(token_in, amount_in).taken
+                expected = net.pool(pool).quote(token_in, amount_in).amount_out
                 answer = quote(x, y, amount_in)
                 label = f"{x:,} and {y:,} lie in the pool, {amount_in:,} are paid in"
                 yield compare_answer(label, answer, expected)
@@ -77,7 +77,10 @@ def _doublings(double: Callable[[int], int]) -> Iterator[Tried]:
         with _start_network_with_pool(sats, 1_000_000) as (net, alice, pool, _):
             before = net.pool(pool).reserves
             alice.swap(
-                pool, net.zkbtc, amount_in, least=net.pool(pool).quote(net.zkbtc, amount_in).taken
+                pool,
+                net.zkbtc,
+                amount_in,
+                min_out=net.pool(pool).quote(net.zkbtc, amount_in).amount_out,
             )
             after = net.pool(pool).reserves
         x, y = before.values()

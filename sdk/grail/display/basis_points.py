@@ -45,8 +45,10 @@ def _is_percentage(value: object) -> bool:
 
 def _list_readings(value: object) -> list[int]:
     """Return the basis points that a value means as a fraction, a percentage or basis points."""
+    if isinstance(value, Fraction) and abs(value) <= PER_WHOLE:
+        value = float(value)
     # Seven digits hide the rounding error of a computed float, such as 1 - 0.997.
-    text = f"{value:.7g}" if isinstance(value, float | Fraction) else pasted(str(value))
+    text = f"{value:.7g}" if isinstance(value, float) else pasted(str(value))
     number = read_typed_number(text.removesuffix("%").strip())
     if number is None:
         return []
