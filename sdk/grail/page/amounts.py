@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from fractions import Fraction
 
 from grail.display import Html, amount, tag
 from grail.display.amounts import Denomination, Denominations
+from grail.page.forms import render_labelled_field
 from grail.page.names import abbreviate_id, abbreviate_token
 from grail.page.widgets import format_figure, render_figure
 from grail.wallet.names import Labels
@@ -28,6 +29,12 @@ class Unit:
     def denomination(self) -> Denomination:
         """The token's name and the decimals in this view."""
         return Denomination(self.name, self.decimals)
+
+    def render_option(self, text: str = "", **attributes: str) -> Html:
+        """Render an option of a select. The form sends the token's id, since names can pass on."""
+        return tag(
+            "option", text or self.label, value=self.name, data_token_id=self.id, **attributes
+        )
 
     def render_amount(self, units: int) -> Html:
         """Render an exact amount."""
@@ -71,6 +78,12 @@ def render_holdings(labels: Labels, holdings: Mapping[str, int]) -> Html:
     return Html("".join(units.of(name).render_amount(held) for name, held in holdings.items()))
 
 
+def render_token_select(name: str, label: str, units: Iterable[Unit]) -> Html:
+    """Render a field that offers these tokens."""
+    options = (unit.render_option(abbreviate_id(unit.name)) for unit in units)
+    return render_labelled_field(label, tag("select", *options, name=name))
+
+
 def render_unit_field(
     name: str,
     label: str,
@@ -79,12 +92,13 @@ def render_unit_field(
     unit_from: str = "",
     picker: str = "",
     value: str = "",
-    has_max: bool = True,
+    is_paid_in: bool = True,
 ) -> Html:
-    """Render a field in which a bare number counts the unit beside it, with the wallet's balance.
+    """Render a field in which a bare number counts the unit beside it.
 
     That is the only one of `units`, or the one that the form's `unit_from` names. A `picker`
-    for the token replaces the unit's label.
+    for the token replaces the unit's label. Only an amount that `is_paid_in` has the wallet's
+    balance and Max, since these say nothing about what can be withdrawn or borrowed.
     """
     control = tag(
         "input",
@@ -95,7 +109,9 @@ def render_unit_field(
         inputmode="decimal",
         aria_label=label,
     )
-    return render_amount_box(label, control, units, unit_from, picker, has_max=has_max)
+    return render_amount_box(
+        label, control, units, unit_from, picker, has_max=is_paid_in, has_balance=is_paid_in
+    )
 
 
 def render_number_field(name: str, label: str, units: Sequence[Unit], value: str) -> Html:
@@ -103,11 +119,11 @@ def render_number_field(name: str, label: str, units: Sequence[Unit], value: str
 
     No choice is a safe default: 144 may count blocks, and 100 may be a price in whole tokens.
     """
-    choices = [Unit("", 0, "Choose a unit", "", ""), Unit("", 0, "plain number", "units", "")]
+    choices = [Unit("", 0, "Choose a unit", "", ""), Unit("", 0, "plain number", "units", "units")]
     choices += [replace(unit, suffix=unit.suffix or unit.name) for unit in units]
     value = value and f"{value} units"  # so that no choice scales a default
-    picker = tag("select", *(tag("option", unit.label) for unit in choices), aria_label="Unit")
-    return render_unit_field(name, label, choices, picker=picker, value=value, has_max=False)
+    picker = tag("select", *(unit.render_option() for unit in choices), aria_label="Unit")
+    return render_unit_field(name, label, choices, picker=picker, value=value, is_paid_in=False)
 
 
 def render_amount_box(
@@ -118,10 +134,11 @@ def render_amount_box(
     picker: str,
     *,
     has_max: bool = False,
+    has_balance: bool = True,
 ) -> Html:
     """Render the box around an amount's input or output. See `render_unit_field`."""
     max_button = tag("button", "Max", type="button", class_="max") if has_max else ""
-    balance = tag("small", tag("span", class_="balance"), " ", max_button)
+    balance = tag("small", tag("span", class_="balance"), " ", max_button) if has_balance else ""
     unit_label = picker or tag("span", "" if unit_from else units[0].label, class_="symbol")
     unit = tag("span", tag("span", aria_hidden="true"), unit_label, class_="unit")
     return tag(
@@ -131,5 +148,4 @@ def render_amount_box(
         class_="amount",
         data_units=json.dumps([*map(asdict, units)]),
         data_unit_from=unit_from,
-        data_own="",  # a live update must not change what a typed number means
     )

@@ -16,6 +16,9 @@ from grail.web.site import section
 
 OUTPUT_ID = "pending-result"
 
+UNANSWERED_CALLS = tag("div", id="unanswered", role="status", data_own="")
+"""The place where `web/attempts.js` lists the calls whose answers the browser has lost."""
+
 NO_KEY_NOTE = "If a program repeats the call after this, that is a second payment."
 
 

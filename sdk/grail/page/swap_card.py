@@ -32,7 +32,7 @@ def render_swap_form(
         options = []
         for unit in units:
             attributes = {"selected": ""} if unit.name == selected else {}
-            options.append(tag("option", unit.label, value=unit.name, **attributes))
+            options.append(unit.render_option(**attributes))
         return tag("select", *options, name=name, aria_label=label)
 
     def render_quote_row(label: str, name: str) -> Html:
@@ -40,14 +40,15 @@ def render_swap_form(
 
     give = render_picker("give", "Token to pay", direction[0])
     get = render_picker("get", "Token to receive", direction[1])
-    output = tag("output", id="quote-gets", aria_label="You receive")
+    output = tag("output", id="quote-gets", aria_label="You receive", data_own="")
     icon = render_icon(FLIP_ICON)
     pair = tag(
         "div",
         render_unit_field("amount", "You pay", units, unit_from="give", picker=give),
         tag("button", icon, type="button", class_="flip", aria_label="Flip the direction"),
         render_amount_box("You receive", output, units, "get", get),
-        id=f"pair-{'-'.join(names)}",  # with other tokens, an update starts with empty fields
+        # With other tokens, an update starts with empty fields.
+        data_identity=" ".join(unit.id for unit in units),
     )
     fee_row = [tag("dt", "Network fee, last swap"), tag("dd", amount(last_fee))] if last_fee else []
     quote = tag(

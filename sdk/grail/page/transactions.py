@@ -152,7 +152,8 @@ async def _render_effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
     for index, (contract, action) in enumerate(list_actions_in_tx(session, tx)):
         if effects := await read_action_effects(session, contract, tx):
             tokens = get_display_denominations(effects.after.holds)
-            rows = formatting.format_change_rows(
+            rows = formatting.format_coin_changes(effects.coins)
+            rows += formatting.format_change_rows(
                 effects.before, effects.after, effects.published, tokens
             )
             if rows := rows + formatting.format_event_rows(effects.published):

@@ -19,7 +19,7 @@ from grail.page.chain import render_block_page, render_chain_page
 from grail.page.classroom import render_class_page, set_mining_permission
 from grail.page.forms import render_form_output
 from grail.page.operators import render_operators_page
-from grail.page.pending import render_pending_section
+from grail.page.pending import UNANSWERED_CALLS, render_pending_section
 from grail.page.requests import render_request_page
 from grail.page.toolbar import render_chain_status, render_toolbar
 from grail.page.traces import render_trace_page
@@ -59,7 +59,7 @@ def _add_toolbar(view: View) -> View:
         )
         toolbar = response.toolbar or [render_toolbar(request.session)]
         pending = render_pending_section(request.session)
-        sections = [render_form_output(id="mined"), pending, *response.sections]
+        sections = [render_form_output(id="mined"), UNANSWERED_CALLS, pending, *response.sections]
         status = render_chain_status(request.session)
         return replace(response, sections=sections, toolbar=toolbar, menu=menu, status=status)
 

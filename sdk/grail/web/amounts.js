@@ -9,6 +9,11 @@ function digits(text) {
   return GROUPED.test(text.trim()) ? text.replace(/[^\d-]/g, "") : text.trim();
 }
 
+// The e of 5e-05 is no unit.
+function hasTypedUnit(text) {
+  return /[a-z₿]/i.test(text.replace(/\de[-+]?\d/i, ""));
+}
+
 // Formats smallest units exactly, as Denomination.format_number does.
 function formatUnits(units, decimals) {
   const scale = 10n ** BigInt(decimals);
@@ -22,14 +27,36 @@ function formatAmount(units, unit) {
   return `${formatUnits(units, unit.decimals)} ${unit.label}`;
 }
 
+// The id of the token that a select shows. A token's name can pass to a newer token.
+function chosenToken(control) {
+  return control.selectedOptions?.[0]?.dataset.tokenId;
+}
+
 // The unit of the box around an element. It is undefined until the form names a known token.
 function unitOf(inner) {
   const box = inner.closest(".amount");
   const units = JSON.parse(box.dataset.units);
-  if (!box.dataset.unitFrom) return units[box.querySelector("select")?.selectedIndex ?? 0];
-  const control = box.closest("form").elements[box.dataset.unitFrom];
-  const choice = control.value.trim() || ("optional" in control.dataset && "sats");
-  return units.find((unit) => unit.name === choice || unit.id === choice);
+  const control = box.dataset.unitFrom ? box.closest("form").elements[box.dataset.unitFrom] : box.querySelector("select");
+  if (!control) return units[0];
+  const choice = chosenToken(control) ?? (control.value.trim() || ("optional" in control.dataset && "sats"));
+  return units.find((unit) => unit.id === choice) ?? units.find((unit) => unit.name === choice);
+}
+
+// What a bare number counted in each field, when the field was last shown.
+const meanings = new WeakMap();
+
+function meaningOf(unit) {
+  return `${unit?.id} ${unit?.decimals}`;
+}
+
+// A live update must not change what a typed number means.
+function clearChangedFields() {
+  for (const field of document.querySelectorAll(".amount input")) {
+    const meaning = meanings.get(field);
+    if (!meaning || meaning === meaningOf(unitOf(field))) continue;
+    field.value = field.defaultValue;
+    withdrawOffer(field.form);
+  }
 }
 
 // A bare number gets the field's unit; a typed unit wins.
@@ -37,12 +64,12 @@ function readAmount(field) {
   const unit = unitOf(field);
   // With decimals, 1,500 is ambiguous. The server rejects it, and offers both readings.
   const text = unit?.decimals ? field.value.trim() : digits(field.value);
-  if (unit && !unit.name && !unit.suffix && !/[a-z]|^0$/i.test(text)) {
+  if (unit && !unit.name && !unit.suffix && !hasTypedUnit(text) && text !== "0") {
     const hint = "beside the field, choose a token, or “plain number” for a count, a height or smallest units";
     throw { message: `${field.ariaLabel}: the app does not say what ${text} counts.`, hint };
   }
-  if (unit?.suffix === "sats of zkBTC" && text.includes(".")) return text; // the error then suggests BTC
-  return unit?.suffix && !/[a-z]/i.test(text) ? `${text} ${unit.suffix}` : text;
+  if (unit?.suffix === "sats of zkBTC" && /[.,]/.test(text)) return text; // the error then suggests BTC
+  return unit?.suffix && !hasTypedUnit(text) ? `${text} ${unit.suffix}` : text;
 }
 
 // Long numbers get a line of their own, and a smaller font, so that all digits stay visible.
@@ -54,22 +81,24 @@ function fitDigits(field) {
 function showUnits() {
   for (const box of document.querySelectorAll(".amount")) {
     const unit = unitOf(box);
-    const balance = unit?.name ? balanceOf(unit.name) : null;
+    const balance = unit?.name ? balanceOf(unit.id) : null;
     const isBitcoin = ["zkBTC", "sats"].includes(unit?.name);
     const avatar = box.querySelector(".unit > span");
     avatar.className = unit?.name ? `avatar ${isBitcoin ? "btc" : "token"}` : "";
     avatar.textContent = isBitcoin ? "B" : unit?.name && unit.label[0].toUpperCase();
     box.querySelector(".symbol")?.replaceChildren(unit?.label ?? "");
     const label = unit?.name === "zkBTC" ? "zkBTC balance" : "Balance";
-    box.querySelector(".balance").textContent = balance === null ? "" : `${label} ${formatUnits(balance, unit.decimals)}`;
+    box.querySelector(".balance")?.replaceChildren(balance === null ? "" : `${label} ${formatUnits(balance, unit.decimals)}`);
     box.querySelector(".max")?.toggleAttribute("disabled", !balance || unit.name === "sats"); // the fee needs some
     const field = box.querySelector("input, output");
     field.ariaDescription = unit?.label ?? null;
-    box.classList.toggle("typed-unit", /[a-z]/i.test(field.value));
+    box.classList.toggle("typed-unit", hasTypedUnit(field.value));
     fitDigits(field);
+    meanings.set(field, meaningOf(unit));
   }
 }
 
+document.addEventListener("updated", clearChangedFields); // before wallet.js shows the new units
 document.addEventListener("input", ({ target }) => {
   // Without a preview, a number that was typed for one token must not be sent in another.
   for (const box of target.form?.querySelectorAll("[data-post]:not([data-preview], [data-answer=answer]) .amount") ?? []) {
@@ -81,7 +110,7 @@ document.addEventListener("click", (event) => {
   if (!event.target.matches(".max")) return;
   const field = event.target.closest(".amount").querySelector("input");
   const unit = unitOf(field);
-  field.value = formatUnits(balanceOf(unit.name), unit.decimals);
+  field.value = formatUnits(balanceOf(unit.id), unit.decimals);
   field.dispatchEvent(new Event("input", { bubbles: true }));
   field.focus();
 });

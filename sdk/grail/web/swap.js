@@ -8,9 +8,8 @@ const HIGH_IMPACT_PERCENT = 3;
 const STEPS = ["prove", "sign", "publish"];
 
 const card = {
-  offer: null, // the quote on display, with the attempt that it belongs to
+  offer: null, // the quote on display, with its attempt and the text of its fields
   requests: 0, // only the answer to the newest request for a quote is shown
-  unanswered: new Map(), // the attempts that may have paid, by the text of their fields
   accepted: null, // the newest quote for this input that needs no further consent
   timer: null,
   lastTxid: null,
@@ -24,8 +23,8 @@ function swapForm() {
 
 // A rounded price, stated for the more valuable token.
 function formatRate({ quote, give, get }) {
-  const paid = Number(quote.amount) / 10 ** give.decimals;
-  const received = Number(quote.gets) / 10 ** get.decimals;
+  const paid = Number(quote.amount_in) / 10 ** give.decimals;
+  const received = Number(quote.amount_out) / 10 ** get.decimals;
   const [base, other, rate] = paid > received ? [get, give, paid / received] : [give, get, received / paid];
   const precision = rate < 10_000 ? { maximumSignificantDigits: 5 } : { maximumFractionDigits: 0 };
   return `1 ${base.label.replace("sats of", "sat of")} = ${rate.toLocaleString("en-US", precision)} ${other.label}`;
@@ -36,7 +35,7 @@ function showOffer(form, offer, notices = []) {
   card.offer = offer;
   const quote = offer?.quote;
   const texts = offer && {
-    gets: formatUnits(quote.gets, offer.get.decimals),
+    gets: formatUnits(quote.amount_out, offer.get.decimals),
     route: quote.pools.join(" → "),
     rate: formatRate(offer),
     impact: `${quote.price_impact_percent} %`,
@@ -57,13 +56,13 @@ function describeSwapButton(form) {
   if (!card.offer) return [form.querySelector("#swap-notices > *") ? "No quote" : "Getting a quote…", false];
   const { quote, attempt, wallet, give } = card.offer;
   if (attempt.unanswered) return ["Send again", true];
-  const balance = balanceOf(give.name);
+  const balance = balanceOf(give.id);
   // A repeat may already have paid from the balance.
-  if (!attempt.wasSent && balance !== null && balance < BigInt(quote.amount)) {
+  if (!attempt.wasSent && balance !== null && balance < BigInt(quote.amount_in)) {
     return [`${wallet} has only ${formatAmount(balance, give)}`, false];
   }
   if (hasPriceMoved(quote)) return ["The price moved. Accept the new quote", true];
-  return [`Swap ${formatAmount(quote.amount, give)} as ${wallet}`, true];
+  return [`Swap ${formatAmount(quote.amount_in, give)} as ${wallet}`, true];
 }
 
 function showSwapButton() {
@@ -77,7 +76,7 @@ function showSwapButton() {
 // A live update may arrive just before a click. It must not worsen the swap unnoticed.
 function hasPriceMoved(quote) {
   const accepted = card.accepted ?? quote;
-  return BigInt(quote.gets) < BigInt(accepted.min_out) || quote.amount !== accepted.amount;
+  return BigInt(quote.amount_out) < BigInt(accepted.min_out) || quote.amount_in !== accepted.amount_in;
 }
 
 async function fetchQuote() {
@@ -87,28 +86,29 @@ async function fetchQuote() {
   if (!form.elements.amount.value.trim()) return showOffer(form, null);
   try {
     const fields = fieldsOf(form);
-    const attempt = card.unanswered.get(JSON.stringify(fields)) ?? attemptOf(form, fields);
-    attempts.set(form, attempt);
-    if (attempt.unanswered) return showOffer(form, attempt.offer); // it is repeated unchanged
+    const attempt = attemptOf(form, fields);
+    const text = JSON.stringify(fields);
+    if (attempt.unanswered) {
+      const notices = await earlierCallNotices(form, attempt).catch(() => []);
+      if (request !== card.requests) return;
+      card.accepted = null;
+      return showOffer(form, { ...attempt.offer, attempt, text }, notices); // it is repeated unchanged
+    }
     const { wallet, ...wish } = fields;
     const give = unitOf(form.elements.give);
     const get = unitOf(form.elements.get);
     wish.in_btc = [give, get].some((unit) => unit.name === "zkBTC" && unit.decimals);
-    const [quote, notices] = await Promise.all([call(`quote?${new URLSearchParams(wish)}`), pendingNotices(wallet, attempt, "button")]);
+    const [quote, notices] = await Promise.all([call(`quote?${new URLSearchParams(wish)}`), earlierCallNotices(form, attempt)]);
     if (request !== card.requests) return;
     const warning = quote.warning && element("p", { class: "bad" }, quote.warning);
-    const partial = quote.amount !== quote.offered && element("p", { class: "bad" }, `The exchange takes only ${formatAmount(quote.amount, give)}. You keep the rest.`);
-    for (const { offer } of card.unanswered.values()) {
-      const earlier = `${offer.wallet}'s swap of ${formatAmount(offer.quote.amount, offer.give)}`;
-      notices.push(element("p", { class: "bad" }, `This is a new swap, in addition to ${earlier}, which may have paid.`));
-    }
+    const partial = quote.amount_in !== quote.offered && element("p", { class: "bad" }, `The exchange takes only ${formatAmount(quote.amount_in, give)}. You keep the rest.`);
     card.accepted ??= quote;
     if (!hasPriceMoved(quote)) {
       // While the minimum that the user has read can be met, it does not sink with the price.
       if (BigInt(quote.min_out) < BigInt(card.accepted.min_out)) quote.min_out = card.accepted.min_out;
       card.accepted = quote;
     }
-    showOffer(form, { quote, attempt, wallet, give, get }, [warning, partial, ...notices]);
+    showOffer(form, { quote, attempt, text, wallet, give, get }, [warning, partial, ...notices]);
   } catch (error) {
     if (request !== card.requests) return;
     const source = error.source && element("p", {}, element("code", {}, error.source));
@@ -151,6 +151,7 @@ function showLastSwap(summary, parts, txid = null) {
   const link = txid && element("a", { href: `transactions/${txid}` }, element("small", { class: "link" }, "View transaction"));
   const title = element("div", { class: "split" }, element("h2", {}, "Your last swap"), link);
   const box = document.getElementById("last-swap");
+  if (!box) return; // the exchange is gone
   show(box, "card padded", [element("div", {}, title, element("p", {}, summary)), ...parts]);
   box.scrollIntoView({ block: "nearest" });
 }
@@ -166,11 +167,12 @@ function showSwapReceipt({ give, get }, receipt) {
 
 async function showConfirmation() {
   const txid = card.lastTxid;
-  const tx = txid && (await call(`transactions/${txid}`).catch(() => null));
+  // After net.revert, the network no longer knows the transaction.
+  const tx = txid && (await call(`transactions/${txid}`).catch((error) => error.error === "NotFound" && { state: "unknown" }));
   const status = document.getElementById("swap-status");
   if (!tx || !status || txid !== card.lastTxid) return;
   const isWaiting = tx.state === "waiting";
-  const states = { waiting: "Waiting for a block", confirmed: tx.final ? "Final" : "Confirmed" };
+  const states = { waiting: "Waiting for a block", confirmed: tx.final ? "Final" : "Confirmed", unknown: "Undone: no longer on the chain" };
   const text = states[tx.state] ?? `Not on the chain: ${tx.state}`;
   if (status.firstChild?.textContent === text) return;
   const mine = isWaiting && document.getElementById("mine") && element("button", { form: "mine" }, "Mine a block");
@@ -195,14 +197,13 @@ async function followSteps(offer, response, onStep) {
 
 async function sendSwap(form, offer) {
   const { quote, attempt, wallet, give, get } = offer;
-  const body = { wallet, give: give.id, amount: quote.amount, pools: quote.pools, tokens: quote.tokens, min_out: quote.min_out };
-  const summary = `${formatAmount(quote.amount, give)} → at least ${formatAmount(quote.min_out, get)}`;
+  const body = { wallet, give: give.id, amount: quote.amount_in, pools: quote.pool_ids, tokens: quote.token_ids, min_out: quote.min_out };
+  const summary = `${formatAmount(quote.amount_in, give)} → at least ${formatAmount(quote.min_out, get)}`;
   const typed = form.elements.amount.value;
   const isRepeat = attempt.wasSent;
-  Object.assign(attempt, { wasSent: true, offer });
-  card.unanswered.delete(attempt.text);
+  attempt.offer = { quote, wallet, give, get };
   document.getElementById("pending-result")?.replaceChildren();
-  const response = call("swap", body, attempt.key);
+  const response = sendAttempt(attempt, "swap", body);
   await followSteps(offer, response, (step) => showLastSwap(summary, [renderSteps(step)]));
   await response.then(
     (receipt) => {
@@ -211,10 +212,8 @@ async function sendSwap(form, offer) {
       showSwapReceipt(offer, receipt);
     },
     async (error) => {
-      attempt.unanswered = error === NO_ANSWER;
       if (attempt.unanswered) {
-        card.unanswered.set(attempt.text, attempt);
-        const advice = `${error.message} To find out, keep this page and its fields, and press “Send again”. That button pays only once.`;
+        const advice = `${NO_ANSWER.message} Unanswered calls, above, shows what became of it. “Send again” pays only once.`;
         return showLastSwap(summary, [headline("This may have been done"), element("p", {}, advice)]);
       }
       const step = await fetchStep(offer);
@@ -233,7 +232,8 @@ document.addEventListener("submit", async (event) => {
   const offer = card.offer;
   if (!describeSwapButton(form)[1]) return;
   // Scripts and the Back button change fields without an input event.
-  if (attemptOf(form, fieldsOf(form)) !== offer.attempt) return discardQuote();
+  const fields = fieldsOf(form);
+  if (JSON.stringify(fields) !== offer.text || attemptOf(form, fields) !== offer.attempt) return discardQuote();
   if (hasPriceMoved(offer.quote)) {
     card.accepted = offer.quote;
     return showSwapButton();
@@ -275,19 +275,11 @@ document.addEventListener("click", ({ target }) => {
   if (!button || button.form.ariaBusy) return;
   const form = button.form;
   if (button.matches(".flip")) choosePair(form, form.elements.get.value, form.elements.give.value);
-  else attempts.delete(form);
+  else separateAttempt(form);
   discardQuote();
 });
 
-// Retry has settled a swap whose answer was lost, so an equal swap is a new one.
-document.addEventListener("paid", ({ detail: key }) => {
-  for (const attempt of card.unanswered.values()) {
-    if (attempt.key !== key) continue;
-    card.unanswered.delete(attempt.text);
-    discardQuote();
-  }
-});
-
+document.addEventListener("settled", discardQuote);
 document.addEventListener("balances", showSwapButton);
 document.addEventListener("updated", fetchQuote);
 document.addEventListener("updated", showConfirmation);

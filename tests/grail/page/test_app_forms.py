@@ -17,8 +17,10 @@ import grail
 from grail import I64, U64, U128, Owner, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
-from grail.page.api.apps import Coin
-from grail.page.app_forms import _iter_coin_options
+from grail.client.app_arguments import CoinHandle
+from grail.client.app_coins import CoinView
+from grail.page.api.coin_owners import OfferedCoin
+from grail.page.coin_fields import format_coin_label
 from grail.page.widgets import format_figure
 
 HOSTILE = "<img src=x onerror=f()>"
@@ -173,7 +175,7 @@ def test_an_app_that_uses_others_offers_their_coins_and_shows_what_waits_for_it(
         tab.goto(served.url + "apps/SAVER")
         sent(previewed(tab, "save_and_buy", sats="7,000", amount="5,000"))
         expect(tab.locator("form#use-unlock")).to_contain_text("7,000 sats")
-        sent(previewed(tab, "unlock"))
+        sent(previewed(tab, "unlock", locker=str(box.positions[0].serial)))
         assert not box.positions
         tab.locator("#others").get_by_role("link", name="BOX").click()
         expect(tab.locator("h1")).to_have_text("BOX")
@@ -230,5 +232,5 @@ def test_a_figure_has_five_significant_digits(number, text):
 
 @pytest.mark.parametrize(("owner", "label"), [(True, "yes"), ("a\u202eb", "a\\u202eb")])
 def test_a_coins_field_called_owner_may_have_any_type(owner, label):
-    coin = Coin("Box", "1", {"owner": owner}, {})
-    assert [*_iter_coin_options([coin], "Box")] == [("1", f"Box 1 of {label}")]
+    coin = CoinView("Box", {"owner": owner}, {}, CoinHandle(1, 1))
+    assert format_coin_label(OfferedCoin(coin, {})) == f"Box 1 of {label}"

@@ -392,4 +392,5 @@ async def ask(call: ApiCall, body: Question) -> Answer:
         reject_bare_numbers(notes)
     with explain_rejections(app):
         answer = await app.ask(name, (), arguments)
-    return Answer(to_json_value(answer), formatting.format_app_value(answer))
+    displayed = app.views(app.now()).formatter.format_result(name, answer)
+    return Answer(to_json_value(answer), formatting.format_app_value(displayed))

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 
 from grail.bitcoin.tx import Tx
 from grail.client.app_coins import CoinView
-from grail.client.app_results import find_spent_coins
+from grail.client.apps.callees import read_coin_changes
+from grail.client.apps.changes import CoinChanges
 from grail.client.find_app import find_app
 from grail.client.maps.views import Published
 from grail.errors import GrailError
@@ -25,6 +26,7 @@ class ActionEffects:
     before: CoinView | None
     after: CoinView
     published: Published
+    coins: CoinChanges
 
 
 async def read_action_effects(session: Session, contract: Contract, tx: Tx) -> ActionEffects | None:
@@ -45,6 +47,6 @@ async def read_action_effects(session: Session, contract: Contract, tx: Tx) -> A
         views = app.views(app.now())
     except GrailError:  # it has no description
         return None
-    before = find_main_utxo(find_spent_coins(session, tx).values())
-    state_before = None if before is None else views.of(before)
-    return ActionEffects(state_before, views.of(after), Published(**views.published(after)))
+    coins = read_coin_changes(session, views, contract, tx)
+    before = next(iter(coins.before), None)
+    return ActionEffects(before, coins.after[0], Published(**views.published(after)), coins)

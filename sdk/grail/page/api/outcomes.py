@@ -1,0 +1,63 @@
+"""The API's endpoint that tells what became of a call whose answer the client has lost."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from grail.page.api.pending import summarize_call
+from grail.page.api.values import Input, WalletName, open_local_wallet
+from grail.payments.operation import get_idempotency_key, make_keyed_intent, parse_idempotency_key
+from grail.payments.pending_calls import CallState, is_dropped, list_pending_calls
+from grail.payments.records import Outgoing
+from grail.payments.session import Session
+from grail.web.api import ApiCall
+
+OutcomeState = Literal["running", "paid", "pending", "unpaid"]
+
+
+class OutcomeQuery(Input):
+    """A call's idempotency key, and the wallet that sent it. A call to the faucet has no wallet."""
+
+    key: str
+    wallet: WalletName | None = None
+
+
+class Outcome(Struct):
+    """What became of a call, and its transaction if it has one.
+
+    A `pending` call may still pay. An `unpaid` one has failed, or has not reached this server.
+    """
+
+    state: OutcomeState
+    txid: str | None = None
+    summary: str = ""
+
+
+async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
+    """What became of the call with an idempotency key. Unlike a repeat, this never pays."""
+    session = call.session
+    key = parse_idempotency_key(query.key)
+    payer = session.faucet() if query.wallet is None else open_local_wallet(session, query.wallet)
+    if query.key in call.running_keys:
+        return Outcome("running")
+    await session.refresh()
+    for pending in list_pending_calls(session):
+        job = pending.current.job
+        if pending.is_made_by(payer.script) and get_idempotency_key(job.intent) == key:
+            if pending.may_still_pay:
+                return _describe_outcome(session, "pending", job)
+            if pending.state is CallState.PAID:
+                return _describe_outcome(session, "paid", job)
+    sent = session.outbox.get_by_key(payer.script, make_keyed_intent(key, b""))
+    if sent is None:
+        return Outcome("unpaid")
+    status = session.outbox.status(sent, session.ledger)
+    if status.sent and not is_dropped(session, status):
+        return _describe_outcome(session, "paid", sent)
+    return _describe_outcome(session, "unpaid" if status.dead else "pending", sent)
+
+
+def _describe_outcome(session: Session, state: OutcomeState, job: Outgoing) -> Outcome:
+    return Outcome(state, str(job.txid), summarize_call(session, job))

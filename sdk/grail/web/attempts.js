@@ -1,0 +1,195 @@
+// The idempotency keys of all forms, and the list of calls whose answers were lost.
+//
+// An attempt is one intended call, however often it is sent:
+//
+// key         its idempotency key
+// text        its form's path and fields; a form with the same text repeats the attempt
+// wallet      the wallet that pays; none for the faucet
+// shown       the request that a preview was made for; the swap card has `offer` instead
+// wasSent     whether the server may have seen it
+// unanswered  whether it may have paid without the user's knowledge
+"use strict";
+
+const OUTCOME_POLL_MS = 1000;
+
+// In Jupyter, the pages of several networks share one storage.
+const STORAGE_PREFIX = `grail call ${document.body.dataset.network} `;
+
+// Each form's newest attempt, and the unanswered attempts of this browser tab by their keys.
+const attempts = new WeakMap();
+const unansweredAttempts = new Map();
+const outcomeList = { requests: 0, timer: null };
+
+// ---- storage
+
+// Requests may have secret arguments, so they end with the browser tab.
+function withStorage(use) {
+  try {
+    use(sessionStorage);
+  } catch {
+    // A browser may deny storage to a frame. The attempts then last as long as the view.
+  }
+}
+
+function storeAttempt(attempt) {
+  withStorage((storage) => storage.setItem(STORAGE_PREFIX + attempt.key, JSON.stringify({ ...attempt, unanswered: true })));
+}
+
+function forgetAttempt(attempt) {
+  attempt.unanswered = false;
+  unansweredAttempts.delete(attempt.key);
+  withStorage((storage) => storage.removeItem(STORAGE_PREFIX + attempt.key));
+}
+
+function loadAttempts() {
+  withStorage((storage) => {
+    const names = Object.keys(storage).filter((name) => name.startsWith(STORAGE_PREFIX));
+    unansweredAttempts.clear();
+    for (const name of names) {
+      const attempt = JSON.parse(storage.getItem(name));
+      unansweredAttempts.set(attempt.key, attempt);
+    }
+  });
+}
+
+// ---- a form's attempt
+
+function requestText(form, fields) {
+  // Another limit or another display does not make another payment.
+  const { slippage_percent, in_btc, ...payment } = fields;
+  return JSON.stringify([form.dataset.post, payment]);
+}
+
+function attemptOf(form, fields) {
+  const text = requestText(form, fields);
+  const earlier = [...unansweredAttempts.values()].find((attempt) => attempt.text === text);
+  if (earlier) attempts.set(form, earlier);
+  if (attempts.get(form)?.text !== text) {
+    const key = [...crypto.getRandomValues(new Uint32Array(4))].map((n) => n.toString(16)).join("-");
+    attempts.set(form, { text, key: `page-${key}`, wallet: fields.wallet });
+  }
+  return attempts.get(form);
+}
+
+// Gives the form's next call a new key. An unanswered call stays listed, but no form repeats it.
+function separateAttempt(form) {
+  const attempt = attempts.get(form);
+  attempts.delete(form);
+  if (!attempt?.unanswered) return;
+  attempt.text = null;
+  storeAttempt(attempt);
+}
+
+// Sends a call that pays. The attempt is stored first, because the view may end before the answer.
+async function sendAttempt(attempt, path, body) {
+  const name = decodeURIComponent(path.split("/").at(-1));
+  attempt.label ??= `${attempt.wallet ? `${attempt.wallet}'s` : "the"} call “${name}” at ${new Date().toLocaleTimeString()}`;
+  attempt.wasSent = true;
+  storeAttempt(attempt);
+  try {
+    const receipt = await call(path, body, attempt.key);
+    forgetAttempt(attempt);
+    return receipt;
+  } catch (error) {
+    // A failed repeat says nothing about the first request. Pending calls have their own list.
+    const isOpen = error === NO_ANSWER || (attempt.unanswered && !["unpaid", "pending"].includes((await fetchOutcome(attempt)).state));
+    if (isOpen) unansweredAttempts.set(attempt.key, Object.assign(attempt, { unanswered: true }));
+    else forgetAttempt(attempt);
+    throw error;
+  } finally {
+    showOutcomes();
+  }
+}
+
+// Clears the error in the form that made a call. Once the call is settled, an equal one is a
+// second payment and needs a new key. A cancelled call keeps its key, because it may still pay.
+function closeAttempt(key, isSettled) {
+  for (const output of document.querySelectorAll("output:has([data-pending-notice])")) withdraw(output); // out of date
+  if (unansweredAttempts.has(key)) forgetAttempt(unansweredAttempts.get(key));
+  for (const form of document.forms) {
+    if (attempts.get(form)?.key !== key) continue;
+    show(outputOf(form), "", []);
+    if (!isSettled) continue;
+    attempts.delete(form);
+    empty(form);
+  }
+  showOutcomes();
+  document.dispatchEvent(new Event("settled"));
+}
+
+// ---- what became of earlier calls
+
+const OUTCOME_TEXTS = {
+  paid: "has paid",
+  running: "is still in progress",
+  pending: "may still pay",
+  unpaid: "has not paid",
+  unknown: "may have paid",
+};
+
+async function fetchOutcome({ key, wallet, label }) {
+  const query = new URLSearchParams({ key, ...(wallet && { wallet }) });
+  const outcome = await call(`outcome?${query}`).catch(() => ({ state: "unknown" }));
+  return { ...outcome, key, summary: outcome.summary || label };
+}
+
+function renderSeparateButton(form) {
+  const type = form.dataset.post ? "submit" : "button";
+  return element("button", { "data-separate": "", type, form: form.getAttribute("id") }, "Make it a second call");
+}
+
+// Says how a call relates to the wallet's pending and unanswered ones. Only the user knows whether an
+// equal call is a repeat or a second payment.
+async function earlierCallNotices(form, attempt) {
+  const { wallet } = attempt;
+  const pending = wallet ? await call(`wallets/${encodeURIComponent(wallet)}/pending`) : [];
+  const unlisted = [...unansweredAttempts.values()].filter((each) => each.wallet === wallet && !pending.some(({ key }) => key === each.key));
+  const calls = [
+    ...pending.map((each) => (each.may_still_pay ? { ...each, state: "pending" } : each)).filter(({ state }) => state in OUTCOME_TEXTS),
+    ...(await Promise.all(unlisted.map(fetchOutcome))).filter(({ state }) => state !== "unpaid"),
+  ];
+  return calls.map(({ key, summary, state, retry }) => {
+    const earlier = `${summary}, which ${OUTCOME_TEXTS[state]}`;
+    if (key === attempt.key) return element("p", {}, `This repeats ${earlier}. Only one of the two pays. `, renderSeparateButton(form));
+    const noun = form === swapForm() && unansweredAttempts.has(key) ? "swap" : "call";
+    const advice = retry ? " If you only want that one, finish it under Pending calls instead." : "";
+    return element("p", { class: "bad", "data-pending-notice": "" }, `This is a new ${noun}, in addition to ${earlier}.${advice}`);
+  });
+}
+
+function renderOutcome({ key, summary, state, txid }) {
+  const link = state === "paid" && element("a", { href: `transactions/${txid}`, class: "link" }, "See the transaction");
+  const dismiss = element("button", { "data-dismiss": key, "aria-label": `Dismiss: ${summary}` }, "Dismiss");
+  return element(
+    "li",
+    { id: `unanswered-${key}` },
+    headline(summary),
+    element("p", {}, `Its answer was lost. It ${OUTCOME_TEXTS[state]}. `, link),
+    state !== "running" && element("p", {}, dismiss, " ", element("small", {}, "After that, an equal call is a new payment.")),
+  );
+}
+
+async function showOutcomes() {
+  clearTimeout(outcomeList.timer);
+  const request = ++outcomeList.requests;
+  const outcomes = await Promise.all([...unansweredAttempts.values()].map(fetchOutcome));
+  const section = document.getElementById("unanswered");
+  if (!section || request !== outcomeList.requests) return;
+  if (!outcomes.length && !section.hasChildNodes()) return;
+  const list = element("div", { class: "card" }, element("h2", {}, "Unanswered calls"), element("ul", {}, ...outcomes.map(renderOutcome)));
+  keepingFocus(() => patchChildren(section, element("div", {}, outcomes.length && list)));
+  // A call that fails changes no view, so no update would report it.
+  if (outcomes.some(({ state }) => state === "running")) outcomeList.timer = setTimeout(showOutcomes, OUTCOME_POLL_MS);
+}
+
+document.addEventListener("click", ({ target, detail }) => {
+  // After a double click's first half, the next call's button is under the pointer.
+  if (target.dataset.dismiss && detail < 2) closeAttempt(target.dataset.dismiss, true);
+});
+document.addEventListener("updated", showOutcomes);
+// After Back, a browser may bring back a view that has missed the calls of later views.
+window.addEventListener("pageshow", (event) => {
+  if (event.persisted) loadAttempts();
+  showOutcomes();
+});
+loadAttempts();
