@@ -42,7 +42,7 @@ class WithNegatives(TyperCommand):
         return rest
 
 
-_LIST_OPTIONS = ("columns", "rounding", "decimal_mark")
+_LIST_OPTIONS = ("columns", "rounding", "decimal_mark", "scale")
 
 
 def parse_method_arguments(
@@ -111,6 +111,8 @@ def parse_list_reference(text: str) -> object:
         )
     if "columns" in options:
         options["columns"] = options["columns"].split(",")
+    if options.get("scale", "").isdecimal():
+        options["scale"] = int(options["scale"])
     return Amounts(path, *names, **options)
 
 

@@ -11,7 +11,13 @@ from dataclasses import replace
 from decimal import Context, Decimal
 from typing import NamedTuple, NoReturn
 
-from grail.client.lists.amounts import ROUNDING_MODES, Amounts, check_amounts, reject_narrow_floats
+from grail.client.lists.amounts import (
+    ROUNDING_MODES,
+    WEI_HINT,
+    Amounts,
+    check_amounts,
+    reject_narrow_floats,
+)
 from grail.client.lists.schema import RowSchema
 from grail.client.maps.views import Read
 from grail.contract.abi.scalars import TOKEN, U64
@@ -62,7 +68,7 @@ class AmountColumn:
         self._options = amounts
         self._read = read
         unit = str(extract_token(amounts.token) or amounts.token)
-        self._one = AmountText.from_text(f"1 {unit}") or AmountText("1", unit)
+        self.unit = AmountText.from_text(f"1 {unit}") or AmountText("1", unit)
         self.notes: list[str] = []
         self.warnings: list[str] = []
         self._decimal_mark: str | None = amounts.decimal_mark
@@ -70,7 +76,7 @@ class AmountColumn:
         self._is_sampling = True
         self._decimals: dict[AmountText, int] = {}
         try:  # with a misspelled token, no column would look like the amounts
-            self._count_decimals(self._one)
+            self._count_decimals(self.unit)
         except InvalidInput as exc:
             if self._is_token("zkBTC"):
                 exc.hint = 'give "BTC of zkBTC" or "sats of zkBTC" as the token of grail.Amounts'
@@ -81,6 +87,8 @@ class AmountColumn:
         self._is_sampling = False
         column = {row: self._split_cell(cell) for row, cell in cells if _is_formatted(cell)}
         self._check_signs(column)
+        if self._options.scale:
+            self.notes.append(f"amounts are divided by 10^{self._options.scale}")
         if self._decimal_mark is None:
             self._infer_decimal_mark(column)
 
@@ -100,7 +108,7 @@ class AmountColumn:
         for row, parts in column.items():
             number = parts.text.number
             is_grouped = parts.is_ambiguous and separator in number and not parts.has_unit
-            if is_grouped and self._count_decimals(self._one):
+            if is_grouped and self._count_decimals(self.unit):
                 self.warnings.append(
                     f"{row}: {number} is read as {parts.values[mark]}, because {origin} has "
                     f'{clear[origin].text.number}. If that is right, add decimal_mark="{mark}"'
@@ -115,8 +123,8 @@ class AmountColumn:
                 rows_by_sign.setdefault(parts.currency, row)
         for sign, row in rows_by_sign.items():
             name = _CURRENCY_SIGNS.get(sign, sign)
-            if name in (self._one.raw or self._one.unit) or (
-                not self._one.raw and self._is_token(name)
+            if name in (self.unit.raw or self.unit.unit) or (
+                not self.unit.raw and self._is_token(name)
             ):
                 continue
             problem = f"{row}: got an amount in {sign}, which is not the sign of the list's token"
@@ -133,8 +141,8 @@ class AmountColumn:
         """Whether the list's unit has this name, also if it was given by its id."""
         token = Column("", TOKEN.name, "")
         with suppress(InvalidInput):
-            return self._read("", token, name) == self._read("", token, self._one.unit)
-        return name.lower() == self._one.unit.lower()
+            return self._read("", token, name) == self._read("", token, self.unit.unit)
+        return name.lower() == self.unit.unit.lower()
 
     def add_unit(self, cell: object) -> AmountText:
         """Attach the unit to any cell, so that no spelling of a number counts as smallest units."""
@@ -145,7 +153,7 @@ class AmountColumn:
         except InvalidInput:
             if self._is_sampling and parts.values and not parts.currency.isalpha():
                 # The search for the delimiter and the header only asks whether this is a number.
-                return replace(self._one, number="0")
+                return replace(self.unit, number="0")
             raise
 
     def iter_rounding_notes(self, cells: Iterable[object]) -> Iterator[str]:
@@ -172,12 +180,12 @@ class AmountColumn:
     def _split_cell(self, cell: object) -> _AmountCell:
         written = pasted(str(cell))
         own_text = AmountText.from_plain_text(written)
-        text = own_text or replace(self._one, number=written.removeprefix("+"))
+        text = own_text or replace(self.unit, number=written.removeprefix("+"))
         values = {}
         currency = ""
         for mark in DECIMAL_MARKS if _is_formatted(cell) else ".":
             if number := split_exact_number(text.number, mark):
-                values[mark] = Decimal(number.digits)
+                values[mark] = Decimal(number.digits).scaleb(-self._options.scale, _EXACT)
                 currency = number.currency
         if currency.isalpha():
             text = AmountText(text.number, currency)
@@ -186,19 +194,23 @@ class AmountColumn:
     def _convert_cell(self, cell: object, parts: _AmountCell) -> AmountText:
         text = parts.text
         decimals = self._count_decimals(text)
+        if self._options.scale:
+            _check_scaled_cell(cell)
         if not parts.values and self._decimal_mark != "," and not has_decimal_comma(text.number):
             return self._check_text(text, "write a number, such as 1250.75, or delete the row")
         value = self._choose_value(cell, parts)
         self._check_precision(cell, value, decimals)
         rounded = self._round(value, text)
-        number = f"{rounded:f}"
+        number = f"{rounded.normalize(_EXACT) if self._options.scale else rounded:f}"
         hint = "give an amount that fits the field; with fewer decimals, a token has larger amounts"
         if value < 0:
             hint = "an unsigned field has no negative amounts"
+        elif "." not in number and not self._options.scale:
+            hint = f"{text.number} is read as whole tokens: {WEI_HINT}. Otherwise, {hint}"
         fraction = number.partition(".")[2]
         if len(fraction.rstrip("0")) > decimals or (fraction and not decimals):
             hint = f"to drop the further digits, {_ROUNDING_HINT}"
-        elif len(fraction) == 3 and (self._decimal_mark or rounded != value):
+        elif len(fraction) == 3 and (self._decimal_mark or self._options.scale or rounded != value):
             number += "0"  # `check_entries` would warn that this point may separate thousands
         return self._check_text(AmountText(number, text.unit, text.raw), hint)
 
@@ -244,7 +256,7 @@ class AmountColumn:
                 )
         elif int(exponent) > 0 and not isinstance(cell, Decimal):
             _reject_number(
-                replace(self._one, number=str(cell)),
+                replace(self.unit, number=str(cell)),
                 "a spreadsheet drops digits in this format: save the column as plain numbers",
             )
 
@@ -269,6 +281,16 @@ class AmountColumn:
             exc.hint = hint
             raise
         return text
+
+
+def _check_scaled_cell(cell: object) -> None:
+    """Accept only digits: `12.5` and `5 USD` count whole tokens, and `1.2E+19` has lost digits."""
+    text = pasted(str(cell))
+    if not text.removeprefix("-").isdecimal() or split_exact_number(text, ".") is None:
+        raise InvalidInput(
+            f"got {as_given(cell)}, expected digits only, because of scale=",
+            hint="give the original file, or read it with dtype=str; for whole tokens, drop scale=",
+        )
 
 
 def _is_formatted(cell: object) -> bool:

@@ -47,12 +47,14 @@ _FLAG_OR_LIST = re.compile(r"(?i)yes|no|true|false|\[.*\]")
 class EntryTable:
     """The rows that are entries, with the cells of keys and values only; and how they were found.
 
-    `notes` say what was left out or assumed, and `warnings` what may be a mistake.
+    `notes` say what was left out or assumed, and `warnings` what may be a mistake. `headers` has
+    the name of each field's column.
     """
 
     rows: list[InputRow]
     notes: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    headers: Mapping[EntryField, str] = field(default_factory=dict)
 
 
 def extract_rows_below_header(
@@ -71,7 +73,7 @@ def extract_rows_below_header(
         for location, cells in table.rows
     ]
     conflicts = _iter_conflict_warnings(present, names, rows, reader)
-    return EntryTable(entry_rows, table.notes, [*table.warnings, *conflicts])
+    return EntryTable(entry_rows, table.notes, [*table.warnings, *conflicts], table.headers)
 
 
 def read_header_names(head: InputRow, rows: Sequence[InputRow]) -> list[str]:
@@ -223,9 +225,9 @@ def _extract_columns(
     ]
     kinds = {_get_column_kind(EntryField("", column.value_type)) for column in schema.columns}
     is_evident = len(names) == len(indices) == len(kinds)
-    return EntryTable(
-        entry_rows, [] if has_default_names or is_evident else [mapping_note], warnings
-    )
+    notes = [] if has_default_names or is_evident else [mapping_note]
+    headers = {column: names[index] for column, index in zip(schema.columns, indices, strict=True)}
+    return EntryTable(entry_rows, notes, warnings, headers)
 
 
 def _review_field_guesses(

@@ -69,7 +69,7 @@ def _looks_like_name(cell: str) -> bool:
 def extract_csv_table(schema: RowSchema, rows: list[InputRow], reader: CellReader) -> EntryTable:
     """The entries among the rows of a CSV file. Raises `InvalidInput`."""
     trimmed = _drop_blank_columns(rows, len(schema.columns))
-    header_index = _find_header_row(schema, trimmed[:SAMPLE_ROWS], reader)
+    header_index = find_header_row(schema, trimmed[:SAMPLE_ROWS], reader)
     if header_index is None:
         return _extract_rows_by_order(schema, rows)
     min_columns = sum(not column.has_default for column in schema.columns)
@@ -139,7 +139,7 @@ def _drop_blank_columns(rows: list[InputRow], min_columns: int) -> list[InputRow
     ]
 
 
-def _find_header_row(schema: RowSchema, rows: Sequence[InputRow], reader: CellReader) -> int | None:
+def find_header_row(schema: RowSchema, rows: Sequence[InputRow], reader: CellReader) -> int | None:
     """The position of the first row that is a header, if only titles stand above it."""
     columns = schema.columns
     is_valid = reader.is_typical
