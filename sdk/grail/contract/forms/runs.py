@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable
 from enum import Enum, Flag
 from typing import Any
@@ -38,6 +39,22 @@ def is_instance(value: object, class_: type) -> bool:
         class_.__module__,
         class_.__qualname__,
     )
+
+
+def are_two_definitions(first: type, second: type) -> bool:
+    """Return whether a module has defined one class twice, as when a cell runs again.
+
+    The classes that a function creates share a name too, but their module does not have it.
+    """
+    first = get_original_class(first)
+    second = get_original_class(second)
+    name = first.__qualname__
+    if first is second or (first.__module__, name) != (second.__module__, second.__qualname__):
+        return False
+    newest: object = sys.modules.get(first.__module__)
+    for part in name.split("."):
+        newest = getattr(newest, part, None)
+    return isinstance(newest, type)
 
 
 def convert_for_field(type_: Any, value: object) -> Any:

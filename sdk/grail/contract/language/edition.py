@@ -31,7 +31,9 @@ class Edition(IntEnum):
     """Release 0.7, commit 43f0cde6."""
     SEVENTH = 7
     """Release 0.8, commit d5f78fd7."""
-    CURRENT = 8
+    EIGHTH = 8
+    """Releases 0.9 and 0.10, up to commit 06f28875."""
+    CURRENT = 9
 
 
 class Variant(NamedTuple):
@@ -83,8 +85,9 @@ class Correction(Enum):
     RECORD_COPIES = Edition.SEVENTH, "copies of stored records keep aliases and use `__copy__`"
     MERGED_IDENTITY = Edition.SEVENTH, "`is` does not test the compiler's copy of a record or list"
     MESSAGE_TESTS = Edition.SEVENTH, "`if` and `match` do not test the wrapper of a signed message"
-    DUCK_TYPING = Edition.CURRENT, "no rule is lost to a caught `AttributeError` or `TypeError`"
-    INSTALLED_PACKAGES = Edition.CURRENT, "all modules of an installed app's package are its code"
+    DUCK_TYPING = Edition.EIGHTH, "no rule is lost to a caught `AttributeError` or `TypeError`"
+    INSTALLED_PACKAGES = Edition.EIGHTH, "all modules of an installed app's package are its code"
+    TWO_DEFINITIONS = Edition.CURRENT, "no rule is lost to two definitions of one enum"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -146,6 +146,8 @@ def _compare_scalars(op: Callable[[Any, Any], Any], *sides: Any) -> Any:
 def _compare_enum_members(op_name: str, a: Any, b: Any) -> Any:
     """Compare two values, of which at least one is an unknown member of an enum."""
     member, other = (a, b) if isinstance(a, Choice) else (b, a)
+    if op_name in {"Is", "IsNot", "Eq", "NotEq"}:
+        member._reject_other_definition(other, by_identity=op_name in {"Is", "IsNot"})  # noqa: SLF001
     is_same_enum = member._is_same_enum(other)  # noqa: SLF001
     if op_name in {"Is", "IsNot"} or (is_same_enum and op_name in {"Eq", "NotEq"}):
         test = is_same_enum and truth(member == other)
