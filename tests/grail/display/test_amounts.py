@@ -90,3 +90,9 @@ def test_a_comma_separates_thousands_of_a_token_without_decimals():
     for text in "1,5", "1,00", "0,500", "1 000,000":
         with pytest.raises(InvalidInput):
             gold.parse_number(text)
+
+
+@pytest.mark.parametrize("name", ["1INCH", "100USD", "e-5x", "3Crv"])
+def test_a_tokens_name_may_start_like_a_number(name):
+    for number in "5", "5 000", "0,5":
+        assert AmountText.from_text(f"{number} {name}") == AmountText(number, name)
