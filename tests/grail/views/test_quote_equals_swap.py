@@ -14,7 +14,7 @@ def open_pool(net):
     alice = net.wallet("alice")
     alice.issue("1_000_000 USD", "USD", decimals=6)
     alice.issue(10_000, "SEAT")
-    alice.create_pool("SEAT", 500, "USD", "50_000 USD", name="POOL")
+    alice.create_pool("SEAT", 500, "USD", "50_000 USD", name="POOL", fee="0.3%")
     return alice
 
 
@@ -63,3 +63,13 @@ def test_the_old_names_work_but_are_not_listed(sim):
             assert getattr(result, old) == getattr(result, new) == quote.as_dict()[new]
             assert {old, new} & set(dir(result)) == {new}
     assert json.loads(json.dumps(quote.as_dict()))["decimals"] == {"USD": 6}
+
+
+def test_a_swap_on_a_chain_pays_its_quote():
+    with grail.local(1, 1, automine=True) as net:
+        alice = open_pool(net)
+        quote = net.pool("POOL").quote("USD", "250,5 USD")
+        receipt = alice.swap(quote, slippage="0%")
+        assert (receipt.amount_in, receipt.amount_out) == (quote.amount_in, 2)
+        quote = net.pool("POOL").quote("USD", "250 USD")
+        assert alice.swap("POOL", "USD", "250 USD").amount_in == quote.amount_in < 250 * 10**6

@@ -121,3 +121,11 @@ def test_columns_may_be_positions(deploy):
         assert deploy(Amounts(source, "USD", columns=[0, 3]), "USD") == {"ann": 2.5e6, "ben": 4e6}
     with pytest.raises(InvalidInput, match="line 3"):
         deploy(Amounts(io.StringIO(f"{rows}cat,1,1,1,500\n"), "USD", columns=[0, 3]), "USD")
+
+
+@pytest.mark.parametrize(
+    ("header", "columns"), [("name;nfts;sum\n", ["name", "sum"]), ("", [0, 2])]
+)
+def test_a_decimal_comma_is_not_the_delimiter_of_a_wider_table(deploy, header, columns):
+    file = io.StringIO(f"{header}ann;7;2,5\nben;8;0,5\n")
+    assert deploy(Amounts(file, "USD", columns=columns), "USD") == {"ann": 2.5e6, "ben": 0.5e6}
