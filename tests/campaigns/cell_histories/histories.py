@@ -146,6 +146,7 @@ def restart(history, edits):
     observation = call_in_fork(lambda: Author(history, run_in_shell, edits).observe())
     assert not observation.warning, observation.warning
     if not edits:
+        assert observation.was_deployed, history.notebook.name
         rules, *calls = observation.behavior
         assert rules, "the app must compile"
         assert any(calls), "a call must succeed"

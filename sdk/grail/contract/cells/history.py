@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from grail.contract.cells.reads import FunctionBody, Reads
-from grail.contract.cells.statements import CellPosition, CellStatement, WriteKind
+from grail.contract.cells.statements import CellPosition, CellStatement, WriteKind, resolve_calls
 
 
 @dataclass(frozen=True)
@@ -103,6 +103,7 @@ class CellHistory:
         self.run_count += 1
         self.first_runs.setdefault(run.key, run)
         self.last_runs[run.key] = run
+        statements = resolve_calls(statements, self._list_bodies)
         hidden = sorted({*rebound} - {each.name for each in statements})
         indirect = [CellStatement(name, WriteKind.INDIRECT, name, "") for name in hidden]
         statements = [*indirect, *statements]
@@ -119,6 +120,9 @@ class CellHistory:
             scope[name] = write.provenance
             if write.has_run:
                 self.current[name] = write.provenance
+
+    def _list_bodies(self, name: str) -> list[FunctionBody]:
+        return [body for write in self.current.get(name, ()) for body in write.bodies]
 
     def set_filled_caches(self, names: Collection[str]) -> None:
         """Record which global functions have cached results now."""

@@ -28,8 +28,9 @@ class Reads:
 
 @dataclass(frozen=True)
 class FunctionBody:
-    """A function that a statement defines."""
+    """A function that a statement defines, or a quoted annotation."""
 
+    node: ast.AST
     reads: Reads
     method: str
     """Its name if it is a method, and else ""."""
@@ -52,6 +53,11 @@ def find_reads(nodes: Sequence[ast.AST]) -> tuple[Reads, frozenset[FunctionBody]
         bodies.add(body)
         if method and _has_decorator(function, "cache", "lru_cache", "cached_property"):
             reads |= body.reads  # the recorder watches only the caches of global functions
+    for annotation in filter(None, (getattr(node, "annotation", None) for node in all_nodes)):
+        if names := _list_quoted_names(annotation):  # the compiler evaluates them at a deploy
+            bodies.add(
+                FunctionBody(annotation, Reads(names), "", is_app_logic=True, is_wrapper=False)
+            )
     return reads, frozenset(bodies)
 
 
@@ -92,9 +98,17 @@ def _list_globals(node: ast.AST) -> set[str]:
     return names
 
 
+def _list_quoted_names(annotation: ast.AST) -> frozenset[str]:
+    values = (node.value for node in ast.walk(annotation) if isinstance(node, ast.Constant))
+    return frozenset(
+        name for value in values if isinstance(value, str) for name in list_read_globals(value)
+    )
+
+
 def _summarize_function(node: _Function, method: str, global_names: set[str]) -> FunctionBody:
     parameters = {each.arg for each in ast.walk(node.args) if isinstance(each, ast.arg)}
     return FunctionBody(
+        node,
         _collect_reads(_get_body(node), global_names - parameters),
         method,
         is_app_logic="tx" in parameters,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import NamedTuple
@@ -21,8 +21,6 @@ from grail.contract.reflection.source_match import parse_text
 CellPosition = tuple[int, int]
 """A line and a column."""
 
-_REPEATABLE_METHODS = frozenset({"add", "clear", "discard", "setdefault", "sort", "update"})
-_CUMULATIVE_METHODS = frozenset({"append", "extend", "insert", "pop", "remove", "reverse"})
 _MAGICS_THAT_RUN_CODE = frozenset({"time", "capture", "prun"})
 
 
@@ -42,11 +40,23 @@ class WriteKind(Enum):
     """A second run changes nothing: `TIERS.add(3)`."""
     CUMULATIVE = auto()
     """Each run counts: `FEE += 3`, `FEES.append(3)`."""
+    CALL = auto()
+    """A call of the global, or of its method. `resolve_calls` replaces it with its updates."""
 
     @property
     def is_update(self) -> bool:
         """Whether the statement changes a value that another statement has defined."""
         return self in {WriteKind.PART, WriteKind.REPEATABLE, WriteKind.CUMULATIVE}
+
+
+_METHOD_KINDS = {
+    **dict.fromkeys(
+        ["add", "clear", "discard", "setdefault", "sort", "update"], WriteKind.REPEATABLE
+    ),
+    **dict.fromkeys(
+        ["append", "extend", "insert", "pop", "remove", "reverse"], WriteKind.CUMULATIVE
+    ),
+}
 
 
 @dataclass(frozen=True)
@@ -87,6 +97,49 @@ def parse_cell(source: str) -> list[CellStatement]:
         return list(_iter_statements(parse_text(source), _Block()))
     except RecursionError:  # Python compiles deeper expressions than `ast.unparse` can print
         return []
+
+
+def resolve_calls(
+    statements: Iterable[CellStatement], get_bodies: Callable[[str], Iterable[FunctionBody]]
+) -> list[CellStatement]:
+    """Replace each call, such as `config.set_fee(3)` or `@register`, with its function's updates.
+
+    `get_bodies` returns the functions that a global held before these statements.
+    """
+    resolved = []
+    new_bodies: dict[str, frozenset[FunctionBody]] = {}
+
+    def look_up(name: str) -> Iterable[FunctionBody]:
+        return new_bodies[name] if name in new_bodies else get_bodies(name)
+
+    for statement in statements:
+        if statement.kind is WriteKind.CALL:
+            updates = {
+                each for body in look_up(statement.name) for each in _iter_updates(statement, body)
+            }
+            resolved += sorted(updates, key=lambda each: (each.name, each.target, each.kind.value))
+            continue
+        resolved.append(statement)
+        if not statement.kind.is_update:
+            new_bodies[statement.name] = statement.bodies.union(
+                *map(look_up, statement.reads.names)
+            )
+    return resolved
+
+
+def _iter_updates(call: CellStatement, body: FunctionBody) -> Iterator[CellStatement]:
+    method = call.target.partition(".")[2]
+    if body.method != method or body.is_app_logic or body.is_wrapper:
+        return
+    nodes = walk_evaluated(ast.iter_child_nodes(body.node))
+    for update in (
+        each for node in nodes if isinstance(node, ast.stmt) for each in _iter_targets(node)
+    ):
+        is_receiver = bool(method) and update.name in {"self", "cls"}
+        if update.kind.is_update and (is_receiver or update.name in body.reads.names):
+            name = call.name if is_receiver else update.name
+            target = update.text.replace(update.name, name, 1)
+            yield replace(call, name=name, kind=update.kind, target=target)
 
 
 def _iter_statements(node: ast.AST, block: _Block) -> Iterator[CellStatement]:
@@ -132,6 +185,8 @@ def _iter_targets(node: ast.stmt) -> Iterator[_Target]:
     match node:
         case ast.FunctionDef(name) | ast.AsyncFunctionDef(name) | ast.ClassDef(name):
             yield _Target(name, WriteKind.DEFINITION, name, [node])
+            for decorator in filter(None, map(get_root_name, node.decorator_list)):
+                yield _Target(decorator, WriteKind.CALL, decorator, [ast.Name(name, ast.Load())])
         case ast.Import() | ast.ImportFrom():
             yield from _iter_imported(node)
         case ast.Assign(targets, value):
@@ -146,11 +201,11 @@ def _iter_targets(node: ast.stmt) -> Iterator[_Target]:
                 yield from _iter_assigned(part, node)
         case ast.Expr(ast.Call(ast.Name("setattr"), [owner, attribute, value])):
             yield from _iter_assigned(ast.Subscript(owner, attribute, ast.Store()), value)
-        case ast.Expr(ast.Call(ast.Attribute() as method)) if name := get_root_name(method):
-            if method.attr in _REPEATABLE_METHODS:
-                yield _Target(name, WriteKind.REPEATABLE, ast.unparse(method), [node])
-            elif method.attr in _CUMULATIVE_METHODS:
-                yield _Target(name, WriteKind.CUMULATIVE, ast.unparse(method), [node])
+        case ast.Expr(ast.Call(callee, arguments, keywords)) if name := get_root_name(callee):
+            kind = _METHOD_KINDS.get(getattr(callee, "attr", ""), WriteKind.CALL)
+            # Without its callee, so that a sweep's helper does not count as part of the app.
+            call = ast.Call(ast.Constant(...), arguments, keywords)
+            yield _Target(name, kind, ast.unparse(callee), [call])
 
 
 def _iter_imported(node: ast.Import | ast.ImportFrom) -> Iterator[_Target]:
@@ -192,7 +247,7 @@ def _build_statement(target: _Target, node: ast.stmt | ast.expr, block: _Block) 
     elif kind is WriteKind.DEFINITION and block.is_conditional:
         kind = WriteKind.CONDITIONAL
     # A sweep's `FEE = fee` is no edit of a definition outside a loop.
-    is_swept = block.is_loop and not kind.is_update
+    is_swept = block.is_loop and kind in {WriteKind.DEFINITION, WriteKind.CONDITIONAL}
     return CellStatement(
         target.name,
         kind,

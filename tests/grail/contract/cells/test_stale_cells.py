@@ -3,12 +3,15 @@
 import re
 import sys
 import warnings
+from contextvars import ContextVar
 
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 from traitlets.config import Config
 
+import grail
 from grail.contract.cells.recorder import attach_recorder
+from grail.contract.language import edition
 from grail.contract.language.edition import Correction, Edition, use_edition
 from grail.contract.pooled_compiler import trace_rules
 from grail.errors import InvalidInput
@@ -99,6 +102,7 @@ def any_book(book, request):
         ("if True:\n    L = ?\nelse:\n    L = 0", "L"),
         ("from signal import SIGUSR? as L", "int(L)"),
         ("def limit(): return ?", "limit()"),
+        ("class C:\n    def set(self, n): self.n = n\nc = C()\nc.set(?)", "c.n"),
         ("%%time\nL = ?", "L"),
         ("exec('L = ?')", "L"),
     ],
@@ -200,6 +204,20 @@ def test_an_update_is_lost_when_the_definition_runs_again(any_book):
     any_book.assert_fixed_by("limit", "update")
 
 
+def test_a_registered_rule_is_lost_when_its_list_is_defined_again(any_book):
+    rules = "RULES = []\ndef register(rule): RULES.append(rule)"
+    app = vault(rule="all(rule(n) for rule in RULES)")
+    any_book.run(rules=rules, rule="@register\ndef is_small(n): return n < 9", app=app)
+    any_book.run(rules=rules)
+    any_book.assert_fixed_by("rules", "rule")
+
+
+def test_a_quoted_annotation_is_followed(any_book):
+    any_book.run(base="Size = U64", alias="Amount = Size", app=vault(field="'Amount'"))
+    any_book.run(base="Size = grail.U128")
+    any_book.assert_fixed_by("alias")
+
+
 def test_two_cells_may_append_to_one_list(any_book):
     any_book.run(limit="L = []", one="L.append(1)", two="L.append(2)", app=vault("sum(L)"))
     assert any_book.find_stale() is None
@@ -217,11 +235,12 @@ def test_a_sweep_below_the_deploy_is_no_lost_update(any_book):
         "for L in (?, 5):\n    class Vault(PooledApp):\n        value: U64 = L\n    check(Vault)",
         "for n in (?, 5):\n    Vault.FEE = n\n    check(Vault)",
         f"L = ?\n{vault('L')}check(Vault)\nL = 5\n{vault('L + 1')}check(Vault)",
+        "def sweep(n):\n    Vault.FEE = n\n    rows.append(check(Vault))\nsweep(?)\nsweep(5)",
     ],
-    ids=["classes", "attribute", "two versions"],
+    ids=["classes", "attribute", "two versions", "helper"],
 )
 def test_a_cell_with_a_sweep_can_be_edited(any_book, sweep):
-    any_book.run(app=vault())
+    any_book.run(app=vault(), rows="rows = []")
     for value in "112":
         assert any_book.find_stale(sweep.replace("?", value)) is None
 
@@ -351,3 +370,17 @@ def test_two_enums_of_one_factory_are_not_two_definitions(book):
     book.run(types=types, app=vault("T.A", "self.value in (S.A, T.A)", field="T"))
     assert book.find_stale() is None
     assert trace_rules(book.shell.ev("Vault"))
+
+
+def test_an_app_that_has_lost_its_rule_opens_with_a_warning(book, monkeypatch):
+    run_enum_twice(book, "Enum", "self.value != Phase.PAUSED")
+    with grail.local(1, 1, automine=True) as net:
+        with monkeypatch.context() as release, warnings.catch_warnings(action="ignore"):
+            release.setattr(edition, "_edition", ContextVar("edition", default=Edition.EIGHTH))
+            net.wallet("alice").deploy(book.shell.ev("Vault"), name="OLD")
+        with warnings.catch_warnings(record=True, action="always") as caught:
+            assert net.app("OLD", book.shell.ev("Vault")).state.value.name == "OPEN"
+        assert any("by an earlier version" in str(each.message) for each in caught)
+        book.assert_fixed_by("app")
+        with pytest.raises(InvalidInput):
+            net.app("OLD", book.shell.ev("Vault"))
