@@ -373,7 +373,7 @@ def test_two_enums_of_one_factory_are_not_two_definitions(book):
 
 
 def test_an_app_that_has_lost_its_rule_opens_with_a_warning(book, monkeypatch):
-    run_enum_twice(book, "Enum", "self.value != Phase.PAUSED")
+    run_enum_twice(book, "Enum", "n > 0 and self.value != Phase.PAUSED")
     with grail.local(1, 1, automine=True) as net:
         with monkeypatch.context() as release, warnings.catch_warnings(action="ignore"):
             release.setattr(edition, "_edition", ContextVar("edition", default=Edition.EIGHTH))
