@@ -23,11 +23,7 @@ def resolve_wallet_name(world: World, text: str) -> str:
     if text.removeprefix(ADDRESS_PREFIX) in world.wallets:
         return text.removeprefix(ADDRESS_PREFIX)
     directory = world.directory
-    script = directory.scripts.get(text)
-    if script is None and not NAME.fullmatch(text):
-        script = directory.learn_address(text)
-        if script is None:
-            _reject_unusable_owner(world, text)
+    script = find_owner_script(world, text)
     if script is None:
         return text
     owner = script_fe(script)
@@ -36,6 +32,16 @@ def resolve_wallet_name(world: World, text: str) -> str:
     directory.scripts[name] = script
     world.wallets[name] = owner
     return name
+
+
+def find_owner_script(world: World, text: str) -> bytes | None:
+    """Return the script of an address, or of a forked owner's name. Raises `InvalidInput`."""
+    script = world.directory.scripts.get(text)
+    if script is None and not NAME.fullmatch(text):
+        script = world.directory.learn_address(text)
+        if script is None:
+            _reject_unusable_owner(world, text)
+    return script
 
 
 def _reject_unusable_owner(world: World, text: str) -> None:

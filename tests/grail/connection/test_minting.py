@@ -104,7 +104,8 @@ def test_a_replay_can_be_repeated(net):
     sim = grail.simulate()
     sim.mint("zkBTC", 500, sim.wallet("alice"))
     sim.replay(net)
-    sim.replay(net)
+    with pytest.warns(UserWarning, match="already replayed"):
+        sim.replay(net)
     assert net.wallet("alice").balance()["zkBTC"] == 1_000
 
 
