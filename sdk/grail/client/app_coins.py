@@ -387,7 +387,7 @@ class CoinViews:
         fields = beside(fields, app_fields, {"take_back_at": escrow.take_back_at or "no block yet"})
         coin = escrow.coin
         units = {app: coin.units(app) for app in coin.charms}
-        return CoinView(
+        return CoinView(  # type: ignore[call-arg]  # mypy misses the InitVar
             escrow_class.name,
             fields,
             self._label_holdings(units, coin.sats),
@@ -467,7 +467,7 @@ class CoinViews:
         )
         serial = int(fields.get("serial", 0))
         handle = CoinHandle(kind, serial, app.contract, coin)
-        return CoinView(
+        return CoinView(  # type: ignore[call-arg]  # mypy misses the InitVar
             coin_class.name if kind else self._name,
             fields,
             self._label_holdings(units, coin.sats),

@@ -6,6 +6,13 @@ import math
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
+from grail.contract.language.failed_operation import (
+    BELOW_ZERO,
+    MINUS,
+    FailedOperation,
+    NamedOperand,
+    attach_operation,
+)
 from grail.contract.language.formula_text import simplify_formula
 from grail.contract.values import DIVISION, division_fault
 from grail.display import amount
@@ -75,31 +82,40 @@ class Claim:
         if text == DIVISION and len(self.sides) == 2:
             text = division_fault(*(evaluate_terms(terms, wires) for _, _, terms in self.sides))
         if len(self.sides) == 2 and self.sides[0][0] == "got":
-            (_, name, left), (expected, limit_name, right) = self.sides
-            expected = OPPOSITE[expected] if holds else expected
-            got = centered(evaluate_terms(left, wires))
-            limit = centered(evaluate_terms(right, wires))
-            scale = _find_common_factor(left, got, expected)
-            unscaled_name = simplify_formula(name, scale)
-            # divide by `scale` only if `name` can drop that factor too
-            if unscaled_name or not name:
-                rounds_up = expected in {"less than", "at least"}
-                got = got // scale
-                limit = -(-limit // scale) if rounds_up else limit // scale
-            name = unscaled_name or simplify_formula(name)
-            token = unit(name) or unit(limit_name)
-
-            def format_number(number: int) -> str:
-                return amount(number, token) if token else f"{number:,}"
-
-            expected = "" if expected == "just" else f"{expected} "
-            subject = f"{name} is" if name else "got"
-            text += f": {subject} {format_number(got)}, expected {expected}{format_number(limit)}"
-            return unsatisfied(
+            operation = self._evaluate_comparison(wires, holds=holds)
+            token = unit(operation.left.name) or unit(self.sides[1][1])
+            numbers = operation.left.value, operation.right.value
+            texts = (amount(number, token) if token else f"{number:,}" for number in numbers)
+            text += f": {operation.describe(*texts)}"
+            error = unsatisfied(
                 text, self.file, self.line, {}, kind=classify_rule_message(message or self.message)
             )
+            attach_operation(error, operation)
+            return error
         readable = {name: n for name, n in values.items() if abs(centered(n)) < HASHES}
-        return unsatisfied(text, self.file, self.line, readable)
+        error = unsatisfied(text, self.file, self.line, readable)
+        if text == BELOW_ZERO and len(self.sides) == 2:
+            left, right = self._evaluate_sides(wires)
+            attach_operation(error, FailedOperation(left, MINUS, right))
+        return error
+
+    def _evaluate_sides(self, wires: Sequence[int]) -> list[NamedOperand]:
+        return [
+            NamedOperand(simplify_formula(name), centered(evaluate_terms(terms, wires)))
+            for _, name, terms in self.sides
+        ]
+
+    def _evaluate_comparison(self, wires: Sequence[int], *, holds: bool) -> FailedOperation:
+        (_, name, terms), (relation, _, _) = self.sides
+        relation = OPPOSITE[relation] if holds else relation
+        left, right = self._evaluate_sides(wires)
+        operation = FailedOperation(left, "" if relation == "just" else relation, right)
+        scale = _find_common_factor(terms, left.value, relation)
+        unscaled_name = simplify_formula(name, scale)
+        # divide by `scale` only if `name` can drop that factor too
+        if scale > 1 and (unscaled_name or not name):
+            return operation.divide(scale, unscaled_name)
+        return operation
 
 
 def _may_be_secret(name: str, terms: Terms, secrets: Collection[str]) -> bool:

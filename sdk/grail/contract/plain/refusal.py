@@ -16,6 +16,9 @@ from grail.contract.debug.messages import (
 )
 from grail.contract.debug.recorded import record_call_inputs
 from grail.contract.forms.enums import explain_missing_member
+from grail.contract.language.failed_operation import (
+    format_comparison,
+)
 from grail.contract.language.running import NEGATIVE_ROOT, NO_ITEM
 from grail.contract.values import current_plain_call
 from grail.errors import AmountTooLarge, InvalidInput, RefusalKind, Unsatisfied
@@ -90,7 +93,7 @@ class Refusal(Exception):
         text = self.words
         if self.compared:
             actual, relation, limit = self.compared
-            text += f": got {actual:,}, expected {f'{relation} {limit:,}'.lstrip()}"
+            text += ": " + format_comparison("", f"{actual:,}", relation, f"{limit:,}")
         return text
 
     def at(self, place: tuple[str, int]) -> Refusal:
