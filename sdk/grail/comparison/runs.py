@@ -1,13 +1,12 @@
-"""Plays many markets in parallel, and shows their means with intervals."""
+"""Shows the means of many markets, with their intervals."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from grail import browser
 from grail.comparison import plots
 from grail.comparison.backtest import MEASURES, Columns
 from grail.comparison.estimates import Estimate, estimate_mean
@@ -21,21 +20,6 @@ _SHARES = {"fees": "fees", "IL": "impermanent loss", "result": "result", "LVR": 
 
 ENOUGH_RUNS = 100
 """Losses are skewed, so with fewer runs an interval by Student's t misses the mean too often."""
-
-
-def run_in_parallel(
-    play: Callable[[int, Any], Any], paths: Sequence[Any], first: int = 0
-) -> Iterator[Any]:
-    """Yield `play(run, paths[run])` from `first` on, on all cores or as joblib is set up."""
-    browser.load_package("joblib", "a comparison of several runs")
-    import joblib
-
-    backend, jobs = joblib.parallel.get_active_backend()
-    return_as = "generator" if backend.supports_return_generator else "list"
-    with joblib.Parallel(n_jobs=-1 if jobs is None else jobs, return_as=return_as) as parallel:
-        yield from parallel(
-            joblib.delayed(play)(run, paths[run]) for run in range(first, len(paths))
-        )
 
 
 @dataclass(frozen=True, repr=False)

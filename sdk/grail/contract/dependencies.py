@@ -1,7 +1,7 @@
 """Hashes all code and data that one method can reach, or finds that they cannot be known.
 
-The hash is the same if a function only moves within its file. Unlike `plain.fingerprint`, it
-ignores no value that it does not understand, because the compiler skips checks on its word.
+The hash is the same if a function only moves within its file. Unlike `plain.summary`, it covers
+one method, and gives up at any library or reflection, because the compiler skips checks by it.
 """
 
 from __future__ import annotations

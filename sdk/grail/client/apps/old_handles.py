@@ -8,15 +8,11 @@ from __future__ import annotations
 
 import sys
 from dataclasses import dataclass, field
-from types import FunctionType
 from weakref import WeakKeyDictionary
 
 from grail.client.app_reader import AppReader
-from grail.contract.checks.snapshots import snapshot_members, snapshot_value
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import Pooled, collect_app_code
-from grail.contract.plain.constants import is_plain_data
-from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.held import Pooled
+from grail.contract.plain.summary import summarize_class
 from grail.display import notebook
 from grail.protocol.charms.app import App, Contract
 from grail.wallet.names import Labels
@@ -28,38 +24,21 @@ LastNote = tuple[int, str]
 class DeployedClass:
     """A class as it was when it was deployed."""
 
-    def __init__(self, app: type[Pooled], code: AppCode | None = None) -> None:
+    def __init__(self, app: type[Pooled]) -> None:
         self._app = app
-        self._attributes = _snapshot_attributes(app)
-        functions = (code or collect_app_code(app)).functions
-        self._codes = {function: function.__code__ for function in functions}
-        self._globals = {
-            (function, name): value
-            for function in functions
-            for name in summarize_bytecode(function.__code__).globals
-            if isinstance(value := function.__globals__.get(name), FunctionType)
-            or is_plain_data(value)
-        }
+        self.summary = summarize_class(app)
         self._was_named = self._look_up_by_name() is app
 
     def _look_up_by_name(self) -> object:
         module = sys.modules.get(self._app.__module__)
         return getattr(module, "__dict__", {}).get(self._app.__name__)
 
-    def _has_edited_helpers(self) -> bool:
-        """Return whether a function that the class uses, or a constant of a module, has changed."""
-        pairs: list[tuple[object, object]] = [(old, f.__code__) for f, old in self._codes.items()]
-        pairs += [(old, f.__globals__.get(name)) for (f, name), old in self._globals.items()]
-        return any(
-            old is not new and snapshot_value(old) != snapshot_value(new) for old, new in pairs
-        )
-
     def change(self) -> str:
-        """Describe how the class has changed since its deploy, or return an empty string."""
+        """Describe how the class is known to have changed since its deploy, or return ""."""
         current_class = self._look_up_by_name()
         if self._was_named and isinstance(current_class, type) and current_class is not self._app:
             change = "redefined"
-        elif _snapshot_attributes(self._app) != self._attributes or self._has_edited_helpers():
+        elif summarize_class(self._app) != self.summary:
             change = "edited"
         else:
             return ""
@@ -67,10 +46,6 @@ class DeployedClass:
             f"the class {self._app.__name__} was {change} after this app was deployed. The app "
             "keeps the old rules: deploy the class to use the new ones"
         )
-
-
-def _snapshot_attributes(app: type) -> list[dict[str, object]]:
-    return [snapshot_members(base) for base in app.__mro__[:-1]]
 
 
 @dataclass

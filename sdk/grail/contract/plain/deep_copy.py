@@ -5,7 +5,7 @@ author's program. That is wrong if such a value leads to:
 
 - the original of a copied class, because `Fee.LOW is Fee.LOW` would then be false;
 - an `IntEnum`, because `Fee.LOW * amount` would be a bare `int`;
-- a global constant, because a later edit of it would change a deployed app.
+- a global constant or an author's module, because a later edit would change a deployed app.
 
 `ClassCopier` runs first all the same: pickles hold its digest, and its names of the constants.
 """
@@ -15,26 +15,29 @@ from __future__ import annotations
 import copy
 from abc import ABC, ABCMeta
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import is_dataclass
 from enum import Enum, EnumType, Flag, IntEnum
 from functools import cached_property, lru_cache, partial, partialmethod
+from numbers import Number
 from types import (
     DynamicClassAttribute,
     FunctionType,
     MappingProxyType,
     MethodType,
+    ModuleType,
     SimpleNamespace,
 )
 from typing import Any, Generic, cast
 
-from grail.contract import source
+from grail.contract import source, values
 from grail.contract.forms.packed import Packed, is_record
 from grail.contract.forms.runs import ORIGINAL_CLASS_ATTRIBUTE, member_in
 from grail.contract.held import Held
 from grail.contract.layout import Layout
 from grail.contract.plain.constants import COLLECTIONS, SCALARS, is_plain_data, is_table
 from grail.contract.plain.frozen import ClassCopier, Constants, is_python_class, is_reserved
+from grail.contract.reflection.instructions import summarize_bytecode
 
 _CACHED_FUNCTION = type(lru_cache(int))
 _NEUTRAL_BASES = (object, tuple, ABC, Generic)
@@ -51,7 +54,9 @@ def copy_app_classes(
     reachable = _walk_reachable(shallow.shared, shallow.is_user_module)
     if not any(_needs_deep_copy(shallow, value) for value, _ in reachable):
         return shallow, shallow
-    deep = _DeepClassCopier(bases, constants)
+    bytecodes = (summarize_bytecode(function.__code__) for function in layout.code.reachable)
+    names = sorted({name for bytecode in bytecodes for name in bytecode.attributes})
+    deep = _DeepClassCopier(bases, constants, names)
     deep.owner_names = shallow.owner_names
     deep.of(roots)
     return shallow, deep
@@ -76,6 +81,8 @@ def find_duplicated_classes(copier: ClassCopier) -> dict[type, FunctionType | No
 
 
 def _needs_deep_copy(shallow: ClassCopier, shared: object) -> bool:
+    if isinstance(shared, ModuleType):
+        return shallow.is_user_module(shared.__name__)
     is_int_enum = isinstance(shared, type) and issubclass(shared, IntEnum)
     if is_int_enum and not any(shared is value for value in shallow.shared):
         return cast(type, shared).__module__ != "enum"
@@ -91,10 +98,13 @@ def _is_duplicated(copier: ClassCopier, value: object) -> bool:
 def _reads_data(value: object) -> bool:
     if not isinstance(value, FunctionType) or source.is_generated(value):
         return False
-    return any(
-        used_value is not None and is_plain_data(used_value)
-        for used_value in source.iter_referenced_values(value)
-    )
+    return any(_is_constant(used_value) for used_value in source.iter_referenced_values(value))
+
+
+def _is_constant(value: object) -> bool:
+    if isinstance(value, Number | Enum | values.Number):
+        return True
+    return value is not None and is_plain_data(value)
 
 
 def _walk_reachable(
@@ -151,6 +161,21 @@ def list_wrapped_values(value: Any) -> tuple[object, ...]:
 
 class _DeepClassCopier(ClassCopier):
     """Also copies what `ClassCopier` shares."""
+
+    def __init__(
+        self, bases: Mapping[type, type], constants: Constants | None, names: Sequence[str]
+    ) -> None:
+        """`names` has all attributes that the app's functions may read of a module."""
+        super().__init__(bases, constants)
+        self._names = names
+        self._copied_modules: set[tuple[ModuleType, tuple[str, ...]]] = set()
+
+    def _copy_submodule(self, module: ModuleType, names: Sequence[str]) -> Any:
+        key = module, tuple(names)
+        if key in self._copied_modules:  # modules may import each other
+            return self._copies.get(id(module), module)
+        self._copied_modules.add(key)
+        return self._copy_variable("", "", module, names)
 
     def _register_owner_name(self, value: object, name: str) -> str:
         return super()._register_owner_name(value, f"deep {name}")
@@ -211,6 +236,8 @@ class _DeepClassCopier(ClassCopier):
         kind = type(value)
         if kind in SCALARS:
             return value
+        if kind is ModuleType:  # such as a class's attribute
+            return self._copy_submodule(value, self._names)
         if isinstance(value, Enum):
             return member_in(self.of(kind), value)
         if self._is_ordinary_user_class(kind):

@@ -9,14 +9,16 @@ from __future__ import annotations
 import ast
 import hashlib
 import sys
-import warnings
 from collections.abc import Iterable, Iterator
 from types import FunctionType
 from typing import NamedTuple
 
+from grail.calls.user_warnings import warn_once
 from grail.contract import source
+from grail.contract.compiler import compiler_digest
 from grail.contract.held import Pooled
 from grail.contract.plain.frozen import Code, Constants
+from grail.contract.plain.summary import ClassSummary
 from grail.contract.reflection.source_match import (
     get_first_line,
     list_functions_at,
@@ -42,6 +44,14 @@ class Rules(NamedTuple):
     """The version that has compiled `code`. Pickles of 0.5.0 do not say."""
     syntax: bytes | None = None
     """Only pickles have it, and only if all functions have their source."""
+    summary: ClassSummary | None = None
+    """The summary of the deployed copy. Only pickles have it, from 0.11.0 on."""
+    compiler: bytes | None = None
+    """The hash of the SDK that has made `summary`, whose code part names the SDK's functions."""
+
+
+class RulesWarning(UserWarning):
+    """An app that was rebuilt from its class may have other rules than it was deployed with."""
 
 
 def hash_bytecode(code: Code) -> bytes:
@@ -102,20 +112,47 @@ def _hash_unordered(parts: Iterable[object]) -> bytes:
     return hashlib.sha256("".join(sorted(map(repr, parts))).encode()).digest()
 
 
-def warn_if_edited(saved: Rules, current: Rules, *, has_debug_code: bool = False) -> None:
+def warn_if_edited(saved: Rules, current: Rules, *, has_debug_code: bool = False) -> bool:
     """Warn of rules whose bytecode differs, unless the version of Python is the only cause.
 
     If the app `has_debug_code`, its bytecode also depends on which prints a release has guarded.
+    Returns whether it has warned.
     """
     if find_origin(current.app.__module__) is Origin.SHIPPED_APP:
-        return  # users do not edit a shipped app, and a release may only restate its invariants
+        return False  # users do not edit it, and a release may only restate its invariants
     is_same_python = saved.python == current.python
     may_differ = has_debug_code or not is_same_python
     if may_differ and saved.syntax is not None and saved.syntax == current.syntax:
-        return
+        return False
     is_certain = is_same_python or None not in (saved.syntax, current.syntax)
     caveat = "" if is_certain else ", or pickled by another version of Python"
     message = (
         f"{current.app.__name__} was edited after it was deployed{caveat}: its new methods run here"
     )
-    warnings.warn(message, stacklevel=3)
+    warn_once(RulesWarning(message), stacklevel=4)
+    return True
+
+
+def warn_if_summary_differs(saved: Rules, current: Rules, summary: ClassSummary) -> None:
+    """Warn of what the hashes of bytecode miss: types, bases, and constants that are not saved."""
+    if saved.summary is None or find_origin(saved.app.__module__) is Origin.SHIPPED_APP:
+        return
+    name = saved.app.__name__
+    has_same_bytecode = (saved.python, saved.code) == (current.python, current.code)
+    is_code_comparable = has_same_bytecode and saved.compiler == compiler_digest()
+    hint = "Hint: keep such a value in a field, or in a global int, str, list or dict"
+    if changed := summary.list_changed_constants(saved.summary):
+        message = (
+            f"{name} was deployed with another value of {', '.join(changed)}, which cannot be "
+            f"restored: it runs here with the current value. {hint}"
+        )
+    elif is_code_comparable and saved.summary.code != summary.code:
+        message = f"{name} was edited after it was deployed: its new code and types apply here"
+    elif summary.unknown:
+        message = (
+            f"{name} reads {', '.join(summary.unknown)}, which cannot be compared with its value "
+            f"at the deploy: the app may have other rules here. {hint}"
+        )
+    else:
+        return
+    warn_once(RulesWarning(message), stacklevel=4)

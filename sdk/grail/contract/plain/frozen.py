@@ -363,12 +363,18 @@ class ClassCopier:
         module_copy = self._copies[id(value)]
         for attribute in names:
             if attribute in vars(value):
-                vars(module_copy)[attribute] = self._copy_named_value(
-                    value.__name__, attribute, vars(value)[attribute]
-                )
-                if isinstance(vars(value)[attribute], ModuleType):
-                    self.shared += expand_module_attributes(vars(value)[attribute], names)
+                member = vars(value)[attribute]
+                if isinstance(member, ModuleType):
+                    member = self._copy_submodule(member, names)
+                else:
+                    member = self._copy_named_value(value.__name__, attribute, member)
+                vars(module_copy)[attribute] = member
         return module_copy
+
+    def _copy_submodule(self, module: ModuleType, names: Sequence[str]) -> Any:
+        """Share a module that another one holds. Only `deep_copy` follows it."""
+        self.shared += module, *expand_module_attributes(module, names)
+        return self._copies.get(id(module), module)
 
 
 def expand_module_attributes(value: object, names: Sequence[str]) -> list[object]:

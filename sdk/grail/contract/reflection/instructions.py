@@ -140,13 +140,19 @@ def normalize(code: CodeType) -> list[object]:
         operand: object = step.arg
         if step.opcode in dis.hasconst:
             constant = code.co_consts[step.arg or 0]
-            operand = normalize(constant) if isinstance(constant, CodeType) else repr(constant)
+            operand = _normalize_constant(constant)
         elif step.opcode in dis.hasname:
             operand = step.argrepr
         elif step.opcode in dis.hasjrel:
             operand = bisect_left(offsets, step.argval)
         normalized.append((step.opname, operand))
     return normalized
+
+
+def _normalize_constant(constant: object) -> object:
+    if isinstance(constant, frozenset):  # the order of strings differs between processes
+        return sorted(map(repr, constant))
+    return normalize(constant) if isinstance(constant, CodeType) else repr(constant)
 
 
 def list_operations(code: CodeType, *, positions: bool = True) -> list[object]:

@@ -70,6 +70,7 @@ def test_a_combination_of_flags_keeps_no_simulated_number():
     assert compile_id(define_tiers(lambda: used(3).value)) == expected
 
 
+@pytest.mark.filterwarnings("ignore::grail.DeployWarning")
 @pytest.mark.parametrize("decorator", [cache, lru_cache])
 def test_a_cache_keeps_no_simulated_number(decorator):
     fresh = decorator(operator.mul)
