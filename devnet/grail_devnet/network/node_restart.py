@@ -69,15 +69,19 @@ async def resume_node(
     # An earlier version leaves the marker in place, but its killed node leaves a pid file.
     is_clean = folder.node_flushed.exists() and not bitcoind_process.pid_file(folder.node).exists()
     folder.node_flushed.unlink(missing_ok=True)
+    height = None
     if is_clean:
         with suppress(Unavailable):  # a reindex may repair the files, or else raises this again
-            if await start(reindex=False) >= old_height:
-                return
+            height = await start(reindex=False)
+    if height is None or height < old_height:
         with suppress(InvalidInput):  # no process was started
             backend.kill(PROCESS)
-    height = await start(reindex=True)
-    if height < old_height or await _lacks_hosts_blocks(folder, node):
+        height = await start(reindex=True)
+    stale_files = await _find_stale_host_files(folder, node)
+    if height < old_height or stale_files:
         progress(_format_lost_blocks(file.name, height, old_height))
+    for path in stale_files:  # or else a standby's file would report the same loss at each start
+        path.unlink()
 
 
 async def start_node_again(
@@ -108,18 +112,22 @@ def _read_log_tail(backend: ProcessBackend, size: int) -> str:
     return ""
 
 
-async def _lacks_hosts_blocks(folder: StateFolder, node: Node) -> bool:
-    """Whether a host has read a block that the node lacks. A power cut also shortens the log."""
-    for raw in {path.read_bytes() for path in folder.path.glob("hosts/*.apps/last-block")}:
+async def _find_stale_host_files(folder: StateFolder, node: Node) -> list[Path]:
+    """Return the hosts' notes of their last block, if the node lacks that block.
+
+    They show a loss even if a power cut has also shortened the node's log.
+    """
+    stale_files = []
+    for path in folder.path.glob("hosts/*.apps/last-block"):
         try:
-            await node.getblockheader(BlockHash(raw))
+            await node.getblockheader(BlockHash(path.read_bytes()))
         except InvalidInput:  # the file is damaged
             continue
         except NodeError as exc:
             if exc.code != NOT_FOUND:
                 raise
-            return True
-    return False
+            stale_files.append(path)
+    return stale_files
 
 
 def _format_lost_blocks(name: str, height: int, old_height: int) -> Notice:
