@@ -114,9 +114,10 @@ def _list_contents(value: Any) -> list[object] | None:
         return list(value)
     if is_table(value):
         return _list_table(value)
-    return next(
-        ([base(value)] for base in (int, float, str, bytes) if isinstance(value, base)), None
-    )
+    for base in (int, float, str, bytes):
+        if base in type(value).__mro__:
+            return [base(value)]
+    return None
 
 
 def _list_table(table: Any) -> list[object]:
@@ -157,7 +158,7 @@ def _list_sdk_state(value: Any) -> list[object] | None:
 
 def _list_foreign_state(value: Any) -> list[object] | None:
     """Return the state of a value of Python or a library. None if it may change by itself."""
-    kind = type(value)
+    kind: Any = type(value)
     if isinstance(value, Number):
         return [str(value)]
     if origin := typing.get_origin(value):
