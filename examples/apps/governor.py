@@ -50,10 +50,10 @@ class Governor(grail.PooledApp):
         subject: str
         value: U64
         to: Owner
-        quorum: U64  # a proposal keeps the terms under which it was made
+        quorum: Votes  # a proposal keeps the terms under which it was made
         ends_at: U64
         ready_at: U64
-        votes: list[U64] = [0] * 3
+        votes: list[Votes] = [0] * 3
 
     def start(self, tx: Call) -> None:
         """Check the first parameters."""
