@@ -55,7 +55,7 @@ function clearChangedFields() {
     const meaning = meanings.get(field);
     if (!meaning || meaning === meaningOf(unitOf(field))) continue;
     field.value = field.defaultValue;
-    withdrawOffer(field.form);
+    withdrawOffer(field.form, "The amount's unit has changed.");
   }
 }
 

@@ -138,6 +138,16 @@ function renderSeparateButton(form) {
   return element("button", { "data-separate": "", type, form: form.getAttribute("id") }, "Make it a second call");
 }
 
+// Stands in for a preview, which would show the effects of a second call.
+function renderRepeatOffer(form, { summary, state }) {
+  return [
+    headline("You have already sent this"),
+    element("p", {}, `This repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),
+    element("button", { class: "main", "data-confirm": "" }, "Send again"),
+    renderSeparateButton(form),
+  ];
+}
+
 // Says how a call relates to the wallet's pending and unanswered ones. Only the user knows whether an
 // equal call is a repeat or a second payment.
 async function earlierCallNotices(form, attempt) {

@@ -20,7 +20,7 @@ function selectOwnCoin(field) {
 function showCoins() {
   for (const field of document.querySelectorAll("[data-coins]")) {
     if (!deliberateFields.has(field)) selectOwnCoin(field);
-    if (shownCoins.has(field) && shownCoins.get(field) !== selectionOf(field)) withdrawOffer(field.form);
+    if (shownCoins.has(field) && shownCoins.get(field) !== selectionOf(field)) withdrawOffer(field.form, "The chosen coin has changed, or is gone.");
     shownCoins.set(field, selectionOf(field));
   }
 }

@@ -52,6 +52,10 @@ class Club(PooledApp):
     def grant(self, tx, to: Owner, amount: Dollars):
         tx.pay_out(self.usd, amount, to=to)
 
+    @action
+    def waive(self, tx, amount: Dollars):
+        self.stakes[tx.sender] -= amount
+
     def staked(self) -> Dollars:
         return self.totals.staked
 
@@ -135,6 +139,11 @@ def test_previews_receipts_and_results_show_declared_amounts_and_keep_their_json
         assert dict(rows)["result"] == "7.50 USD"
     assert (receipt["returned"], receipt["wrote"]) == ("7500000", {"stakes[alice]": "257500000"})
     assert served.post("apps/CLUB/ask/staked") == {"answer": "250000000", "text": "250.00 USD"}
+
+
+def test_an_underflow_has_its_amounts_in_whole_tokens(served):
+    call = {"wallet": "alice", "arguments": {"amount": "300 USD"}}
+    assert "300.00 USD" in served.post("apps/CLUB/preview/waive", 409, **call)["hint"]
 
 
 def test_a_vote_against_shows_its_motion_and_does_not_read_yes(served):

@@ -11,6 +11,7 @@ from grail.display import amount
 from grail.display.amounts import append_units_note, has_units_hint
 from grail.errors import GrailError, RefusalKind, Unsatisfied
 from grail.page.names import abbreviate_token
+from grail.wallet.rejected_amounts import get_amount_hint
 from grail.web.api import SOURCE_ATTRIBUTE
 from grail.zk.location import unsatisfied
 
@@ -28,6 +29,8 @@ def explain_rejections(app: AsyncDeployedApp) -> Iterator[None]:
             )
             if rejection.kind is RefusalKind.UNDERFLOW:
                 _reword_underflow(app, exc, rejection)
+                if amounts := get_amount_hint(rejection):
+                    exc.hint = f"{amounts}; {exc.hint}"
                 if has_units_hint(rejection):
                     exc.hint = append_units_note(exc.hint)
         raise
