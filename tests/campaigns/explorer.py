@@ -94,7 +94,7 @@ def explore(name: str) -> Explored:
     limit = MOST[type(model)]
     if name not in SMALL:
         # The states nearest to the start have no decision, so a smaller search would show nothing.
-        limit = scale_count(limit, minimum=limit // 20)
+        limit = scale_count(limit, minimum=max(1_000, limit // 20))
     with verified_once():
         return search(model, most=limit)
 
