@@ -1,15 +1,17 @@
 """Runs the tests, pages and notebooks of the last three releases on today's code, as Rust's crater does.
 
-    python tests/campaigns/released_tests.py RELEASE [PYTEST'S OPTIONS]
+    python tests/campaigns/released_tests.py RELEASE [--excused] [PYTEST'S OPTIONS]
 
 It takes them from git, so it needs a clone with its history. It prints each failure that
 tests/released/differences.toml does not explain, and each entry there that explains none.
 With `-k "not with_a_node"`, it leaves out the tests that start a Bitcoin node.
+With `--excused`, it runs only the tests that the file lists.
 In the release's own pytest, this module is a plugin.
 """
 
 from __future__ import annotations
 
+import argparse
 import json
 import os
 import re
@@ -23,6 +25,7 @@ from collections.abc import Collection
 from pathlib import Path
 
 import pytest
+from excuses import Outcome, find_surprises, read_excuses
 from old_internals import adapt_source
 from public_tests import Reader, definitions
 
@@ -41,7 +44,8 @@ WITH_A_NODE = ("tests/e2e/processes", "tests/examples/test_")
 
 INTERNALS = ROOT / "tests/released/internals.toml"
 
-CHOSEN, OUTCOMES = Path("chosen.json"), Path("outcomes.jsonl")
+CHOSEN = Path("chosen.json")
+OUTCOMES = Path("outcomes.jsonl")
 
 
 def checked_out(release: str, folder: Path) -> Path:
@@ -114,15 +118,20 @@ def adapt_tests(root: Path, offered: Collection[str], chosen: Collection[str]) -
 
 
 def install_plugin(root: Path) -> None:
-    for module in ("released_tests.py", "public_tests.py", "old_internals.py"):
+    for module in ("released_tests.py", "public_tests.py", "old_internals.py", "excuses.py"):
         shutil.copy(Path(__file__).with_name(module), root)
         (root / "tests/campaigns" / module).unlink(missing_ok=True)  # it would be imported first
     # Some tests start a process that has only the helpers on its path.
     shutil.copy(root / "old_internals.py", root / "tests/support")
 
 
-def run(release: str, folder: Path, *options: str) -> dict[str, str]:
-    """Run a release's public tests. Returns `passed`, `skipped` or `failed` for each case."""
+def is_chosen(test: str, chosen: Collection[str]) -> bool:
+    """Whether `chosen` has this case, its function or its file."""
+    return any(name in chosen for name in (test, test.partition("[")[0], test.partition("::")[0]))
+
+
+def run(release: str, folder: Path, *options: str, only_excused: bool = False) -> list[Outcome]:
+    """Run a release's public tests."""
     newer = {
         code
         for each in RELEASES[: RELEASES.index(release)]
@@ -132,10 +141,15 @@ def run(release: str, folder: Path, *options: str) -> dict[str, str]:
     chosen = [name for name, code in public_tests(release, root).items() if code not in newer]
     adapt_tests(root, read_offered(release), chosen)
     install_plugin(root)
+    if only_excused:
+        excused = {excuse.test for excuse in read_excuses(release)}
+        chosen = [test for test in sorted(excused) if is_chosen(test, chosen)]
+        if not chosen:
+            return []
     return run_chosen(root, chosen, *options)
 
 
-def run_chosen(root: Path, chosen: list[str], *options: str) -> dict[str, str]:
+def run_chosen(root: Path, chosen: list[str], *options: str) -> list[Outcome]:
     (root / CHOSEN).write_text(json.dumps(chosen))
     (root / OUTCOMES).write_text("")
     command = [
@@ -150,32 +164,15 @@ def run_chosen(root: Path, chosen: list[str], *options: str) -> dict[str, str]:
         env.pop(name, None)
     code = subprocess.run(command, cwd=root, env=env, check=False).returncode
     assert code in {0, 1}, f"pytest ended with {code}"
-    outcomes = dict(map(json.loads, (root / OUTCOMES).read_text().splitlines()))
+    outcomes = [Outcome(*json.loads(line)) for line in (root / OUTCOMES).read_text().splitlines()]
     assert outcomes, "the plugin has recorded no test"
     return outcomes
-
-
-def surprises(release: str, outcomes: dict[str, str]) -> list[str]:
-    """The failures without a reason, and the listed tests that have run without a failure."""
-    listed = tomllib.loads((ROOT / "tests/released/differences.toml").read_text())
-    expected = {name for each in listed["difference"] for name in each.get(release, ())}
-    failed = {name for name, outcome in outcomes.items() if outcome == "failed"}
-    names = {name: {name, name.partition("[")[0]} for name in failed}
-    found = [f"fails: {name}" for name in sorted(failed) if not names[name] & expected]
-    passed = {name for name, outcome in outcomes.items() if outcome == "passed"}
-    passed |= {name.partition("[")[0] for name in passed}
-    unused = (expected & passed).difference(*names.values())
-    return found + [f"is listed, and does not fail: {name}" for name in sorted(unused)]
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-k` chooses
 def pytest_collection_modifyitems(items: list) -> None:
     chosen = set(json.loads(CHOSEN.read_text()))
-    items[:] = [
-        item
-        for item in items
-        if chosen & {item.nodeid.partition("[")[0], item.nodeid.partition("::")[0]}
-    ]
+    items[:] = [item for item in items if is_chosen(item.nodeid, chosen)]
     for item in items:
         if item.nodeid.startswith(WITH_A_NODE) or {"devnet", "shown"} & set(item.fixturenames):
             item.extra_keyword_matches.add("with_a_node")
@@ -194,19 +191,44 @@ def forget_apps_of_commands(tmp_path_factory):
                 del sys.modules[file.stem]
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item, call):
+    """Add a failure's details to its report, which xdist sends to the main process."""
+    report = yield
+    if report.failed and call.excinfo is not None:
+        frames = [frame for frame in call.excinfo.traceback if frame.path == item.path]
+        statement = str(frames[-1].statement) if frames else ""
+        report.failure = [call.excinfo.typename, statement, str(call.excinfo.value)]
+    return report
+
+
 def pytest_runtest_logreport(report) -> None:
     is_outcome = not report.passed or report.when == "call"
-    if is_outcome and "PYTEST_XDIST_WORKER" not in os.environ:
-        with (Path(__file__).parent / OUTCOMES).open("a") as file:
-            print(json.dumps([report.nodeid, report.outcome]), file=file)
+    if not is_outcome or "PYTEST_XDIST_WORKER" in os.environ:
+        return
+    fields = [report.nodeid, report.outcome]
+    if report.failed:
+        error_type = "CollectError" if report.when == "collect" else "Failed"
+        fields += getattr(report, "failure", [error_type, "", report.longreprtext])
+    with (Path(__file__).parent / OUTCOMES).open("a") as file:
+        print(json.dumps(fields), file=file)
 
 
 pytest_collectreport = pytest_runtest_logreport
 
 
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+    parser.add_argument("release", choices=RELEASES)
+    parser.add_argument("--excused", action="store_true")
+    arguments, options = parser.parse_known_args()
+    excuses = read_excuses(arguments.release)
+    with tempfile.TemporaryDirectory() as folder:
+        outcomes = run(arguments.release, Path(folder), *options, only_excused=arguments.excused)
+    surprises = find_surprises(excuses, outcomes)
+    print(dict(Counter(outcome.status for outcome in outcomes)), *surprises, sep="\n")
+    return int(bool(surprises))
+
+
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as temporary:
-        ended = run(sys.argv[1], Path(temporary), *sys.argv[2:])
-    told = surprises(sys.argv[1], ended)
-    print(dict(Counter(ended.values())), *told, sep="\n")
-    sys.exit(bool(told))
+    sys.exit(main())
