@@ -16,7 +16,8 @@ pytestmark = pytest.mark.nightly
 
 @pytest.mark.parametrize("part", range(scale_count(2)))
 def test_G20_G21_what_operators_sign_equals_some_order(part):
-    seeds = range(part, scale_count(60), scale_count(2))
+    # Some systems are too large to deploy, such as the first.
+    seeds = range(part, scale_count(60, minimum=3), scale_count(2))
     ends = sum((serial_orders.play(seed, 100) for seed in seeds), Counter())
     assert ends["signed"] > scale_count(1_000)
     if is_full_size():
