@@ -56,7 +56,7 @@ def _is_edit(old: GlobalWrite, new: GlobalWrite, read: Provenance) -> bool:
     if WriteKind.LOOP_VARIABLE in {old_kind, new_kind} or old_kind.is_update != new_kind.is_update:
         return False
     if new_kind.is_update and any(write.run.key == new.run.key for write in read):
-        return False  # two cells may well append to one list
+        return old.statement.text == new.statement.text  # two cells may well append to one list
     return old.statement.target == new.statement.target
 
 
@@ -84,7 +84,8 @@ def _iter_lost_updates(
     """
     definition = writes[0]
     reader_index = history.first_runs[reader.key].index if reader else history.run_count
-    for update in history.writes[definition.statement.name]:
+    all_writes = history.writes[definition.statement.name]
+    for update in all_writes:
         run = update.run
         if not (update.has_run and update.earlier and history.last_runs[run.key] is run):
             continue
@@ -95,7 +96,8 @@ def _iter_lost_updates(
             overwrites(other.statement, other.run, update) or _is_edit(update, other, ())
             for other in writes[1:]
         )
-        if was_undone and has_same_definition and is_above and not is_replaced:
+        is_lost = was_undone and has_same_definition and is_above and not is_replaced
+        if is_lost and update in _find_newest_version(history, (update,), all_writes):
             yield update
 
 

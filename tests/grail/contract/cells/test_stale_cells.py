@@ -204,11 +204,13 @@ def test_an_update_is_lost_when_the_definition_runs_again(any_book):
     any_book.assert_fixed_by("limit", "update")
 
 
-def test_a_registered_rule_is_lost_when_its_list_is_defined_again(any_book):
+def test_a_registered_rule_is_neither_lost_nor_kept_after_an_edit(any_book):
     rules = "RULES = []\ndef register(rule): RULES.append(rule)"
     app = vault(rule="all(rule(n) for rule in RULES)")
     any_book.run(rules=rules, rule="@register\ndef is_small(n): return n < 9", app=app)
     any_book.run(rules=rules)
+    any_book.assert_fixed_by("rules", "rule")
+    any_book.run(rule="@register\ndef is_small(n): return n < 99")
     any_book.assert_fixed_by("rules", "rule")
 
 
