@@ -281,7 +281,8 @@ def format_node_commands(file: NetworkFile) -> str:
         return cli_line
     program = (
         "from grail_devnet import Devnet; "
-        f'print(Devnet.attach("{file.folder.name}").node.call("getblockchaininfo"))'
+        f'devnet = Devnet.attach("{file.folder.name}"); '
+        'print(devnet.node.call("getblockchaininfo"))'
     )
     python_command = shlex.join([sys.executable, "-c", program])
     return f"bitcoin-cli is not installed; without it: {python_command}\n{cli_line}"

@@ -90,7 +90,10 @@ def test_lost_blocks_are_reported_and_the_advice_works(lab, tmp_path, has_log):
     lab.peg_out()
     if not has_log:
         last_block = lab.devnet.folder.apps("operator-01") / "last-block"
-        while last_block.read_bytes() != bytes(lab.devnet.node.getbestblockhash()):
+        tip = bytes(lab.devnet.node.getbestblockhash())
+        deadline = time.monotonic() + 60
+        while not last_block.exists() or last_block.read_bytes() != tip:
+            assert time.monotonic() < deadline
             time.sleep(0.1)
         lab.devnet.kill("bitcoind")
         lab.log.write_text("")
