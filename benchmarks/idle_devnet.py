@@ -32,7 +32,7 @@ from grail_devnet.bitcoin_core.bitcoind_binary import find
 SETTLE_SECONDS = 15
 """Hosts send heartbeats more often just after a start."""
 
-QUICK_CALLS = ("balance", "pay", "swap", "mine(1)", "mine(6)")
+QUICK_CALLS = ("balance", "pay", "mine(1)", "swap", "mine(6)")
 SLOW_CALLS = ("restart an operator", "revert", "swap after the revert", "change the roster")
 
 
@@ -59,7 +59,9 @@ def prepare_calls(net: grail.Connection, devnet: Devnet) -> dict[str, Callable[[
         "restart an operator": restart_operator,
         "revert": lambda: net.revert("pool"),
         "swap after the revert": lambda: alice.swap(pool, gold, 10_000),
-        "change the roster": lambda: net.network.change_roster(add=1, progress=str),
+        "change the roster": lambda: net.network.change_roster(
+            remove=["operator-02"], add=1, progress=str
+        ),
     }
 
 

@@ -16,6 +16,7 @@ from grail.bitcoin import psbt_file
 from grail.bitcoin.network import REGTEST, Network
 from grail.bitcoin.tx import Tx
 from grail.errors import NodeError, NodeUnfit, Unavailable
+from grail.node.mining import MISC_ERROR
 from grail.node.node import (
     NOT_FOUND,
     OUT_OF_RANGE,
@@ -143,6 +144,7 @@ def test_codes_tell_the_rest(said: dict[str, NodeError | Unavailable]) -> None:
         "no such height": OUT_OF_RANGE,
         "no such block": NOT_FOUND,
         "a block of long ago": -1,
+        "a clock that is behind": MISC_ERROR,
     }
 
 
