@@ -74,8 +74,9 @@ def serve_calls(operators: int) -> None:
             print(devnet.file.folder, flush=True)
             for line in sys.stdin:
                 started_at = time.monotonic()
+                cpu_before = time.process_time()
                 calls[line.strip()]()
-                print(time.monotonic() - started_at, flush=True)
+                print(time.monotonic() - started_at, time.process_time() - cpu_before, flush=True)
     finally:
         command("devnet", "down", "--name", "default")
 
@@ -93,10 +94,11 @@ class Worker:
     def _read_reply(self) -> str:
         return self._replies.readline().strip() or sys.exit("a devnet has failed: see above")
 
-    def time_call(self, name: str) -> float:
-        """Make a call, and return its wall-clock time in seconds."""
+    def time_call(self, name: str) -> dict[str, float]:
+        """Make a call, and return its wall-clock time and the caller's CPU time, in seconds."""
         print(name, file=self._requests, flush=True)
-        return float(self._read_reply())
+        wall, cpu = map(float, self._read_reply().split())
+        return {"wall": wall, "CPU": cpu}
 
     def read_cpu_seconds(self) -> dict[str, float]:
         """Return the CPU time so far of each kind of the devnet's processes, and of all."""
@@ -145,9 +147,10 @@ def print_call_times(workers: Sequence[Worker], names: Sequence[str], rounds: in
     for number in range(rounds):
         for worker in workers[:: -1 if number % 2 else 1]:
             for name in names:
-                samples[name][worker].append(worker.time_call(name))
+                for clock, seconds in worker.time_call(name).items():
+                    samples[f"{name}, {clock}"][worker].append(seconds)
     for name, times in samples.items():
-        print_row(f"{name}, ms", [1_000 * statistics.median(times[worker]) for worker in workers])
+        print_row(f"{name} ms", [1_000 * statistics.median(times[worker]) for worker in workers])
 
 
 def main() -> None:
