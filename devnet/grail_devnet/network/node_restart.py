@@ -118,7 +118,7 @@ async def _find_stale_host_files(folder: StateFolder, node: Node) -> list[Path]:
     They show a loss even if a power cut has also shortened the node's log.
     """
     stale_files = []
-    for path in folder.path.glob("hosts/*.apps/last-block"):
+    for path in folder.path.glob("hosts/*.apps/kept/last-block"):
         try:
             await node.getblockheader(BlockHash(path.read_bytes()))
         except InvalidInput:  # the file is damaged

@@ -89,7 +89,7 @@ def test_lost_blocks_are_reported_and_the_advice_works(lab, tmp_path, has_log):
     lab.net.mine(12)
     lab.peg_out()
     if not has_log:
-        last_block = lab.devnet.folder.apps("operator-01") / "last-block"
+        last_block = lab.devnet.folder.apps("operator-01") / "kept/last-block"
         tip = bytes(lab.devnet.node.getbestblockhash())
         deadline = time.monotonic() + 60
         while not last_block.exists() or last_block.read_bytes() != tip:
