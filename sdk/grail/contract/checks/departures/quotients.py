@@ -6,7 +6,7 @@ import ast
 import math
 from collections import Counter
 from collections.abc import Collection, Iterator
-from itertools import permutations
+from itertools import combinations
 from types import FunctionType
 
 from grail.contract import source
@@ -55,16 +55,37 @@ def _is_quotient(value: Operation) -> bool:
 
 
 def _is_exact(quotient: Operation, path: SourcePath) -> bool:
-    """Recognize `n * (n + 1) // 2`, and a division whose remainder is 0 on this path."""
-    dividend = quotient.operands[0]
-    if quotient.operands[-1].constant == 2:
-        factors = collect_reachable(dividend, lambda op: op.inputs if op.operator == "Mult" else [])
-        if any(
-            _sum_terms(*pair) == Counter({_CONSTANT_TERM: 1}) for pair in permutations(factors, 2)
-        ):
-            return True
-    keys = [operand.key for operand in quotient.operands]
-    return any(op.operator == "Mod" and [a.key for a in op.operands] == keys for op in path.zeros)
+    """Recognize `n * (n + 1) // 2`, and a factor that is a multiple of the divisor on this path."""
+    *dividends, divisor = quotient.operands
+    factors = {factor for dividend in dividends for factor in _collect_factors(dividend)}
+    if any(_is_multiple(factor, divisor) for factor in factors):
+        return True
+    if divisor.constant == 2 and any(_differ_by_odd(*pair) for pair in combinations(factors, 2)):
+        return True
+    keys = {factor.key for factor in factors}
+    remainders = (op.operands for op in path.zeros if op.operator == "Mod")
+    return any(value.key in keys and _is_multiple(step, divisor) for value, step in remainders)
+
+
+def _collect_factors(product: Operation) -> set[Operation]:
+    return collect_reachable(product, lambda op: op.inputs if op.operator == "Mult" else [])
+
+
+def _is_multiple(value: Operation, divisor: Operation) -> bool:
+    if isinstance(value.constant, int) and isinstance(divisor.constant, int) and divisor.constant:
+        return value.constant % divisor.constant == 0
+    return value.key == divisor.key
+
+
+def _differ_by_odd(left: Operation, right: Operation) -> bool:
+    """Return whether one of two values is always even, and the other odd."""
+    odd_terms = set[int]()
+    for term, _ in (*_list_terms(left), *_list_terms(right)):
+        constants = (factor.constant for factor in _collect_factors(term))
+        is_even = any(isinstance(number, int) and number % 2 == 0 for number in constants)
+        if not is_even and (isinstance(term.constant, int) or term.operator not in {"Add", "Sub"}):
+            odd_terms ^= {_CONSTANT_TERM if isinstance(term.constant, int) else term.key}
+    return odd_terms == {_CONSTANT_TERM}
 
 
 def _is_from_divmod(quotient: Operation) -> bool:
