@@ -37,6 +37,7 @@ CELLS = {
     "43f0cde": ["43f0cde/apps.py"],
     "d5f78fd": ["d5f78fd/apps.py"],
     "2a6371c": ["2a6371c/apps.py"],
+    "06f2887": ["06f2887/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -113,6 +114,8 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         yield alice.use(deploy(apps.Desk).trade(apps.Offer(apps.Side.SELL, 81))).returned, 9
     if apps := cells.get("2a6371c/apps.py"):
         yield alice.use(deploy(apps.Leaky).give(5_000)).gets, {"sats": -5_000}
+    if apps := cells.get("06f2887/apps.py"):
+        yield alice.use(deploy(apps.Savings, usd="A", cap=900).join("500 A")).gets["A"], -500
 
 
 def _read_fields(app: type) -> None:

@@ -83,9 +83,9 @@ def small_class(beside, inside, expression):
 
 def inputs(random):
     import merged_methods
-    from method_writer import Writer
-    from sharing_forms import FAMILIES
-    from two_meanings import HEAD
+    from generators.method_writer import Writer
+    from generators.sharing_forms import FAMILIES
+    from reference_models.two_meanings import HEAD
 
     def number():
         return random.randrange(1 << random.choice((1, 3, 3, 7, 7, 20, 64)))

@@ -2,7 +2,7 @@
 
 import json
 
-from page_world import Served
+from scenarios.page_world import Served
 
 from compat import worlds
 from compat.facts import facts_of

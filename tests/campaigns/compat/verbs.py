@@ -5,8 +5,8 @@ import shlex
 from contextlib import nullcontext
 from unittest import mock
 
-import page_world
-import shell
+from drivers import shell
+from scenarios import page_world
 
 import grail
 from compat import worlds

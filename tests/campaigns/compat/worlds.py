@@ -31,7 +31,7 @@ def network(kind):
 
 @cache
 def _market(kind):
-    from page_world import Amm, Fund
+    from scenarios.page_world import Amm, Fund
 
     net = network(kind)
     alice, _ = net.wallet("alice"), net.wallet("bob")
