@@ -24,7 +24,7 @@ def test_a_mistake_after_many_branches_is_reported_at_its_line(mistake):
 
 def test_bit_count_compiles_after_many_branches():
     app = define_app(*BRANCHES, "self.x = count + n.bit_count()")
-    assert len(check_without_keys(app)[app]["go"]) == 1
+    assert len(check_without_keys(app)[app].runs["go"]) == 1
 
 
 def test_a_wide_product_of_merged_constants_names_mul_div_which_compiles():

@@ -1,0 +1,288 @@
+"""Tells from the source whether an author's own constant may have switched a rule off.
+
+In `if CAP is not None: assert total <= CAP`, a dead rule is no mistake. No app code runs here: a
+test counts as a switch if it reads nothing but constants.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import inspect
+import re
+from collections.abc import Collection, Iterator, Sequence, Sized
+from enum import Enum
+from types import FunctionType
+from typing import Any
+
+from grail.contract import source
+from grail.contract.declarations.app_code import AppCode
+from grail.contract.held import fields_of, maps_of
+
+_UNKNOWN = object()
+_JUMPS = ast.Return, ast.Continue, ast.Break
+_ORDERINGS = ast.Lt, ast.LtE, ast.Gt, ast.GtE
+
+_DECLARED_PROPERTIES = frozenset({"len", "isinstance", "type", "hasattr", "callable"})
+"""If a call of these has one result, that follows from a declared type or length."""
+
+_MAX_DEPTH = 6
+"""How many variables and calls are followed. This also ends a recursion."""
+
+
+class ConstantSwitches:
+    """The source of the functions that an app's calls may run."""
+
+    def __init__(
+        self, code: AppCode, functions: Sequence[FunctionType], entry_points: Collection[str]
+    ) -> None:
+        self._code = code
+        self._functions = functions
+        self._entry_points = entry_points
+
+    def may_disable(
+        self, function: FunctionType, node: ast.AST, condition: ast.expr | None
+    ) -> bool:
+        """Return whether a constant may satisfy a rule's condition, or keep all calls from it."""
+        if condition is None:
+            outcomes = [outcome for _, outcome in _iter_guards(function, node)]
+            if len(outcomes) > 1 and not any(outcomes[-2:]):
+                return True  # the default after a list of cases, which covers all values
+        elif self._may_force(function, condition, 0, outcome=True):
+            return True
+        return self._may_skip(function, node, 0)
+
+    def _may_skip(self, function: FunctionType, node: ast.AST, depth: int) -> bool:
+        for test, outcome in _iter_guards(function, node):
+            if self._may_force(function, test, depth, outcome=not outcome):
+                return True
+        return depth < _MAX_DEPTH and any(
+            self._may_skip(caller, call, depth + 1) for caller, call in self._iter_calls(function)
+        )
+
+    def _may_force(
+        self, function: FunctionType, test: ast.expr, depth: int, *, outcome: bool
+    ) -> bool:
+        """Return whether a constant may give a test this outcome for all calls."""
+
+        def any_forces(*parts: ast.expr, outcome: bool = outcome) -> bool:
+            return any(self._may_force(function, part, depth, outcome=outcome) for part in parts)
+
+        match test:
+            case ast.UnaryOp(ast.Not() | ast.Invert(), operand):
+                return any_forces(operand, outcome=not outcome)
+            case ast.BoolOp(ast.Or(), [ast.Compare(), *others]) if any(
+                self._is_bare_value(function, other) for other in others
+            ):
+                return False  # `kind == BUY or SELL`
+            case ast.BoolOp(_, operands):
+                return any_forces(*operands)
+            case ast.BinOp(left, ast.BitAnd() | ast.BitOr(), right) if any_forces(left, right):
+                return True
+            case ast.IfExp(choice) if self._is_constant(function, choice, depth):
+                return True
+            case ast.Call(ast.Name("all" | "any"), [ast.GeneratorExp() | ast.ListComp() as items]):
+                sources = (loop.iter for loop in items.generators)
+                return any_forces(items.elt) or any_forces(*sources, outcome=False)
+            case ast.Compare() if self._has_neutral_operand(function, test, depth):
+                return True
+            case ast.Constant(literal):
+                return not isinstance(literal, str) and bool(literal) == outcome
+        value = self._look_up(function, test)
+        if isinstance(value, Enum):
+            return False  # `assert Phase.OPEN` lacks its comparison
+        if value is None or isinstance(value, int | str | tuple | list | dict | set | frozenset):
+            return bool(value) == outcome
+        if definitions := self._list_definitions(function, test, depth):
+            return any(
+                self._may_force(scope, expression, depth + 1, outcome=outcome)
+                for scope, expression in definitions
+            )
+        return not callable(value) and self._is_constant(function, test, depth)
+
+    def _is_bare_value(self, function: FunctionType, node: ast.expr) -> bool:
+        value = node.value if isinstance(node, ast.Constant) else self._look_up(function, node)
+        return isinstance(value, int | str | Enum) and not isinstance(value, bool)
+
+    def _has_neutral_operand(self, function: FunctionType, test: ast.Compare, depth: int) -> bool:
+        """Recognize `n >= MINIMUM`, `x not in EMPTY` and `x != UNSET`, where `UNSET` is None."""
+        is_ordering = all(isinstance(operator, _ORDERINGS) for operator in test.ops)
+        for operand in (test.left, *test.comparators):
+            value = self._look_up(function, operand)
+            if value is None or (isinstance(value, Sized) and len(value) == 0):
+                return True
+            is_literal = isinstance(operand, ast.Constant)
+            if is_ordering and not is_literal and self._is_constant(function, operand, depth):
+                return True
+        return False
+
+    def _is_constant(self, function: FunctionType, node: ast.AST, depth: int) -> bool:
+        """Return whether an expression reads neither the app's state nor a call's arguments."""
+        if definitions := self._list_definitions(function, node, depth):
+            return all(self._is_constant(scope, value, depth + 1) for scope, value in definitions)
+        parts = list(ast.iter_child_nodes(node))
+        match node:
+            case ast.Call(ast.Name(name)) if name in _DECLARED_PROPERTIES:
+                return True
+            case ast.Call(ast.Name("getattr"), [owner, ast.Constant(str(name)), *_]):
+                return self._is_constant(function, ast.Attribute(owner, name, ast.Load()), depth)
+            case ast.Call(ast.Name()):
+                parts = [*node.args, *node.keywords]
+            case ast.Lambda():
+                return False
+            case ast.Name() | ast.Attribute():
+                value = self._look_up(function, node)
+                if value is not _UNKNOWN:
+                    # A method lacks its parentheses, and a global iterator is soon exhausted.
+                    is_method = isinstance(value, FunctionType) and value in self._functions
+                    return not is_method and not isinstance(value, Iterator | property)
+                if isinstance(node, ast.Name):
+                    return node.id == "self" and self._is_method_of_constant(function)
+        return all(self._is_constant(function, part, depth) for part in parts)
+
+    def _is_method_of_constant(self, function: FunctionType) -> bool:
+        """Return whether this is a method of an object such as `LIMITS = Limits(cap=None)`."""
+        classes = {type(value) for value in self._code.objects}
+        return any(source.get_static_attribute(c, function.__name__) is function for c in classes)
+
+    def _look_up(self, function: FunctionType, node: ast.AST) -> object:
+        """Return the value of a global, a closure's variable, or an attribute that is no field."""
+        match node:
+            case ast.Name(name) if name in function.__code__.co_freevars:
+                return source.resolve_name(function, name)
+            case ast.Name(name) if name not in _list_local_names(function):
+                return function.__globals__.get(name, getattr(builtins, name, _UNKNOWN))
+            case ast.Attribute(ast.Name("self" | "cls"), name):
+                owner: Any = self._code.named.get(function) or self._code.app
+                fields = (re.split(r"\W", field)[0] for field in fields_of(owner))
+                if name not in {*fields, *maps_of(owner)}:
+                    return inspect.getattr_static(owner, name, _UNKNOWN)
+            case ast.Attribute(parent, name):
+                return inspect.getattr_static(self._look_up(function, parent), name, _UNKNOWN)
+        return _UNKNOWN
+
+    def _list_definitions(
+        self, function: FunctionType, node: ast.AST, depth: int
+    ) -> list[tuple[FunctionType, ast.expr]]:
+        """Return what a local variable is set to, or what an author's function returns."""
+        if depth >= _MAX_DEPTH:
+            return []
+        if isinstance(node, ast.Name):
+            values = [(function, value) for value in _iter_assigned_values(function, node.id)]
+            if node.id not in _get_parameters(function):
+                return values
+            arguments = list(self._iter_arguments(function, node.id))
+            return arguments and arguments + values
+        member = self._look_up(function, node.func if isinstance(node, ast.Call) else node)
+        callee = source.unwrap_function(member)
+        is_called = isinstance(node, ast.Call) or isinstance(member, property)
+        if callee is None or not is_called or callee not in self._functions:
+            return []
+        returns = (part for part in _walk(callee) if isinstance(part, ast.Return))
+        return [(callee, part.value) for part in returns if part.value]
+
+    def _iter_arguments(
+        self, helper: FunctionType, name: str
+    ) -> Iterator[tuple[FunctionType, ast.expr]]:
+        parameters = _get_parameters(helper)
+        positions = [parameter for parameter in parameters if parameter not in {"self", "cls"}]
+        for caller, call in self._iter_calls(helper):
+            arguments = dict(zip(positions, call.args, strict=False))
+            arguments |= {keyword.arg or "": keyword.value for keyword in call.keywords}
+            if name in arguments:
+                yield caller, arguments[name]
+            elif parameters[name].default is not inspect.Parameter.empty:
+                yield helper, ast.Constant(parameters[name].default)
+
+    def _iter_calls(self, helper: FunctionType) -> Iterator[tuple[FunctionType, ast.Call]]:
+        if helper.__name__ in self._entry_points:
+            member: Any = getattr(self._code.app, helper.__name__, None)
+            if inspect.unwrap(member) is inspect.unwrap(helper):
+                return  # users call it too, with any arguments
+        for caller in self._functions:
+            for node in _walk(caller):
+                match node:
+                    case ast.Call(ast.Name(name) | ast.Attribute(attr=name)):
+                        if name == helper.__name__ or self._look_up(caller, node.func) is helper:
+                            yield caller, node
+
+
+def _walk(function: FunctionType) -> Iterator[ast.AST]:
+    if tree := source.parse_function(function):
+        yield from ast.walk(tree)
+
+
+def _get_parameters(function: FunctionType) -> dict[str, inspect.Parameter]:
+    # A copy has no annotations, which Python 3.14 would evaluate, and no `__wrapped__`.
+    bare = FunctionType(function.__code__, {}, None, function.__defaults__, function.__closure__)
+    bare.__kwdefaults__ = function.__kwdefaults__
+    return dict(inspect.signature(bare).parameters)
+
+
+def _list_local_names(function: FunctionType) -> tuple[str, ...]:
+    return function.__code__.co_varnames + function.__code__.co_cellvars
+
+
+def _iter_assigned_values(function: FunctionType, name: str) -> Iterator[ast.expr]:
+    for node in _walk(function):
+        match node:
+            case ast.Assign([target, *_], value) | ast.NamedExpr(target, value):
+                pass
+            case ast.AnnAssign(target, _, ast.expr() as value) | ast.AugAssign(target, _, value):
+                pass
+            case ast.For(target, items) | ast.comprehension(target, items):
+                value = ast.Subscript(items, ast.Constant(0), ast.Load())
+            case _:
+                continue
+        variables = (part for part in ast.walk(target) if isinstance(part, ast.Name))
+        if any(part.id == name and isinstance(part.ctx, ast.Store) for part in variables):
+            yield value
+
+
+def _iter_guards(function: FunctionType, target: ast.AST) -> Iterator[tuple[ast.expr, bool]]:
+    """Yield each test that decides whether a node runs, with the outcome that leads to it."""
+    parent: ast.AST | None = source.parse_function(function)
+    while parent is not None and parent is not target:
+        children = list(ast.iter_child_nodes(parent))
+        child = next((child for child in children if target in ast.walk(child)), None)
+        if child is None:
+            return
+        yield from _iter_own_guards(parent, child)
+        for _, block in ast.iter_fields(parent):
+            if isinstance(block, list) and isinstance(child, ast.stmt) and child in block:
+                for earlier in block[: block.index(child)]:
+                    yield from _iter_exits(earlier)
+        parent = child
+
+
+def _iter_own_guards(parent: ast.AST, child: ast.AST) -> Iterator[tuple[ast.expr, bool]]:
+    match parent:
+        case ast.If(test, body) | ast.While(test, body) if child is not test:
+            yield test, child in body
+        case ast.IfExp(test, chosen) if child is not test:
+            yield test, child is chosen
+        case ast.For(_, items, body) if child in body:
+            yield items, True
+        case ast.BoolOp(operator, operands) if isinstance(child, ast.expr):
+            for operand in operands[: operands.index(child)]:
+                yield operand, isinstance(operator, ast.And)
+        case ast.Match(subject, cases) if isinstance(child, ast.match_case):
+            yield from [(_make_case_test(subject), False)] * cases.index(child)
+            if not isinstance(child.pattern, ast.MatchAs):
+                yield _make_case_test(subject), True
+        case ast.Call(ast.Name("print")) | ast.ExceptHandler():
+            yield ast.Constant(value=False), True  # a trace need not run these
+
+
+def _iter_exits(statement: ast.AST) -> Iterator[tuple[ast.expr, bool]]:
+    """Yield the tests with which a statement may skip the rest of its block."""
+    for parent in ast.walk(statement):
+        for child in ast.iter_child_nodes(parent) if isinstance(parent, ast.If | ast.Match) else ():
+            if any(isinstance(node, _JUMPS) for node in ast.walk(child)):
+                for test, outcome in list(_iter_own_guards(parent, child))[-1:]:
+                    yield test, not outcome
+
+
+def _make_case_test(subject: ast.expr) -> ast.expr:
+    """Return a test that is constant if the subject of a `match` is."""
+    return ast.Compare(subject, [ast.Eq()], [ast.Constant(...)])

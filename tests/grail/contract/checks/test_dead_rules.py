@@ -1,0 +1,160 @@
+"""A rule that reaches no circuit gets a warning, unless the author's constant switches it off."""
+
+import linecache
+import warnings
+from itertools import count
+from textwrap import indent
+
+import pytest
+
+import grail
+from grail.contract import pooled_compiler
+
+FILES = count()
+
+SOURCE = """
+from enum import Enum, IntEnum
+from functools import wraps
+from typing import Annotated, NamedTuple
+from grail import *
+
+ON, OFF, CAP, MINIMUM, MODE, BANNED = True, False, None, 0, "open", ()
+BUY, SELL = 1, 2
+PAIRS = iter(())
+
+class Phase(Enum):
+    OPEN = 1
+    CLOSED = 2
+
+class Limits(NamedTuple):
+    cap: int | None = None
+    def check(self, n):
+        if self.cap is not None:
+            assert n <= self.cap
+
+LIMITS = Limits()
+
+class Pausable:
+    def before(self, tx):
+        tx.require(self.debt != 77, "paused") {hook}
+    def _only_small(self, tx):
+        tx.require(self.debt < 9)
+
+class App(Pausable, PooledApp):
+    debt: U64 = 0
+    members: Map[Owner, U64] = Map()
+    STRICT = False
+
+    def is_healthy(self):
+        return self.debt <= 100
+
+    @action
+    def go(self, tx, n: U64):
+        self.debt += n
+{body}
+{members}
+"""
+
+DEAD = [
+    "assert self.is_healthy, 'too much debt' #!",
+    "assert self.is_healthy #!\nassert n > 1",
+    "assert n * n * self.debt is not None #!",
+    "if not self.is_healthy:\n raise ValueError('too much debt') #!",
+    "if self.is_healthy: return\nraise ValueError #!",
+    "tx.require(self.members[tx.sender] is not None, f'members only, {n}') #!",
+    "entry = self.members[tx.sender]\nif entry is None:\n raise ValueError #!",
+    "assert n == 1 or 2 #!",
+    "assert n == BUY or SELL #!",
+    "assert Phase.OPEN #!",
+    "assert 'too small', n > 1 #!",
+    "if ON:\n assert self.is_healthy #!",
+    "assert OFF or self.is_healthy #!",
+    "is_fine = self.is_healthy\nassert is_fine #!",
+    "for low, high in PAIRS:\n assert low <= n <= high #!",
+    "return\ntx.require(n > 1) #!",
+    "pass---def _check(self, tx):\n tx.require(self.debt < 5) #!",
+    "self._check(self.is_healthy)---def _check(self, is_fine):\n assert is_fine #!",
+    "pass---def left(self):\n assert self.is_healthy #!\n return self.debt",
+]
+SWITCHED_OFF = [
+    "if OFF:\n tx.require(n > 1)",
+    "if self.STRICT and n > 1:\n raise ValueError",
+    "if not self.STRICT: return\ntx.require(n > 1)",
+    "tx.require(not OFF or n > 1)",
+    "assert n > 1 or ON",
+    "assert CAP is None or n <= CAP",
+    "cap = LIMITS.cap\nif cap is not None:\n assert n <= cap",
+    "LIMITS.check(n)",
+    "tx.require(n >= MINIMUM)",
+    "assert n not in BANNED",
+    "assert all(n != banned for banned in BANNED)",
+    "for banned in BANNED:\n assert n != banned",
+    "for step in range(SELL):\n if step > 5:\n  assert n > step",
+    "match MODE:\n case 'closed':\n  assert n > 1",
+    "assert BUY < SELL",
+    "if MODE == 'closed':\n self._only_small(tx)",
+    "self._check(n)---def _check(self, n, cap=None):\n if cap:\n  assert n <= cap",
+    "self._check(n, False)---def _check(self, n, strict):\n if strict:\n  assert n > 1",
+    "assert self._is_allowed(n)---def _is_allowed(self, n):\n return True",
+    (
+        "pass---@action\ndef add(self, tx, ns: Annotated[list[U64], Length(1, 2)]):\n"
+        " assert len(ns) > 0\n self.debt = sum(ns)"
+    ),
+]
+LIVE = [
+    "assert self.is_healthy()",
+    "assert n",
+    "tx.require(n > 1 and n < 9)",
+    "tx.require(\n message='too small',\n condition=n > 1,\n)",
+    "assert (\n n > 1\n), f'got {n}'",
+    "assert n > 1, ''",
+    "if n > 1:\n raise ValueError(\n  'too large'\n )",
+    "if n > 1:\n assert False",
+    "pass---def before(self, tx):\n super().before(tx)",
+    "pass---@invariant\ndef is_small(self, step):\n assert self.debt < 9",
+]
+
+
+def define_app(case, hook=""):
+    """Return a class, and the lines that `#!` marks."""
+    body, _, members = case.partition("---")
+    text = SOURCE.format(body=indent(body, " " * 8), members=indent(members, " " * 4), hook=hook)
+    file = f"rules{next(FILES)}.py"
+    lines = text.splitlines(keepends=True)
+    linecache.cache[file] = len(text), None, lines, file
+    names = {"__name__": "rules"}
+    exec(compile(text, file, "exec", dont_inherit=True), names)
+    return names["App"], [number for number, line in enumerate(lines, 1) if "#!" in line]
+
+
+def list_dead_lines(app):
+    findings = pooled_compiler._trace_unwatched(app).find_dead_rules()
+    return [line for (_, line), _ in findings]
+
+
+@pytest.mark.parametrize("is_merged", [False, True])
+@pytest.mark.parametrize("case", DEAD + SWITCHED_OFF + LIVE)
+def test_only_a_rule_that_a_mistake_has_disabled_is_reported(case, is_merged):
+    if is_merged:  # all methods of an app with an enum field merge
+        case += ("\n" if "---" in case else "---") + "phase: Phase = Phase.OPEN"
+    app, marked = define_app(case)
+    assert list_dead_lines(app) == marked
+
+
+def test_a_rule_in_a_hidden_hook_is_reported():
+    app, marked = define_app("pass---def before(self, tx):\n self.debt += 1", hook="#!")
+    assert list_dead_lines(app) == marked
+
+
+def deploy_in_simulation(app):
+    grail.simulate().wallet("alice").deploy(app)
+
+
+@pytest.mark.parametrize(
+    "run", [deploy_in_simulation, pooled_compiler.check_class, pooled_compiler.describe]
+)
+def test_deploys_and_checks_warn_at_the_line(run):
+    app, marked = define_app(f"assert self.is_healthy, '{run.__name__}' #!")
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        run(app)
+    assert [(each.category, each.lineno) for each in caught] == [(UserWarning, marked[0])]
