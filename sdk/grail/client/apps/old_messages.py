@@ -2,7 +2,7 @@
 
 Up to 0.9.0, `f"{U64(6) * 24}"` outside a method gave `(24 * 6)`; now it gives `144`. Messages are
 part of an id, and such a text exists before the compiler runs, so no edition can restore it. The
-text comes from the deployed app instead. Callers still require the exact id, which covers all rules.
+text comes from the deployed app instead. Callers still require the exact id.
 """
 
 from __future__ import annotations

@@ -1,1 +1,34 @@
-"""Checks of a whole app class: its limits, its pitfalls, and that circuits and Python agree."""
+"""Checks of a whole app class: its limits, its pitfalls, and that circuits and Python agree.
+
+docs/explanation/compiler.md says which check catches each kind of lost rule.
+
+Whether the running class is the one that its author sees:
+
+- `edited_source`, `snapshots`: compare it with its files, also under `%autoreload`.
+- `stale_cells`: compares it with a notebook's cells.
+
+Whether each rule has an effect:
+
+- `ignored_code`: hooks, decorators and methods that never run.
+- `dead_rules`: rules that reach no circuit. `constant_switches`: those that are off on purpose.
+- `record_writes`, `shared_lists`: writes and aliases that stored state would lose.
+
+Whether the circuits do what Python does:
+
+- `same_meaning`: compares both on sample calls.
+- `samples`, `draws`: generate these calls. `sample_runs`: runs one in both forms.
+- `sample_coverage`: the branches and rules that they have reached.
+
+Warnings about code that compiles, but probably is a mistake:
+
+- `pitfalls`: issues the warnings that need a trace. `revealing_rules`: forks that leak a secret.
+- `departures`, `constant_quotients`: rounding and elapsed blocks. `branch_advice`: unsafe `where`.
+- `unsigned_differences`, `signed_targets`, `wrapping_differences`: differences that underflow.
+- `function_values`, `earlier_checks`, `inequalities`: what the source shows about such a value.
+
+Limits and errors:
+
+- `limits`: the protocol's limits. `size_limits`, `size_bounds`: the size of circuits.
+- `budget`, `limit_forecast`: keep the check at a simulated deploy quick.
+- `all_mistakes`: reports all of a class's errors at once.
+"""

@@ -73,7 +73,7 @@ class Guard(Rewritten):
     effects: Effects
 
     @staticmethod
-    def show(debug_code: Callable[[], Any]) -> Any:
+    def show(debug_code: FunctionType) -> Any:
         """Run debug code if this call prints. Returns None if not, or if the code fails."""
         call = current_plain_call.get()
         if call is None:

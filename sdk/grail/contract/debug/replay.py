@@ -49,7 +49,8 @@ class ProbedRun(NamedTuple):
     @property
     def reads(self) -> list[Mapping[Numbers, Numbers | None]]:
         """The map entries that a rejected call has read."""
-        return list(map(get_map_reads, self.refusal.call.maps)) if self.refusal else []
+        call = self.refusal.call if self.refusal else None
+        return [] if call is None else list(map(get_map_reads, call.maps))
 
 
 class CallReplay:

@@ -89,7 +89,7 @@ class PackedField:
     form: type[Packed]
     check: Callable[[str], None]
 
-    def _make_cell(self, coin: object) -> _PackedCell:
+    def _make_cell(self, coin: Any) -> _PackedCell:
         def write_field(value: object, part: str) -> None:
             self.check(part)
             (current_plain_call.get() or current_traced_call.get())._set(coin, self.name, value)

@@ -40,6 +40,7 @@ from grail.contract.language.running import (
     current_plain_call,
     current_traced_call,
     get_branch_guard,
+    get_plain_call,
     mark_as_stored,
     resolve_condition,
 )
@@ -164,7 +165,7 @@ class PlainPacked:
 
     def read_parts(self, _name: str = "") -> list[Any]:
         """Return the parts, as `Packed.read_parts` does."""
-        types = current_plain_call.get().types
+        types = get_plain_call().types
         numbers = self.form.ABI.numbers(self.number)
         return [types[t].read(n) for t, n in zip(self.form.PARTS.values(), numbers, strict=True)]
 
@@ -189,7 +190,7 @@ def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> An
         return value
     packed_class = value.form
     if issubclass(packed_class, Choice):
-        return current_plain_call.get().types[packed_class].read(cast(PlainPacked, value).number)
+        return get_plain_call().types[packed_class].read(cast(PlainPacked, value).number)
     if packed_class.RECORD is None and value.is_none():
         return None
     parts = []

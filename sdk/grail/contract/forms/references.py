@@ -243,7 +243,7 @@ def get_record_tracker() -> RecordTracker:
     """Return the running method's `RecordTracker`."""
     run = current_plain_call.get() or current_traced_call.get()
     tracker = getattr(run, "_references", None) or RecordTracker()
-    run._references = tracker  # noqa: SLF001
+    vars(run)["_references"] = tracker
     return tracker
 
 

@@ -24,7 +24,10 @@ def get_original_class(class_: type) -> Any:
 def get_class_for_run(class_: type) -> Any:
     """Return a user's class as the running method sees it. Concrete execution has a copy."""
     plain = current_plain_call.get()
-    return class_ if plain is None else plain.types.copy_of(class_)
+    if plain is None:
+        return class_
+    types: Any = plain.types  # the table of an app with records or enums also has their copies
+    return types.copy_of(class_)
 
 
 def member_in(enum: Any, member: Enum) -> Any:

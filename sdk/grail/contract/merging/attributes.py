@@ -9,10 +9,8 @@ from typing import Any
 
 from grail.contract.forms.references import is_tracked
 from grail.contract.language.edition import Correction
+from grail.contract.language.running import get_flow
 from grail.contract.merging import states
-from grail.contract.merging.conditions import (
-    get_flow,
-)
 from grail.contract.merging.leaks import Cached
 from grail.contract.merging.plan import CannotMerge, get_merge_origins
 from grail.contract.values import Number, Signed

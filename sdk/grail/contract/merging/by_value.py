@@ -16,7 +16,7 @@ from typing import Any, NoReturn
 from grail.contract.debug.recompile import build_hook_call
 from grail.contract.forms.enums import Choice
 from grail.contract.forms.runs import run_branch as _branch
-from grail.contract.language.running import NO_ITEM, current_flow
+from grail.contract.language.running import NO_ITEM, get_flow
 from grail.contract.merging.bools import may_be_bool
 from grail.contract.merging.numbers import (
     Kind,
@@ -121,7 +121,7 @@ def look_up_symbolic_key(
             "keep them in a Map, and give its entries to deploy",
         )
     keys = list(table)
-    flow = current_flow.get()
+    flow = get_flow()
     if not isinstance(table, dict):
         key = convert_to_index(operand(key))
         is_unsigned = list(split_by_kind(key)) == [Kind.UNSIGNED]

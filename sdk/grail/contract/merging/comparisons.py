@@ -15,7 +15,7 @@ from grail.contract.forms.containers import FormedMap, PackedList
 from grail.contract.forms.enums import Choice, Flags
 from grail.contract.language.doubts import Doubt
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import current_traced_call
+from grail.contract.language.running import current_traced_call, get_flow
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
 from grail.contract.merging import bools, by_value, enum_tests
@@ -24,7 +24,6 @@ from grail.contract.merging.conditions import (
     both,
     branch,
     evaluate_any,
-    get_flow,
     identity,
     negated,
     truth,

@@ -8,20 +8,14 @@ from typing import Any, NoReturn
 
 from grail.contract.description import OPPOSITE
 from grail.contract.forms.enums import Choice
-from grail.contract.language.running import current_flow
+from grail.contract.language.running import get_flow
 from grail.contract.language.texts import clean_message
 from grail.contract.merging import bools
-from grail.contract.merging.flow import Block, MergedFlow
+from grail.contract.merging.flow import Block
 from grail.contract.merging.plan import ExactOption
 from grail.contract.traced.refusals import RefusedHere
 from grail.contract.values import Condition, Number
 from grail.zk import location
-
-
-def get_flow() -> MergedFlow:
-    """Return the control flow of the running function."""
-    flow: MergedFlow = current_flow.get()
-    return flow
 
 
 def identity(value: Any = None) -> Any:

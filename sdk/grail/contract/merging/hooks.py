@@ -16,7 +16,7 @@ from grail.contract.debug.recompile import recompile_function
 from grail.contract.forms.containers import PackedList
 from grail.contract.functions.text_length import length
 from grail.contract.language.edition import Correction
-from grail.contract.language.running import NO_ITEM, resolve_condition
+from grail.contract.language.running import NO_ITEM, get_flow, resolve_condition
 from grail.contract.language.texts import clean_message
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
@@ -35,7 +35,6 @@ from grail.contract.merging.conditions import (
     either,
     evaluate_all,
     evaluate_any,
-    get_flow,
     identity,
     inverted,
     iter_conjuncts,

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any, NoReturn
 
 from grail.contract.forms.enums import get_enum_class
-from grail.contract.language.running import NO_ITEM
+from grail.contract.language.running import NO_ITEM, get_flow
 from grail.contract.list_fields import Cells
 from grail.contract.maps.entries import Entries
 from grail.contract.merging import by_value, enum_tests
@@ -18,7 +18,6 @@ from grail.contract.merging.comparisons import (
 )
 from grail.contract.merging.conditions import (
     branch,
-    get_flow,
     identity,
     reject_call,
     select_value,

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple, NoReturn, cast
 from grail.contract.forms.enums import is_user_method
 from grail.contract.language import powers
 from grail.contract.language.edition import Correction, get_variant
-from grail.contract.language.running import current_flow
+from grail.contract.language.running import get_flow
 from grail.contract.language.texts import format_symbolic
 from grail.contract.merging.bools import MergedBool
 from grail.contract.merging.plan import (
@@ -200,7 +200,7 @@ def _try_merged_power(exponent: Any, base: object, modulus: object = None) -> An
     # Between two ints, Python rejects nothing: it gives a float, or an integer of any size.
     is_in_range = bounds.low >= 0 and bounds.high <= find_max_exponent(base)
     is_in_range = is_in_range and abs(base) ** bounds.high < LIMIT  # a merged int is signed
-    if not (is_in_range and current_flow.get().plan.request_last_attempt()):
+    if not (is_in_range and get_flow().plan.request_last_attempt()):
         return None
     power: Any = base ** as_number(exponent)
     magnitude = max(abs(base) ** bounds.high, 1)
@@ -271,7 +271,7 @@ class Mixed(Signed, Wide):  # type: ignore[misc]
     def _used_as_index(self, items: list[Any]) -> None:
         """Record a list write at this index. Only a non-`int` index converts all items."""
         if Kind.INT in self._parts and Correction.EXACT_MERGING.applies:
-            current_flow.get().converted[id(items)] = items, self.merged_at
+            get_flow().converted[id(items)] = items, self.merged_at
 
     def rounded_up(self) -> Number:
         """Round the unsigned part up, if it is a quotient."""
@@ -539,7 +539,7 @@ def _correct_and_result_kind(result: Any, *operands: Any) -> Any:
         _may_be_unsigned(mixed._parts) for mixed in mixed_operands
     ):
         return result
-    if ExactOption.AND not in current_flow.get().plan.exact:
+    if ExactOption.AND not in get_flow().plan.exact:
         return Masked(result, *operands)
     is_signed, number = parts.pop(Kind.SIGNED)
     signs = [

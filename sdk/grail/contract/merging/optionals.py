@@ -11,8 +11,8 @@ from functools import partial
 
 from grail.contract.forms.containers import PackedField, get_raw_attribute
 from grail.contract.held import Held, get_field_wrappers, is_undeployed
-from grail.contract.language.running import resolve_condition
-from grail.contract.merging.conditions import branch, get_flow, truth
+from grail.contract.language.running import get_flow, resolve_condition
+from grail.contract.merging.conditions import branch, truth
 from grail.contract.merging.states import MaybeNone
 from grail.contract.values import Condition
 from grail.zk.gadgets.bits import Bool

@@ -14,10 +14,10 @@ from typing import Any
 from grail.contract.debug.recompile import build_hook_call, copy_locations
 from grail.contract.forms.containers import PackedList
 from grail.contract.functions.text_length import length
-from grail.contract.language.running import NO_ITEM, misused
+from grail.contract.language.running import NO_ITEM, get_flow, misused
 from grail.contract.list_fields import Cells
 from grail.contract.merging import by_value
-from grail.contract.merging.conditions import branch, get_flow, identity, reject_call
+from grail.contract.merging.conditions import branch, identity, reject_call
 from grail.contract.merging.lookups import find_item_index
 from grail.contract.values import Number, Signed
 

@@ -11,7 +11,7 @@ from grail.contract.bytes32.traced import Bytes32, Split
 from grail.contract.declarations.chosen_tokens import Units
 from grail.contract.forms.enums import Choice, get_enum_class
 from grail.contract.held import Held
-from grail.contract.language.running import current_flow
+from grail.contract.language.running import get_flow
 from grail.contract.list_fields import Cells
 from grail.contract.maps.recorder import JournalUsage
 from grail.contract.merging import bools, copies, states
@@ -197,7 +197,7 @@ class HeapMerger:
             merged = self._merge_by_type(a, b)
             self._cache[key] = merged, a, b
             if isinstance(merged, tuple | list) or _is_frozen_record(merged):
-                current_flow.get().merged_copies[id(merged)] = merged, self._site
+                get_flow().merged_copies[id(merged)] = merged, self._site
         return self._cache[key][0]
 
     def _merge_by_type(self, a: Any, b: Any) -> Any:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail.contract.language.public_names import described
+from grail.contract.language.running import get_plain_call
 from grail.contract.maps.hashes import HASHED, NOTE_PART, Digest, Note
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import (
@@ -62,7 +63,7 @@ class PlainPrice(Price):
     def check_signature(self, key: int, token: int) -> None:
         """Raise `Refusal` unless this key has signed the price for this token and this app."""
         parts = self.parts
-        scope = (token, *current_plain_call.get().scope)
+        scope = (token, *get_plain_call().scope)
         messages = [poseidon([value, parts["at"], *scope]) for value in self.values_signed]
         if isinstance(self, AgreedPrice):
             keys = [(parts[f"x{i}"], parts[f"y{i}"]) for i in (1, 2, 3)]

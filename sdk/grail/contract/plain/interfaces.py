@@ -21,6 +21,7 @@ from grail.contract.held import SATS, place
 from grail.contract.interfaces import rules
 from grail.contract.interfaces.rules import Invoking
 from grail.contract.interfaces.signatures import ActionSignature, get_result_tuple_class
+from grail.contract.language.running import get_plain_call
 from grail.contract.plain import numbers
 from grail.contract.plain.around import (
     InterfaceReply,
@@ -37,7 +38,7 @@ from grail.contract.plain.other_apps import (
     settle_nested_call,
 )
 from grail.contract.plain.refusal import Refusal
-from grail.contract.values import Id, Text, Token, current_plain_call, misused
+from grail.contract.values import Id, Text, Token, misused
 
 _callers: ContextVar[tuple[int, ...]] = ContextVar("callers", default=())
 """The apps that wait for the answer of a call through an interface."""
@@ -47,7 +48,7 @@ def bind_interface_action(app: Any, name: str) -> Callable[..., Invoking]:
     """Return an action of an app value, ready for its arguments."""
 
     def make_pending_call(*args: object, **kwargs: object) -> Invoking:
-        tx = current_plain_call.get()
+        tx = get_plain_call()
         pending = Invoking.of(app, name, args, kwargs)
         types = pending.signature.parameters.values()
         pending.given = _encode_values(

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from grail.contract.forms.packed import assemble_argument
+from grail.contract.language.running import get_plain_call
 from grail.contract.plain.field_types import FieldTypes
 from grail.contract.plain.ids import PlainPublicKey
 from grail.contract.plain.refusal import Refusal
 from grail.contract.signed.keys import is_valid_signature
 from grail.contract.signed.parameter import WRONG_KEY, WRONG_SCOPE, MessageType, Signed
-from grail.contract.values import current_plain_call
 from grail.crypto.poseidon import poseidon
 
 
@@ -42,7 +42,7 @@ class PlainSigned(Signed[Any]):
         *fields, x, y, rx, ry, s = map(self._inputs.__getitem__, self._shape.inputs)
         if poseidon([x, y]) != key:
             raise Refusal(WRONG_KEY)
-        digest = self._shape.digest(current_plain_call.get().scope, fields)
+        digest = self._shape.digest(get_plain_call().scope, fields)
         if not is_valid_signature(digest, x, y, rx, ry, s):
             raise Refusal(WRONG_SCOPE)
 

@@ -20,6 +20,7 @@ from grail.contract.forms.containers import get_raw_attribute
 from grail.contract.forms.conversions import localize_enum_members, unpack_incoming
 from grail.contract.forms.references import release_records
 from grail.contract.held import FIELD_CLASSES, SATS, Pooled, coins_of, get_own_tokens
+from grail.contract.language.running import get_plain_call
 from grail.contract.other_apps import reads, rules
 from grail.contract.other_apps.reads import Fields, OtherList, OtherMap
 from grail.contract.other_apps.rules import Pending
@@ -347,6 +348,7 @@ def run_nested_call(
 
 def _propagate_rejection(caller: PlainCall, rejection: Refusal, callee: ResolvedApp) -> Refusal:
     """Turn the callee's rejection into the caller's."""
+    assert rejection.call is not None
     caller.inner = [*caller.inner, (callee.around.token, rejection.call)]
     rejection.call = caller
     rejection.callers = (*rejection.callers, location.app_line())
@@ -476,7 +478,7 @@ def record_initial_lists(tx: PlainCall) -> None:
 
 def wrap_foreign_coin(field: str, name: str, coin: Coin) -> OtherCoin:
     """Return the argument `name` of the running method, which is a coin of the app in a field."""
-    return OtherCoin(vars(current_plain_call.get().pool)[field], name, coin)
+    return OtherCoin(vars(get_plain_call().pool)[field], name, coin)
 
 
 def finish_app_calls(tx: PlainCall) -> None:
