@@ -79,6 +79,7 @@ TREES = {
             "explanation/attestation",
             "explanation/sealed-storage",
             "../ARCHITECTURE",
+            "explanation/compiler",
             "decisions/README",
         ],
         "Reference": [
