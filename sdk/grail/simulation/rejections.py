@@ -16,6 +16,8 @@ def add_amount_hint(error: Unsatisfied, rejection: Refusal, world: World, caller
     if call.has_secrets and call.replay.redact_message(rejection) is not None:
         return
     tx = rejection.call
+    if tx is None:
+        return
     states = (state for state in (caller, *world.apps.values()) if state.tokens[0] == tx.own[0])
     state = next(states, None)  # None for a child that the call deploys
     if state is None or (operation := find_failed_operation(rejection)) is None:

@@ -53,7 +53,7 @@ def find_failed_operation(rejection: Refusal) -> FailedOperation | None:
 
 
 def _find_operand_nodes(rejection: Refusal) -> tuple[ast.expr, ast.expr] | None:
-    if not (steps := rejection.steps):
+    if not (steps := rejection.steps) or rejection.call is None:
         return None
     code = steps[-1].tb_frame.f_code
     source = rejection.call.inputs[0].code.texts.get(code.co_filename, "")
