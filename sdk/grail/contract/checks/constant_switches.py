@@ -10,7 +10,7 @@ import ast
 import builtins
 import inspect
 import re
-from collections.abc import Collection, Iterator, Sequence, Sized
+from collections.abc import Collection, Iterator, Sequence
 from enum import Enum
 from types import FunctionType
 from typing import Any
@@ -21,6 +21,7 @@ from grail.contract.held import fields_of, maps_of
 
 _UNKNOWN = object()
 _JUMPS = ast.Return, ast.Continue, ast.Break
+_COLLECTIONS = str, bytes, tuple, list, dict, set, frozenset, range
 _ORDERINGS = ast.Lt, ast.LtE, ast.Gt, ast.GtE
 
 _DECLARED_PROPERTIES = frozenset({"len", "isinstance", "type", "hasattr", "callable"})
@@ -44,21 +45,76 @@ class ConstantSwitches:
         self, function: FunctionType, node: ast.AST, condition: ast.expr | None
     ) -> bool:
         """Return whether a constant may satisfy a rule's condition, or keep all calls from it."""
+        guards = list(_iter_guards(function, node))
+        deciding_test = condition or (guards[-1][0] if guards else None)
+        if deciding_test and self._lacks_parentheses(function, deciding_test):
+            return False  # no value of a constant would make this rule work
         if condition is None:
-            outcomes = [outcome for _, outcome in _iter_guards(function, node)]
+            outcomes = [outcome for _, outcome in guards]
             if len(outcomes) > 1 and not any(outcomes[-2:]):
                 return True  # the default after a list of cases, which covers all values
         elif self._may_force(function, condition, 0, outcome=True):
             return True
-        return self._may_skip(function, node, 0)
+        if _is_ordering(deciding_test) and self._is_always_reached(function, node, 0):
+            return True  # a trace keeps each `<` of a runtime value, so this one checks constants
+        return self._gets_only_constants(function) or self._may_skip(function, node, 0)
+
+    def _lacks_parentheses(self, function: FunctionType, test: ast.expr) -> bool:
+        match test:
+            case ast.UnaryOp(ast.Not(), operand):
+                return self._lacks_parentheses(function, operand)
+            case ast.Attribute():
+                return isinstance(self._look_up(function, test), FunctionType | staticmethod)
+        return False
+
+    def _is_always_reached(self, function: FunctionType, node: ast.AST, depth: int) -> bool:
+        tree = source.parse_function(function)
+        for statement in tree.body if isinstance(tree, ast.FunctionDef) else ():
+            is_if_raise = isinstance(node, ast.Raise) and node in getattr(statement, "body", ())
+            if is_if_raise or node in (statement, getattr(statement, "value", None)):
+                calls = self._iter_calls(function) if depth < _MAX_DEPTH else ()
+                return self._is_entry_point(function) or any(
+                    self._is_always_reached(caller, call, depth + 1) for caller, call in calls
+                )
+            if any(isinstance(part, ast.Return) for part in ast.walk(statement)):
+                break
+        return False
+
+    def _gets_only_constants(self, helper: FunctionType) -> bool:
+        """Recognize a function that validates its input, in a call such as `factorial(3)`."""
+        calls = [pair for pair in self._iter_calls(helper) if pair[0] is not helper]
+        return bool(calls) and all(
+            isinstance(call.func, ast.Name) and self._is_constant(caller, part, 0)
+            for caller, call in calls
+            for part in (*call.args, *call.keywords) or [call]
+        )
 
     def _may_skip(self, function: FunctionType, node: ast.AST, depth: int) -> bool:
+        if self._may_be_unselected(function):
+            return True
         for test, outcome in _iter_guards(function, node):
             if self._may_force(function, test, depth, outcome=not outcome):
                 return True
         return depth < _MAX_DEPTH and any(
             self._may_skip(caller, call, depth + 1) for caller, call in self._iter_calls(function)
         )
+
+    def _may_be_unselected(self, helper: FunctionType) -> bool:
+        """Recognize the functions of `CURVES[MODE](x)` and of `(strict if ON else lax)(x)`."""
+        for caller in self._functions:
+            for node in _walk(caller):
+                match node:
+                    case ast.Subscript(table, choice):
+                        value = self._look_up(caller, table)
+                        options = list(value.values()) if isinstance(value, dict) else value
+                    case ast.IfExp(choice, first, second):
+                        options = [self._look_up(caller, first), self._look_up(caller, second)]
+                    case _:
+                        continue
+                is_option = isinstance(options, list | tuple) and id(helper) in map(id, options)
+                if is_option and self._is_constant(caller, choice, 0):
+                    return True
+        return False
 
     def _may_force(
         self, function: FunctionType, test: ast.expr, depth: int, *, outcome: bool
@@ -84,14 +140,18 @@ class ConstantSwitches:
             case ast.Call(ast.Name("all" | "any"), [ast.GeneratorExp() | ast.ListComp() as items]):
                 sources = (loop.iter for loop in items.generators)
                 return any_forces(items.elt) or any_forces(*sources, outcome=False)
-            case ast.Compare() if self._has_neutral_operand(function, test, depth):
+            case ast.Call(ast.Name("range"), [stop]):
+                return any_forces(stop)
+            case ast.Compare(left, _, others) if any(
+                self._is_unset(function, operand, depth) for operand in (left, *others)
+            ):
                 return True
             case ast.Constant(literal):
                 return not isinstance(literal, str) and bool(literal) == outcome
         value = self._look_up(function, test)
         if isinstance(value, Enum):
             return False  # `assert Phase.OPEN` lacks its comparison
-        if value is None or isinstance(value, int | str | tuple | list | dict | set | frozenset):
+        if value is None or isinstance(value, (int, *_COLLECTIONS)):
             return bool(value) == outcome
         if definitions := self._list_definitions(function, test, depth):
             return any(
@@ -104,17 +164,15 @@ class ConstantSwitches:
         value = node.value if isinstance(node, ast.Constant) else self._look_up(function, node)
         return isinstance(value, int | str | Enum) and not isinstance(value, bool)
 
-    def _has_neutral_operand(self, function: FunctionType, test: ast.Compare, depth: int) -> bool:
-        """Recognize `n >= MINIMUM`, `x not in EMPTY` and `x != UNSET`, where `UNSET` is None."""
-        is_ordering = all(isinstance(operator, _ORDERINGS) for operator in test.ops)
-        for operand in (test.left, *test.comparators):
-            value = self._look_up(function, operand)
-            if value is None or (isinstance(value, Sized) and len(value) == 0):
-                return True
-            is_literal = isinstance(operand, ast.Constant)
-            if is_ordering and not is_literal and self._is_constant(function, operand, depth):
-                return True
-        return False
+    def _is_unset(self, function: FunctionType, node: ast.expr, depth: int) -> bool:
+        """Recognize the constants of `x not in EMPTY` and `x != UNSET`, where `UNSET` is None."""
+        value = self._look_up(function, node)
+        if value is None or (isinstance(value, _COLLECTIONS) and not value):
+            return True
+        definitions = self._list_definitions(function, node, depth)
+        return bool(definitions) and all(
+            self._is_unset(scope, expression, depth + 1) for scope, expression in definitions
+        )
 
     def _is_constant(self, function: FunctionType, node: ast.AST, depth: int) -> bool:
         """Return whether an expression reads neither the app's state nor a call's arguments."""
@@ -126,6 +184,11 @@ class ConstantSwitches:
                 return True
             case ast.Call(ast.Name("getattr"), [owner, ast.Constant(str(name)), *_]):
                 return self._is_constant(function, ast.Attribute(owner, name, ast.Load()), depth)
+            case ast.BinOp(left, ast.Mult(), right) if any(
+                isinstance(factor, int) and factor == 0
+                for factor in (self._look_up(function, left), self._look_up(function, right))
+            ):
+                return True  # such as a fee whose rate is 0
             case ast.Call(ast.Name()):
                 parts = [*node.args, *node.keywords]
             case ast.Lambda():
@@ -159,6 +222,9 @@ class ConstantSwitches:
                     return inspect.getattr_static(owner, name, _UNKNOWN)
             case ast.Attribute(parent, name):
                 return inspect.getattr_static(self._look_up(function, parent), name, _UNKNOWN)
+            case ast.Subscript(parent, ast.Constant(key)):
+                if type(table := self._look_up(function, parent)) is dict:
+                    return table.get(key, _UNKNOWN)
         return _UNKNOWN
 
     def _list_definitions(
@@ -194,17 +260,30 @@ class ConstantSwitches:
             elif parameters[name].default is not inspect.Parameter.empty:
                 yield helper, ast.Constant(parameters[name].default)
 
+    def _is_entry_point(self, function: FunctionType) -> bool:
+        if function.__name__ not in self._entry_points:
+            return False
+        member: Any = getattr(self._code.app, function.__name__, None)
+        return inspect.unwrap(member) is inspect.unwrap(function)
+
     def _iter_calls(self, helper: FunctionType) -> Iterator[tuple[FunctionType, ast.Call]]:
-        if helper.__name__ in self._entry_points:
-            member: Any = getattr(self._code.app, helper.__name__, None)
-            if inspect.unwrap(member) is inspect.unwrap(helper):
-                return  # users call it too, with any arguments
+        if self._is_entry_point(helper):
+            return  # users call it too, with any arguments
         for caller in self._functions:
             for node in _walk(caller):
                 match node:
                     case ast.Call(ast.Name(name) | ast.Attribute(attr=name)):
                         if name == helper.__name__ or self._look_up(caller, node.func) is helper:
                             yield caller, node
+
+
+def _is_ordering(test: ast.expr | None) -> bool:
+    match test:
+        case ast.UnaryOp(ast.Not(), operand):
+            return _is_ordering(operand)
+        case ast.BoolOp(_, operands):
+            return all(map(_is_ordering, operands))
+    return isinstance(test, ast.Compare) and all(isinstance(each, _ORDERINGS) for each in test.ops)
 
 
 def _walk(function: FunctionType) -> Iterator[ast.AST]:
@@ -263,6 +342,8 @@ def _iter_own_guards(parent: ast.AST, child: ast.AST) -> Iterator[tuple[ast.expr
             yield test, child is chosen
         case ast.For(_, items, body) if child in body:
             yield items, True
+        case ast.ListComp(item, loops) if child is item:
+            yield from ((test, True) for loop in loops for test in (loop.iter, *loop.ifs))
         case ast.BoolOp(operator, operands) if isinstance(child, ast.expr):
             for operand in operands[: operands.index(child)]:
                 yield operand, isinstance(operator, ast.And)

@@ -16,11 +16,24 @@ SOURCE = """
 from enum import Enum, IntEnum
 from functools import wraps
 from typing import Annotated, NamedTuple
+import numpy
 from grail import *
 
 ON, OFF, CAP, MINIMUM, MODE, BANNED = True, False, None, 0, "open", ()
 BUY, SELL = 1, 2
 PAIRS = iter(())
+CONFIG = dict(on=True, banned=())
+SCALAR = numpy.array(3)
+
+def strict(n):
+    assert n < 5
+
+def factorial(k):
+    if k < 0:
+        raise ValueError
+    return k * factorial(k - 1) if k else 1
+
+CHECKS = dict(open=lambda n: None, closed=strict)
 
 class Phase(Enum):
     OPEN = 1
@@ -75,8 +88,26 @@ DEAD = [
     "pass---def _check(self, tx):\n tx.require(self.debt < 5) #!",
     "self._check(self.is_healthy)---def _check(self, is_fine):\n assert is_fine #!",
     "pass---def left(self):\n assert self.is_healthy #!\n return self.debt",
+    "if n > SELL:\n assert n is not None #!",
+    "if n < 10**6: return\nassert n is not None #!",
+    "for step in range(3):\n assert n is not None #!",
+    "if CONFIG['on']:\n assert n is not None #!",
+    "if MODE == 'open':\n assert self.is_healthy #!",
+    "if n == 1: return\nif self.is_healthy: return\nraise ValueError #!",
+    "if not self.is_healthy:\n assert n < SELL #!",
+    "pass---def _check(self, tx):\n tx.require(self.debt < SELL) #!",
 ]
 SWITCHED_OFF = [
+    "banned = CONFIG['banned']\nassert n not in banned",
+    "[tx.require(n != banned) for banned in BANNED]",
+    "for step in range(MINIMUM):\n assert n > step",
+    "fee = n * MINIMUM\nif fee > 0:\n assert n > 1",
+    "if OFF:\n assert n < SCALAR",
+    "CHECKS[MODE](n)",
+    "pass---def start(self, tx):\n if not (self.debt < SELL and BUY > 0):\n  raise ValueError",
+    "(strict if OFF else lambda n: None)(n)",
+    "self.debt += factorial(3)",
+    "pass---def start(self, tx):\n self.debt = SELL\n assert self.debt > 0",
     "if OFF:\n tx.require(n > 1)",
     "if self.STRICT and n > 1:\n raise ValueError",
     "if not self.STRICT: return\ntx.require(n > 1)",
