@@ -86,7 +86,21 @@ def _needs_deep_copy(shallow: ClassCopier, shared: object) -> bool:
     is_int_enum = isinstance(shared, type) and issubclass(shared, IntEnum)
     if is_int_enum and not any(shared is value for value in shallow.shared):
         return cast(type, shared).__module__ != "enum"
+    if _has_class_constants(shallow, shared):
+        return True
     return _is_duplicated(shallow, shared) or _reads_data(shared)
+
+
+def _has_class_constants(copier: ClassCopier, value: object) -> bool:
+    """Recognize `config = Config()`, whose settings are all attributes of its class."""
+    if isinstance(value, type | Enum | tuple | Held):
+        return False
+    return any(
+        not is_reserved(name) and _is_constant(member)
+        for base in type(value).__mro__
+        if is_python_class(base) and copier.is_user_module(base.__module__)
+        for name, member in vars(base).items()
+    )
 
 
 def _is_duplicated(copier: ClassCopier, value: object) -> bool:

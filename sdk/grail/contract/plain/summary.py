@@ -84,8 +84,8 @@ class _Walk:
         self._unknown: set[str] = set()
         self._has_unknown_code = False
         self._used_names: set[str] = set()
-        self._module_members: list[Variable] = []
-        """Those of modules that are passed around. Each counts once any function names it."""
+        self._optional_members: list[Variable] = []
+        """The attributes of modules and functions. Each counts once any function names it."""
 
     def summarize(self, roots: Iterable[Variable], types: object) -> ClassSummary:
         code = [types, self._add_variables(roots)]
@@ -102,8 +102,8 @@ class _Walk:
         )
 
     def _pop_used_members(self) -> list[Variable]:
-        members = self._module_members
-        self._module_members = [member for member in members if member[0] not in self._used_names]
+        members = self._optional_members
+        self._optional_members = [member for member in members if member[0] not in self._used_names]
         return [member for member in members if member[0] in self._used_names]
 
     def _register(self, definition: object) -> int:
@@ -139,8 +139,7 @@ class _Walk:
     def _describe(self, definition: Any) -> object:
         if isinstance(definition, ModuleType):
             if source.is_user_module(definition.__name__, self._modules):
-                members = sorted(vars(definition).items())
-                self._module_members += [each for each in members if not is_reserved(each[0])]
+                self._optional_members += _list_attributes(definition)
             return definition.__name__
         module = definition.__module__
         is_authors = source.is_user_module(module, self._modules)
@@ -158,6 +157,8 @@ class _Walk:
     def _describe_class(self, class_: type) -> object:
         members = [member for member in sorted(vars(class_).items()) if self._is_covered(*member)]
         bases = list(map(self._register, class_.__bases__))
+        if source.is_user_module(type(class_).__module__, self._modules):
+            members.append(("metaclass", type(class_)))
         order = list(vars(class_).get("_member_map_", ()))  # of an enum
         return bases, order, self._add_variables(members)
 
@@ -184,6 +185,7 @@ class _Walk:
             self._unknown.add(f"{name}()")
             self._has_unknown_code = True
         variables = [*_iter_variables(function, code), *_iter_defaults(function)]
+        self._optional_members += _list_attributes(function)
         if bytecode.imports:
             imported = source.iter_imported_values(function, self._modules)
             variables.append((f"an import in {code.co_name}", list(imported)))
@@ -236,6 +238,10 @@ class _CopyWalk(_Walk):
 @lru_cache(2048)
 def _hash_code(code: CodeType) -> bytes:
     return hash_parts(normalize(code))
+
+
+def _list_attributes(owner: ModuleType | FunctionType) -> list[Variable]:
+    return [member for member in sorted(vars(owner).items()) if not is_reserved(member[0])]
 
 
 def _iter_variables(function: FunctionType, code: CodeType) -> Iterator[Variable]:

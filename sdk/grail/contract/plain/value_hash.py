@@ -11,6 +11,7 @@ import logging
 import marshal
 import typing
 from collections.abc import Collection, Mapping
+from decimal import Decimal
 from enum import Enum
 from functools import cached_property
 from numbers import Number
@@ -114,6 +115,8 @@ def _list_contents(value: Any) -> list[object] | None:
         return list(value)
     if is_table(value):
         return _list_table(value)
+    if isinstance(value, Decimal):
+        return [Decimal.__str__(value)]
     for base in (int, float, str, bytes):
         if base in type(value).__mro__:
             return [base(value)]

@@ -78,6 +78,9 @@ CONSTANTS = [
     ("int(K[0])", "K = numpy.array([3])", "K[0] = 5", True),
     ("package.config.K", "package.config.K = 3", "package.config.K = 5", True),
     ("self.module.K", "First.module = package; package.K = 3", "package.K = 5", True),
+    ("config.K", "class Config: K = 3\nconfig = Config()", "Config.K = 5", True),
+    ("read()", "def read(): return read.K\nread.K = 3", "read.K = 5", False),
+    ("int(K)", "class Money(Decimal): pass\nK = Money(3)", "K = Money(5)", False),
     ("K.numerator", "K = Fraction(3, 7)", "K = Fraction(5, 7)", False),
     ("Rate().read()", "K = Fraction(3, 7)", "K = Fraction(5, 7)", False),
     ("K.fee.numerator", "K = Terms(Fraction(3))", "K.fee = Fraction(5)", False),
@@ -164,6 +167,13 @@ def test_an_edit_of_code_or_types_is_checked_again_and_a_pickle_warns(run, edit)
         assert check.call_count == 1
     with pytest.warns(RulesWarning):
         pickle.loads(pickled)
+
+
+def test_an_edit_of_a_metaclass_is_a_change(run):
+    classes = "class Meta(type): K = 3\nclass Config(metaclass=Meta): pass"
+    deployed = DeployedClass(run(classes, APP.replace("FEE", "Config.K")).Till)
+    run("Meta.K = 5")
+    assert deployed.change()
 
 
 def test_a_constant_of_another_type_is_checked_again(run):
