@@ -65,6 +65,8 @@ def _is_removed(history: CellHistory, write: GlobalWrite) -> bool:
     last_run = history.last_runs[write.run.key]
     if write.statement.kind is WriteKind.INDIRECT or last_run.source == write.run.source:
         return False
+    if write.statement.is_import and "import *" in last_run.source:
+        return False  # it binds the same object again, which leaves no write
     return all(other.run is not last_run for other in history.writes[write.statement.name])
 
 
@@ -109,7 +111,7 @@ def have_same_result(first: Provenance, second: Provenance, by_identity: Collect
     pairs = [(first, second)]
     seen = set(pairs)
     for old, new in pairs:
-        if old == new:
+        if old == new or _are_same_import(old, new):
             continue
         if (old_digest := _get_digest(old)) and (new_digest := _get_digest(new)):
             if old_digest != new_digest:
@@ -125,6 +127,14 @@ def have_same_result(first: Provenance, second: Provenance, by_identity: Collect
             pairs += inputs - seen
             seen |= inputs
     return True
+
+
+def _are_same_import(old: Provenance, new: Provenance) -> bool:
+    """Recognize two ways to import one object. Its module keeps it alive, so its id is unique."""
+    if len(old) != 1 or len(new) != 1:
+        return False
+    has_import = old[0].statement.is_import or new[0].statement.is_import
+    return has_import and old[0].value.object_id != 0 and old[0].value == new[0].value
 
 
 def _get_digest(writes: Provenance) -> bytes | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from grail.contract.reflection.statements import list_read_globals
@@ -67,6 +67,19 @@ def list_bases_and_decorators(statement: ast.AST) -> frozenset[str]:
     for node in walk_evaluated([statement]):
         expressions += [*getattr(node, "bases", ()), *getattr(node, "decorator_list", ())]
     return frozenset(filter(None, map(get_root_name, expressions)))
+
+
+def list_argument_names(cell: ast.AST, line: int, callees: Collection[str]) -> set[str]:
+    """Return the globals that the statement at a line passes to these classes or functions."""
+    return {
+        name
+        for statement in walk_evaluated([cell])
+        if isinstance(statement, ast.Expr | ast.Assign | ast.AnnAssign)
+        and statement.lineno <= line <= (statement.end_lineno or 0)
+        for call in walk_evaluated([statement])
+        if isinstance(call, ast.Call) and get_root_name(call) in callees
+        for name in _list_globals(call) & _list_globals(statement)
+    }
 
 
 def get_root_name(node: ast.expr) -> str:

@@ -11,11 +11,12 @@ import sys
 import threading
 from dataclasses import replace
 from itertools import islice
-from types import CodeType, FrameType
+from types import CodeType, FrameType, ModuleType
 from typing import Any, NamedTuple
 
 from grail.contract.cells.history import CellHistory, CellRun, ValueSummary
-from grail.contract.cells.statements import CellPosition, CellStatement, parse_cell
+from grail.contract.cells.statements import CellPosition, CellStatement, WriteKind, parse_cell
+from grail.runtime.code_origin import APP_CODE, find_module_origin
 
 _MAX_DIGESTED_SIZE = 10_000
 """A value with more items or characters is compared by the code that has computed it."""
@@ -141,11 +142,20 @@ class CellRecorder:
         rebound = {name for name in namespace if id(namespace[name]) != cell.object_ids.get(name)}
         written = rebound | (namespace.keys() & {each.name for each in cell.statements})
         values = {name: _summarize_value(namespace[name]) for name in written}
-        history.add_run(cell.run, cell.statements, values, rebound)
+        statements = [each for each in cell.statements if not _is_library_call(each, namespace)]
+        history.add_run(cell.run, statements, values, rebound)
         for write in list(history.cache_inputs):
             # The cell may have filled the cache again, so its size does not tell.
             if f"{write.statement.name}.cache_clear()" in cell.run.source:
                 del history.cache_inputs[write]
+
+
+def _is_library_call(statement: CellStatement, namespace: dict[str, Any]) -> bool:
+    """Recognize `os.remove(..)` or `sys.path.append(..)`, which update no value of the author."""
+    owner = namespace.get(statement.name)
+    if statement.kind is not WriteKind.CUMULATIVE or type(owner) is not ModuleType:
+        return False
+    return find_module_origin(owner.__name__) not in APP_CODE
 
 
 def _has_cached_results(value: Any) -> bool:

@@ -73,6 +73,7 @@ class CellStatement:
     reads: Reads = field(default_factory=Reads)
     bodies: frozenset[FunctionBody] = frozenset()
     bases_and_decorators: frozenset[str] = frozenset()
+    is_import: bool = False
 
 
 class _Block(NamedTuple):
@@ -95,7 +96,7 @@ def parse_cell(source: str) -> list[CellStatement]:
     """Return the statements of a cell that IPython has transformed. Invalid Python has none."""
     try:
         return list(_iter_statements(parse_text(source), _Block()))
-    except RecursionError:  # Python compiles deeper expressions than `ast.unparse` can print
+    except (RecursionError, ValueError):  # `ast.unparse` limits depths and the sizes of numbers
         return []
 
 
@@ -257,6 +258,7 @@ def _build_statement(target: _Target, node: ast.stmt | ast.expr, block: _Block) 
         direct_reads,
         bodies,
         list_bases_and_decorators(node),
+        is_import=isinstance(node, ast.Import | ast.ImportFrom),
     )
 
 

@@ -4,6 +4,7 @@ import re
 import sys
 import warnings
 from contextvars import ContextVar
+from textwrap import indent
 
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
@@ -306,6 +307,37 @@ def test_an_instance_keeps_its_arguments_and_its_class(book):
     assert book.find_stale(deploy) == ["instance"]
     book.run(instance="small = Vault(value=L)", app=app.replace("n > 0", "n > 1"))
     assert book.find_stale(deploy) == ["app"]
+
+
+@pytest.mark.parametrize("app", ["Vault(value=L)", "make(L)", "vaults[0]"])
+def test_a_stale_argument_of_a_deploy_warns(any_book, app):
+    deploy = f"grail.simulate().wallet('alice').deploy(\n    {app}\n);"
+    factory = "def make(limit):\n" + indent(vault("limit") + "return Vault", "    ")
+    limit = "L = 10 * U\nvaults = [Vault(value=L)]"
+    any_book.run(app=vault().replace(" = 0", ""), factory=factory, unit="U = 1", limit=limit)
+    any_book.run(unit="U = 2")
+    assert any_book.find_stale(deploy) == ["limit"]
+    any_book.run(limit=limit)
+    assert any_book.find_stale(deploy) is None
+
+
+def test_another_import_of_the_same_object_is_no_edit(any_book):
+    any_book.run(star="from abc import *", gcd="from math import gcd")
+    any_book.run(base="class Limits(ABC): L = 4", app=vault(rule="n > gcd(2, Limits.L)"))
+    any_book.run(other="from abc import ABC", gcd="from math import *")
+    assert any_book.find_stale() is None
+
+
+def test_a_repeated_call_of_a_library_is_no_update(any_book):
+    call = "numpy.append([1], 2)"
+    any_book.run(numpy="import numpy", call=call)
+    any_book.run(call=call, app=vault("int(numpy.sum([1]))"))
+    assert any_book.find_stale() is None
+
+
+def test_a_huge_literal_does_not_break_the_recorder(book, capsys):
+    book.run(number="N = 0x" + "f" * 5_000)
+    assert capsys.readouterr() == ("", "")
 
 
 def test_cells_from_before_the_import_count(shell):
