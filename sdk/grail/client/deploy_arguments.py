@@ -13,6 +13,7 @@ from grail.client.amount_tokens import AmountTokens
 from grail.client.app_arguments import ArgumentReader, Arguments
 from grail.client.apps.amount_declarations import SHARES
 from grail.client.call_options import split_options
+from grail.client.exchanges.declarations import find_fee_declaration
 from grail.client.lists.entries import ParsedEntries
 from grail.client.maps.first_entries import read_lists, read_maps
 from grail.client.name_clashes import AppWarning, warn_of_hidden_names
@@ -23,6 +24,12 @@ from grail.contract.description import Description
 from grail.contract.guarded import PooledApp
 from grail.contract.interfaces.constructors import get_initial_values
 from grail.contract.language.settings import get_first_price_names, get_locked_shares
+from grail.display.basis_points import (
+    PER_WHOLE,
+    is_percentage,
+    read_basis_points,
+    suggest_basis_points,
+)
 from grail.display.user_input import as_given, has_amount_text, split_amount
 from grail.errors import InvalidInput
 from grail.wallet.token_decimals import check_decimals, read_supply_units
@@ -105,6 +112,28 @@ def _convert_first_price(
     return values
 
 
+def _convert_fee(
+    app: type, reader: ArgumentReader, values: Mapping[str, object]
+) -> Mapping[str, object]:
+    """Read a field that `Trades` declares as a fee in basis points, such as 30 or "0.3%"."""
+    trades = find_fee_declaration(app)
+    if trades is None or not isinstance(trades.fee, tuple):
+        return values
+    name, scale = trades.fee
+    type_ = reader.amounts.description.method(DEPLOY).types.get(name)
+    if scale != PER_WHOLE or name not in values or not isinstance(type_, Integer):
+        return values
+    with prefix_errors(DEPLOY, name):
+        if is_percentage(values[name]):
+            return {**values, name: read_basis_points(values[name], name)}
+        try:
+            type_.inputs(name, values[name], reader)
+        except InvalidInput as exc:
+            exc.hint = suggest_basis_points(values[name], name)
+            raise
+    return values
+
+
 @dataclass(frozen=True)
 class DeployArguments:
     """What a deployer gives an app: the raw `values`, and what they were read as."""
@@ -130,6 +159,7 @@ class DeployArguments:
         warn_of_hidden_names(description)
         values = _convert_shares(reader.amounts, values, options.get("name"), decimals)
         values = _convert_first_price(app, reader.amounts, values)
+        values = _convert_fee(app, reader, values)
         lists = read_lists(app, description, values, reader.part)
         items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
         values = {**values, **items}

@@ -20,7 +20,7 @@ def read_basis_points(value: object, name: str) -> int:
 
     A float is rejected, because 0.01 may mean 1 % or 0.01 %.
     """
-    if _is_percentage(value) and (readings := _list_readings(value)):
+    if is_percentage(value) and (readings := _list_readings(value)):
         return readings[0]
     try:
         return whole(value, "hundredths of a percent")
@@ -39,7 +39,8 @@ def suggest_basis_points(value: object, name: str) -> str:
     return f"{name} is in basis points: {'; '.join(offers)}"
 
 
-def _is_percentage(value: object) -> bool:
+def is_percentage(value: object) -> bool:
+    """Whether a value is a text that ends with a percent sign."""
     return isinstance(value, str) and pasted(value).endswith("%")
 
 
@@ -53,7 +54,7 @@ def _list_readings(value: object) -> list[int]:
     if number is None:
         return []
     rate = Fraction(number.digits)
-    if _is_percentage(value):
+    if is_percentage(value):
         scales = [PER_PERCENT]
     else:
         scales = [PER_WHOLE, PER_PERCENT] if rate < Fraction(1, 10) else [PER_PERCENT, 1, PER_WHOLE]

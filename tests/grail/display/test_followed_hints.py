@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import grail
+from grail.apps.pool.rules import Pool
 from grail.client.call_options import read_slippage
 from grail.commands.amounts import split_token_amount
 from grail.display.user_input import whole
@@ -53,6 +54,15 @@ def test_the_hint_for_a_fee_makes_a_pool_with_that_fee(sim, alice, fee):
     reserves = "EUR", 10**9, "USD", 10**9
     [offer] = list_offers(get_hint(alice.create_pool, *reserves, fee=fee))
     assert sim.pool(alice.create_pool(*reserves, fee=offer).pool).fee == 0.003
+
+
+@pytest.mark.parametrize("fee", [0.003, 0.3, Decimal("0.003")])
+def test_a_deploy_reads_a_declared_fee_in_basis_points(alice, fee):
+    def deploy(fee):
+        return alice.deploy(Pool(asset_a="EUR", asset_b="USD", fee=fee), a=10**9, b=10**9)
+
+    [offer] = list_offers(get_hint(deploy, fee))
+    assert deploy(offer).state.fee == deploy("0.3%").state.fee == 30
 
 
 @pytest.mark.parametrize(
