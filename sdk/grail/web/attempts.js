@@ -4,8 +4,9 @@
 //
 // key         its idempotency key
 // text        its form's path and fields; a form with the same text repeats the attempt
+// publicText  the same without an action's arguments; it replaces `text` when the view ends
 // wallet      the wallet that pays; none for the faucet
-// shown       the request that a preview was made for; the swap card has `offer` instead
+// preview     the id of the preview that the user saw; the swap card has `offer` instead
 // wasSent     whether the server may have seen it
 // unanswered  whether it may have paid without the user's knowledge
 "use strict";
@@ -22,7 +23,6 @@ const outcomeList = { requests: 0, timer: null };
 
 // ---- storage
 
-// Requests may have secret arguments, so they end with the browser tab.
 function withStorage(use) {
   try {
     use(sessionStorage);
@@ -31,8 +31,11 @@ function withStorage(use) {
   }
 }
 
+// Browsers write this storage to disk, and any argument of an action may be a secret. Even a hash
+// would give away a vote or a bid. So the server compares a repeat's arguments, with its preview's.
 function storeAttempt(attempt) {
-  withStorage((storage) => storage.setItem(STORAGE_PREFIX + attempt.key, JSON.stringify({ ...attempt, unanswered: true })));
+  const stored = { ...attempt, text: attempt.text && attempt.publicText, unanswered: true };
+  withStorage((storage) => storage.setItem(STORAGE_PREFIX + attempt.key, JSON.stringify(stored)));
 }
 
 function forgetAttempt(attempt) {
@@ -62,11 +65,13 @@ function requestText(form, fields) {
 
 function attemptOf(form, fields) {
   const text = requestText(form, fields);
-  const earlier = [...unansweredAttempts.values()].find((attempt) => attempt.text === text);
+  const publicText = requestText(form, { ...fields, arguments: undefined });
+  const findUnanswered = (wanted) => [...unansweredAttempts.values()].find((attempt) => attempt.text === wanted);
+  const earlier = findUnanswered(text) ?? findUnanswered(publicText);
   if (earlier) attempts.set(form, earlier);
-  if (attempts.get(form)?.text !== text) {
+  else if (attempts.get(form)?.text !== text) {
     const key = [...crypto.getRandomValues(new Uint32Array(4))].map((n) => n.toString(16)).join("-");
-    attempts.set(form, { text, key: `page-${key}`, wallet: fields.wallet });
+    attempts.set(form, { text, publicText, key: `page-${key}`, wallet: fields.wallet });
   }
   return attempts.get(form);
 }
@@ -141,8 +146,8 @@ function renderSeparateButton(form) {
 // Stands in for a preview, which would show the effects of a second call.
 function renderRepeatOffer(form, { summary, state }) {
   return [
-    headline("You have already sent this"),
-    element("p", {}, `This repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),
+    headline("You have already sent this form"),
+    element("p", {}, `With the same input, this repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),
     element("button", { class: "main", "data-confirm": "" }, "Send again"),
     renderSeparateButton(form),
   ];
