@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from fractions import Fraction
+from numbers import Number
 
 from grail.display.number_formats import read_typed_number
 from grail.display.user_input import pasted, whole
@@ -46,6 +47,8 @@ def is_percentage(value: object) -> bool:
 
 def _list_readings(value: object) -> list[int]:
     """Return the basis points that a value means as a fraction, a percentage or basis points."""
+    if not isinstance(value, str | Number):
+        return []  # the text of another object, such as a wallet, may need its network
     if isinstance(value, Fraction) and abs(value) <= PER_WHOLE:
         value = float(value)
     # Seven digits hide the rounding error of a computed float, such as 1 - 0.997.
