@@ -16,11 +16,11 @@ from types import FunctionType
 from typing import Any
 
 from grail.contract import source
+from grail.contract.checks.guarding_tests import iter_guards
 from grail.contract.declarations.app_code import AppCode
 from grail.contract.held import fields_of, maps_of
 
 _UNKNOWN = object()
-_JUMPS = ast.Return, ast.Continue, ast.Break
 _COLLECTIONS = str, bytes, tuple, list, dict, set, frozenset, range
 _ORDERINGS = ast.Lt, ast.LtE, ast.Gt, ast.GtE
 
@@ -45,7 +45,7 @@ class ConstantSwitches:
         self, function: FunctionType, node: ast.AST, condition: ast.expr | None
     ) -> bool:
         """Return whether a constant may satisfy a rule's condition, or keep all calls from it."""
-        guards = list(_iter_guards(function, node))
+        guards = list(iter_guards(function, node))
         deciding_test = condition or (guards[-1][0] if guards else None)
         if deciding_test and self._lacks_parentheses(function, deciding_test):
             return False  # no value of a constant would make this rule work
@@ -92,7 +92,7 @@ class ConstantSwitches:
     def _may_skip(self, function: FunctionType, node: ast.AST, depth: int) -> bool:
         if self._may_be_unselected(function):
             return True
-        for test, outcome in _iter_guards(function, node):
+        for test, outcome in iter_guards(function, node):
             if self._may_force(function, test, depth, outcome=not outcome):
                 return True
         return depth < _MAX_DEPTH and any(
@@ -191,6 +191,8 @@ class ConstantSwitches:
                 return True  # such as a fee whose rate is 0
             case ast.Call(ast.Name()):
                 parts = [*node.args, *node.keywords]
+            case ast.Subscript(ast.Name(name), ast.Slice()) if _is_variadic(function, name):
+                return True  # `ignored_code` explains why a decorator's `args[2:]` is empty
             case ast.Lambda():
                 return False
             case ast.Name() | ast.Attribute():
@@ -298,6 +300,11 @@ def _get_parameters(function: FunctionType) -> dict[str, inspect.Parameter]:
     return dict(inspect.signature(bare).parameters)
 
 
+def _is_variadic(function: FunctionType, name: str) -> bool:
+    parameter = _get_parameters(function).get(name)
+    return parameter is not None and parameter.kind is inspect.Parameter.VAR_POSITIONAL
+
+
 def _list_local_names(function: FunctionType) -> tuple[str, ...]:
     return function.__code__.co_varnames + function.__code__.co_cellvars
 
@@ -316,54 +323,3 @@ def _iter_assigned_values(function: FunctionType, name: str) -> Iterator[ast.exp
         variables = (part for part in ast.walk(target) if isinstance(part, ast.Name))
         if any(part.id == name and isinstance(part.ctx, ast.Store) for part in variables):
             yield value
-
-
-def _iter_guards(function: FunctionType, target: ast.AST) -> Iterator[tuple[ast.expr, bool]]:
-    """Yield each test that decides whether a node runs, with the outcome that leads to it."""
-    parent: ast.AST | None = source.parse_function(function)
-    while parent is not None and parent is not target:
-        children = list(ast.iter_child_nodes(parent))
-        child = next((child for child in children if target in ast.walk(child)), None)
-        if child is None:
-            return
-        yield from _iter_own_guards(parent, child)
-        for _, block in ast.iter_fields(parent):
-            if isinstance(block, list) and isinstance(child, ast.stmt) and child in block:
-                for earlier in block[: block.index(child)]:
-                    yield from _iter_exits(earlier)
-        parent = child
-
-
-def _iter_own_guards(parent: ast.AST, child: ast.AST) -> Iterator[tuple[ast.expr, bool]]:
-    match parent:
-        case ast.If(test, body) | ast.While(test, body) if child is not test:
-            yield test, child in body
-        case ast.IfExp(test, chosen) if child is not test:
-            yield test, child is chosen
-        case ast.For(_, items, body) if child in body:
-            yield items, True
-        case ast.ListComp(item, loops) if child is item:
-            yield from ((test, True) for loop in loops for test in (loop.iter, *loop.ifs))
-        case ast.BoolOp(operator, operands) if isinstance(child, ast.expr):
-            for operand in operands[: operands.index(child)]:
-                yield operand, isinstance(operator, ast.And)
-        case ast.Match(subject, cases) if isinstance(child, ast.match_case):
-            yield from [(_make_case_test(subject), False)] * cases.index(child)
-            if not isinstance(child.pattern, ast.MatchAs):
-                yield _make_case_test(subject), True
-        case ast.Call(ast.Name("print")) | ast.ExceptHandler():
-            yield ast.Constant(value=False), True  # a trace need not run these
-
-
-def _iter_exits(statement: ast.AST) -> Iterator[tuple[ast.expr, bool]]:
-    """Yield the tests with which a statement may skip the rest of its block."""
-    for parent in ast.walk(statement):
-        for child in ast.iter_child_nodes(parent) if isinstance(parent, ast.If | ast.Match) else ():
-            if any(isinstance(node, _JUMPS) for node in ast.walk(child)):
-                for test, outcome in list(_iter_own_guards(parent, child))[-1:]:
-                    yield test, not outcome
-
-
-def _make_case_test(subject: ast.expr) -> ast.expr:
-    """Return a test that is constant if the subject of a `match` is."""
-    return ast.Compare(subject, [ast.Eq()], [ast.Constant(...)])
