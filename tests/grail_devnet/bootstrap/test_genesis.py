@@ -151,10 +151,15 @@ def test_many_blocks_are_mined_a_hundred_at_a_time(tmp_path, monkeypatch) -> Non
     """All in one call take the node longer than anybody waits for its answer."""
     asked = []
 
-    async def generate(_node: Node, blocks: int, _address: str) -> list[BlockHash]:
+    async def generate(_node: Node, blocks: int, **_) -> list[BlockHash]:
         asked.append(blocks)
         return [BlockHash(bytes(32))] * blocks
 
+    async def describe_chain(_node, method):
+        assert method == "getblockchaininfo"
+        return {"time": 0, "mediantime": 0}
+
     monkeypatch.setattr(Node, "generatetoaddress", generate)
+    monkeypatch.setattr(Node, "call", describe_chain)
     assert len(anyio.run(faucet(tmp_path).mine, 10_000)) == 10_000
     assert max(asked) <= 100
