@@ -93,7 +93,7 @@ class World:
             """Only a real bitcoind can be examined."""
 
         for module in (invites, session):
-            monkeypatch.setattr(module, "Node", lambda *_: self.inner.node)
+            monkeypatch.setattr(module, "Node", lambda *_, **__: self.inner.node)
         monkeypatch.setattr(invites, "check_node_requirements", examine)
         monkeypatch.setattr(
             members, "GRACE_SECONDS", 60
