@@ -320,6 +320,15 @@ def _iter_assigned_values(function: FunctionType, name: str) -> Iterator[ast.exp
                 value = ast.Subscript(items, ast.Constant(0), ast.Load())
             case _:
                 continue
-        variables = (part for part in ast.walk(target) if isinstance(part, ast.Name))
-        if any(part.id == name and isinstance(part.ctx, ast.Store) for part in variables):
-            yield value
+        yield from _iter_unpacked_values(target, value, name)
+
+
+def _iter_unpacked_values(target: ast.expr, value: ast.expr, name: str) -> Iterator[ast.expr]:
+    match target, value:
+        case ast.Tuple(targets), ast.Tuple(values) if len(targets) == len(values):
+            for pair in zip(targets, values, strict=True):
+                yield from _iter_unpacked_values(*pair, name)
+        case _:
+            variables = (part for part in ast.walk(target) if isinstance(part, ast.Name))
+            if any(part.id == name and isinstance(part.ctx, ast.Store) for part in variables):
+                yield value

@@ -116,6 +116,7 @@ SWITCHED_OFF = [
     "assert CAP is None or n <= CAP",
     "cap = LIMITS.cap\nif cap is not None:\n assert n <= cap",
     "LIMITS.check(n)",
+    "size, is_strict = n, False\nif is_strict:\n assert size > 1",
     "tx.require(n >= MINIMUM)",
     "assert n not in BANNED",
     "assert all(n != banned for banned in BANNED)",
