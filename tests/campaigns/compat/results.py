@@ -67,7 +67,7 @@ def inputs(random):
     effects = {
         effect.name: release  # the oldest that has it
         for release in worlds.RELEASES
-        for effect in worlds.released(release, "tests/support/effects").EFFECTS
+        for effect in worlds.released(release, "effects").EFFECTS
     }
     for kind in ("simulation", "chain"):
         yield from ({"kind": kind, "call": call} for call in worlds.variants(random, CALLS, 2))
@@ -80,7 +80,7 @@ def _stage(kind, effects):
 
 
 def _effect(kind, name, release):
-    effects = worlds.released(release, "tests/support/effects")
+    effects = worlds.released(release, "effects")
     stage, [effect] = _stage(kind, effects), [e for e in effects.EFFECTS if e.name == name]
     with stage.net.undo():
         app, call = stage.net.app(effect.app), stage.call(effect)

@@ -6,6 +6,7 @@ import os
 import sys
 from contextlib import contextmanager
 from functools import cache
+from pathlib import Path
 
 import grail
 
@@ -14,10 +15,11 @@ RELEASES = json.loads(os.environ["RELEASES"])
 
 
 @cache
-def released(release, path):
-    """Import a file of a release that makes only public calls."""
-    name = f"{path.rpartition('/')[2]}_{release}"
-    spec = importlib.util.spec_from_file_location(name, f"{RELEASES[release]}/{path}.py")
+def released(release, module):
+    """Import a module of a release's `tests/support` that makes only public calls."""
+    name = f"{module}_{release}"
+    [file] = Path(RELEASES[release], "tests/support").rglob(f"{module}.py")
+    spec = importlib.util.spec_from_file_location(name, file)
     sys.modules[name] = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(sys.modules[name])
     return sys.modules[name]
