@@ -27,8 +27,9 @@ T = TypeVar("T")
 BY_NATURE = {
     r"bcrt1\w+": "address",
     r"\b[0-9a-f]{40,}\b(:\d+)?": "hash",
+    r" --name [\w-]+": "",
 }
-"""What differs between any two networks: keys, and what is made of them."""
+"""What differs between any two networks: names, keys, and what is made of them."""
 
 
 def plain(text: object) -> str:

@@ -242,7 +242,8 @@ def test_the_hash_covers_an_indirect_dependency(load, setup, expression):
         open_method_cache(load_with_limit(load, setup.replace("VALUE", value), expression))
         for value in "112"
     )
-    assert first.version == same.version
+    for name, method in first.methods.items():
+        assert method.digest == same.methods[name].digest
     assert first.methods["count"].digest != other.methods["count"].digest
 
 

@@ -166,8 +166,12 @@ class ConstantSwitches:
 
     def _is_unset(self, function: FunctionType, node: ast.expr, depth: int) -> bool:
         """Recognize the constants of `x not in EMPTY` and `x != UNSET`, where `UNSET` is None."""
-        value = self._look_up(function, node)
-        if value is None or (isinstance(value, _COLLECTIONS) and not value):
+        values = [self._look_up(function, node)]
+        match node:
+            case ast.Attribute(ast.Name("self"), name):
+                owners = self._list_constant_owners(function)
+                values += [getattr(owner, "__dict__", {}).get(name, _UNKNOWN) for owner in owners]
+        if any(each is None or (isinstance(each, _COLLECTIONS) and not each) for each in values):
             return True
         definitions = self._list_definitions(function, node, depth)
         return bool(definitions) and all(
@@ -202,13 +206,16 @@ class ConstantSwitches:
                     is_method = isinstance(value, FunctionType) and value in self._functions
                     return not is_method and not isinstance(value, Iterator | property)
                 if isinstance(node, ast.Name):
-                    return node.id == "self" and self._is_method_of_constant(function)
+                    return node.id == "self" and bool(self._list_constant_owners(function))
         return all(self._is_constant(function, part, depth) for part in parts)
 
-    def _is_method_of_constant(self, function: FunctionType) -> bool:
-        """Return whether this is a method of an object such as `LIMITS = Limits(cap=None)`."""
-        classes = {type(value) for value in self._code.objects}
-        return any(source.get_static_attribute(c, function.__name__) is function for c in classes)
+    def _list_constant_owners(self, method: FunctionType) -> list[object]:
+        """Return the objects such as `LIMITS = Limits(cap=None)` that have this method."""
+        return [
+            value
+            for value in self._code.objects
+            if source.get_static_attribute(type(value), method.__name__) is method
+        ]
 
     def _look_up(self, function: FunctionType, node: ast.AST) -> object:
         """Return the value of a global, a closure's variable, or an attribute that is no field."""

@@ -136,6 +136,7 @@ SWITCHED_OFF = [
 LIVE = [
     "assert self.is_healthy()",
     "assert n",
+    "is_big = n > 5\nassert not is_big\ntx.require(not is_big)\nif is_big:\n raise ValueError",
     "tx.require(n > 1 and n < 9)",
     "tx.require(\n message='too small',\n condition=n > 1,\n)",
     "assert (\n n > 1\n), f'got {n}'",

@@ -44,6 +44,9 @@ def is_reserved(v):
 """
 LINE = "library.py:8: "
 
+# Some helpers give False for every value, so the app's rule rightly gets a warning of its own.
+ignores_dead_rule = pytest.mark.filterwarnings("ignore:.*can never reject a call")
+
 
 @pytest.fixture
 def install(tmp_path, monkeypatch):
@@ -160,6 +163,7 @@ def test_sample_calls_find_other_lost_rules(install, kind, statement, fallback):
         (Tier, "v = getattr(v, 'value', v)", "v == 2"),
     ],
 )
+@ignores_dead_rule
 def test_a_harmless_fallback_keeps_its_id_without_a_warning(install, kind, statement, fallback):
     library = install(statement, fallback)
     library.grail = grail
@@ -175,6 +179,7 @@ def test_a_harmless_fallback_keeps_its_id_without_a_warning(install, kind, state
         (bool, "return v.real == 1", "False"),
     ],
 )
+@ignores_dead_rule
 def test_an_undecided_fallback_keeps_its_id_with_a_warning(install, kind, statement, fallback):
     with pytest.warns(UserWarning, match=LINE):
         assert_keeps_id(define_app(kind, install(statement, fallback)))
