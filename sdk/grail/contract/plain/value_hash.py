@@ -22,6 +22,7 @@ from grail.contract import source, values
 from grail.contract.language.known_values import to_python
 from grail.contract.plain.constants import SCALARS, is_table
 from grail.contract.plain.deep_copy import list_wrapped_values
+from grail.contract.plain.field_types import FieldType
 from grail.contract.plain.frozen import is_reserved
 from grail.runtime.code_origin import LANGUAGE, SDK, find_origin
 
@@ -85,6 +86,8 @@ class ValueHash:
         kind = type(value)
         if kind in (list, tuple):
             return list(value)
+        if kind is FieldType:
+            return []  # calls fill its reader's cache; a summary has the type's name instead
         if wrapped := list_wrapped_values(value):
             return list(wrapped)
         parts = _list_contents(value)
