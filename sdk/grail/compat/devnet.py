@@ -77,7 +77,7 @@ async def wait_until_up(
     seconds: float = START_SECONDS,
 ) -> None:
     """Return when the node answers."""
-    backend = SimpleNamespace(exit_code=lambda _: exit_code(), logs=lambda _: logs())
+    backend = SimpleNamespace(exit_code=lambda _: exit_code(), logs=lambda _: logs(), folder=None)
     await _within(seconds, bitcoind_process.wait_until_up, node, cast("Any", backend))
 
 
