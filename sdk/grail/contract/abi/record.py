@@ -9,7 +9,6 @@ from typing import Any
 
 from grail.display import text_of
 from grail.errors import escaped
-from grail.markup import is_enum_member
 
 
 class Record(tuple[Any, ...]):  # noqa: SLOT001 -- it keeps the names of its parts
@@ -80,22 +79,8 @@ class Record(tuple[Any, ...]):  # noqa: SLOT001 -- it keeps the names of its par
     def __repr__(self) -> str:
         if not self.__record_name__:  # an earlier release pickled it, and it prints as it did then
             return escaped(format_inline(self))
-        fields = ", ".join(f"{name}={_format_field(value)}" for name, value in vars(self).items())
+        fields = ", ".join(f"{name}={value!r}" for name, value in vars(self).items())
         return escaped(f"{self.__record_name__}({fields})")
-
-
-def _format_field(value: Any) -> str:
-    """Like `repr`, but with enums as an author writes them: `Stage.OPEN`, not `<Stage.OPEN: 2>`."""
-    if type(value) is tuple:
-        items = ", ".join(map(_format_field, value))
-        return f"({items},)" if len(value) == 1 else f"({items})"
-    if not is_enum_member(value):
-        return repr(value)
-    enum = type(value)
-    names = (value.name or "").split("|")  # a flag may have several names, or none
-    if all(name in enum.__members__ for name in names):
-        return " | ".join(f"{enum.__name__}.{name}" for name in names)
-    return f"{enum.__name__}({value.value!r})"
 
 
 def _to_author_value(value: Any) -> Any:
