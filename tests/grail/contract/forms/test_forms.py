@@ -168,7 +168,7 @@ def story(net):
     assert [*desk.history().to_frame().stage][-2:] == ["OPEN", "DONE"]
     shown = f"{desk.state} {receipt} {desk.history()} {net.trace(receipt)} {desk.book.__doc__}"
     assert defined.PREFIX not in shown
-    assert "<Stage" not in shown
+    assert shown.count("<Stage") == shown.count("=<Stage")  # only inside a record, as in Python
     return desk
 
 
