@@ -1,0 +1,1 @@
+"""What a transaction shows of the arguments of an action."""
