@@ -22,7 +22,7 @@ Whether the circuits do what Python does:
 
 Warnings about code that compiles, but probably is a mistake:
 
-- `pitfalls`: issues the warnings that need a trace. `revealing_rules`: forks that leak a secret.
+- `pitfalls`: issues the warnings that need a trace. `privacy`: arguments that the chain shows.
 - `departures`, `constant_quotients`: rounding and elapsed blocks. `branch_advice`: unsafe `where`.
 - `unsigned_differences`, `signed_targets`, `wrapping_differences`: differences that underflow.
 - `function_values`, `earlier_checks`, `inequalities`: what the source shows about such a value.
