@@ -100,6 +100,9 @@ class SigningKey:
     def __repr__(self) -> str:
         return f"SigningKey(public={self.public.pack().hex()}, secret=<secret>)"
 
+    def __deepcopy__(self, _memo: object) -> Self:
+        return self  # it never changes
+
     def __reduce__(self) -> str:
         raise TypeError("a secret key is never pickled")
 
