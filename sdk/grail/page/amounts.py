@@ -1,75 +1,19 @@
-"""Amounts in a view: their units, and the fields for them. `web/amounts.js` reads these fields."""
+"""Amounts in a view, and the fields for them. `web/amounts.js` reads these fields."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, replace
-from fractions import Fraction
+from dataclasses import asdict, replace
 
-from grail.display import Html, amount, tag
-from grail.display.amounts import Denomination, Denominations
+from grail.client.overview.units import ViewUnits
+from grail.display import Html, tag
+from grail.display.key_figures import (
+    Unit,
+    abbreviate_id,
+)
 from grail.page.forms import render_labelled_field
-from grail.page.names import abbreviate_id, abbreviate_token
-from grail.page.widgets import format_figure, render_figure
 from grail.wallet.names import Labels
-
-
-@dataclass(frozen=True)
-class Unit:
-    """How a view counts the token `name`: it shows `label`, and sends a number with `suffix`."""
-
-    name: str
-    decimals: int
-    label: str
-    suffix: str
-    id: str
-
-    @property
-    def denomination(self) -> Denomination:
-        """The token's name and the decimals in this view."""
-        return Denomination(self.name, self.decimals)
-
-    def render_option(self, text: str = "", **attributes: str) -> Html:
-        """Render an option of a select. The form sends the token's id, since names can pass on."""
-        return tag(
-            "option", text or self.label, value=self.name, data_token_id=self.id, **attributes
-        )
-
-    def render_amount(self, units: int) -> Html:
-        """Render an exact amount."""
-        number = self.denomination.format_number(units)
-        return tag("div", number, " ", tag("span", self.label, class_="soft"))
-
-    def render_figure(self, label: str, units: int) -> Html:
-        """Render a rounded amount as a key figure."""
-        rounded = format_figure(Fraction(units, self.denomination.scale))
-        exact = amount(units, abbreviate_token(self.denomination))
-        return render_figure(label, rounded, self.label, exact)
-
-
-class ViewUnits:
-    """The units of a view about some tokens. zkBTC counts in BTC if one of them has decimals."""
-
-    def __init__(self, labels: Labels, names: Sequence[str] = ()) -> None:
-        self.denominations: Denominations = labels.denominations.for_display(names)
-        self.names = names
-        self._labels = labels
-
-    @property
-    def in_btc(self) -> bool:
-        """Whether zkBTC counts in BTC."""
-        return bool(self.denominations.of("zkBTC").decimals)
-
-    def of(self, name: str) -> Unit:
-        """Return the unit of the token with this name, or of plain `sats`."""
-        token = self.denominations.of(name)
-        token_id = str(self._labels.known(name) or name)
-        if name != "zkBTC":
-            suffix = name if token.decimals else ""
-            return Unit(name, token.decimals, abbreviate_id(name), suffix, token_id)
-        label = "BTC" if token.decimals and not self._labels.known("BTC") else token.symbol
-        return Unit(name, token.decimals, label, token.symbol, token_id)
 
 
 def render_holdings(labels: Labels, holdings: Mapping[str, int]) -> Html:

@@ -6,13 +6,15 @@ from collections import Counter
 from collections.abc import Iterable
 
 from grail.client.find_app import find_app
+from grail.client.overview.units import ViewUnits
 from grail.client.rosters import books
 from grail.display import Html, amount, html_table, inside, tag
+from grail.display.key_figures import abbreviate_id, abbreviate_token
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError
 from grail.markup import NumberText
 from grail.page import app_forms, app_state
-from grail.page.amounts import ViewUnits, render_holdings
+from grail.page.amounts import render_holdings
 from grail.page.api.apps import (
     classify_contract,
     fetch_exchange_tokens,
@@ -21,7 +23,6 @@ from grail.page.api.values import format_app_id, format_app_name, resolve_contra
 from grail.page.app_activity import iter_app_transactions
 from grail.page.app_view import render_app_view
 from grail.page.forms import render_card, render_docstring
-from grail.page.names import abbreviate_id, abbreviate_token
 from grail.page.transaction_list import render_tx_list
 from grail.page.transactions import render_coin_table
 from grail.page.widgets import render_named_link

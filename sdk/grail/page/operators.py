@@ -5,10 +5,10 @@ from __future__ import annotations
 from urllib.parse import quote
 
 from grail.display import Html, html_table, inside, tag
+from grail.display.key_figures import render_figure
 from grail.page.api.network import get_operator_controls
 from grail.page.forms import render_form, render_form_output
 from grail.page.requests import render_request_log
-from grail.page.widgets import render_figure
 from grail.views.operators_view import OperatorsView, fetch_operators, format_quorum_status
 from grail.views.replicas import ReplicaState, list_zones
 from grail.views.roster_picture import NetworkGraph

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from grail.client.overview.units import ViewUnits
 from grail.display import Html, amount, tag
-from grail.page.amounts import ViewUnits, render_amount_box, render_unit_field
+from grail.page.amounts import render_amount_box, render_unit_field
 from grail.page.forms import render_hidden_field, render_slippage_input
 from grail.web.site import render_icon
 

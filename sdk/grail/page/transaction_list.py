@@ -9,9 +9,10 @@ from grail.bitcoin.tx import Tx
 from grail.client.apps.past_calls import find_callers
 from grail.client.tracing.from_chain import list_actions_in_tx
 from grail.display import Html, amount, tag
+from grail.display.key_figures import abbreviate_id
 from grail.display.transfers import CREATED, DESTROYED
 from grail.page.api.values import format_app_name
-from grail.page.names import abbreviate_id, build_named_flow
+from grail.page.names import build_named_flow
 from grail.page.widgets import TxColumn, render_tx_row, render_tx_table
 from grail.payments.flow import VAULT, Flow, format_senders
 from grail.payments.session import Session

@@ -15,11 +15,12 @@ from grail.display.amounts import (
     attach_denominations,
     get_display_denominations,
 )
+from grail.display.key_figures import abbreviate_id
 from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
-from grail.page.names import abbreviate_id, build_named_flow, find_view_path
+from grail.page.names import build_named_flow, find_view_path
 from grail.page.requests import render_signers_section
 from grail.page.transaction_list import compute_fee, describe_transaction, list_sender_calls
 from grail.payments.flow import VAULT, Flow, Part, format_charms, format_senders, named

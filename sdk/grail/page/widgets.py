@@ -1,9 +1,8 @@
-"""The parts that several views share: avatars, tabs, key figures and tables of transactions."""
+"""The parts that several views share: avatars, tabs and tables of transactions."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from fractions import Fraction
 from typing import NamedTuple
 
 from grail.display import Html, tag
@@ -34,21 +33,6 @@ def render_tabs(
     return tag("section", *parts, aside, id=name, class_="card tabs", aria_label=label)
 
 
-def format_label(identifier: str) -> str:
-    """Turn a name such as `add_liquidity` into a label."""
-    words = identifier.replace("_", " ").strip()
-    return words[:1].upper() + words[1:]
-
-
-def format_figure(number: int | Fraction) -> str:
-    """Format an integer in full, and a fraction with about five significant digits."""
-    magnitude = abs(Fraction(number))
-    if magnitude.denominator == 1 or magnitude >= 10_000:
-        return f"{round(number):,}"
-    decimals = 4 + len(str(int(1 / magnitude))) if magnitude < 1 else 5 - len(str(int(magnitude)))
-    return f"{float(number):,.{decimals}f}".rstrip("0").rstrip(".")
-
-
 def render_avatar(name: str, *, is_token: bool = True) -> Html:
     """Render a name's first letter, since tokens and apps have no logos."""
     if name in ("zkBTC", "sats"):
@@ -60,12 +44,6 @@ def render_avatar(name: str, *, is_token: bool = True) -> Html:
 def render_named_link(name: str, *path: str, is_token: bool = False) -> Html:
     """Render an avatar and a link, for a list of apps or wallets."""
     return tag("span", render_avatar(name, is_token=is_token), link(name, *path), class_="named")
-
-
-def render_figure(label: str, number: str, unit: str = "", exact: str = "", note: str = "") -> Html:
-    """Render a key figure. Its tooltip has the `exact` value."""
-    value = tag("dd", number, " ", tag("small", unit), note, title=exact)
-    return tag("div", tag("dt", label), value)
 
 
 class TxColumn(NamedTuple):

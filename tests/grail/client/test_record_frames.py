@@ -11,7 +11,8 @@ from matplotlib.figure import Figure
 import grail
 from grail import U64, Map, PooledApp, action
 from grail.client.app_coins import Positions
-from grail.page.app_overview import collect_series, render_chart_section
+from grail.client.overview.series import collect_series
+from grail.page.app_overview import render_chart_section
 
 
 class Lot(NamedTuple):

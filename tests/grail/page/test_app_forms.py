@@ -19,9 +19,9 @@ from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView
+from grail.display.key_figures import format_figure
 from grail.page.api.coin_owners import OfferedCoin
 from grail.page.coin_fields import format_coin_label
-from grail.page.widgets import format_figure
 
 HOSTILE = "<img src=x onerror=f()>"
 

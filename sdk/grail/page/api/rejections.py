@@ -9,8 +9,8 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.tracing.rule_lines import find_failed_line
 from grail.display import amount
 from grail.display.amounts import append_units_note, has_units_hint
+from grail.display.key_figures import abbreviate_token
 from grail.errors import GrailError, RefusalKind, Unsatisfied
-from grail.page.names import abbreviate_token
 from grail.wallet.rejected_amounts import get_amount_hint
 from grail.web.api import SOURCE_ATTRIBUTE
 from grail.zk.location import unsatisfied

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
 
-from grail.display import Html, tag
-from grail.page.widgets import format_figure
+from grail.display.key_figures import format_figure
+from grail.markup import Html, tag
 
 Number = int | Fraction
 
@@ -54,7 +54,8 @@ class Axis:
         return float(100 * (value - self.ticks[0]) / (self.ticks[-1] - self.ticks[0]))
 
 
-def _format_tick(number: Number) -> str:
+def format_tick(number: Number) -> str:
+    """Format a number so that it fits beside a chart."""
     text = format_figure(number)
     if len(text) <= MAX_LABEL_LENGTH:
         return text
@@ -65,19 +66,23 @@ def _format_tick(number: Number) -> str:
 
 
 def render_history_chart(
-    name: str, caption: str, points: Sequence[ChartPoint], now: Number | None
+    name: str,
+    caption: str,
+    points: Sequence[ChartPoint],
+    now: Number | None,
+    minimum: Number | None = None,
 ) -> Html:
     """Render a number as evenly spaced steps, one for each action.
 
     `now` is the value of its key figure, if it has one. Time or another app may have changed it
-    since the last action, and it then gets a step of its own.
+    since the last action, and it then gets a step of its own. A `minimum` is drawn as a line.
     """
     times = ["unconfirmed" if height is None else f"block {height:,}" for height, _ in points]
     if now is not None and now != points[-1][1]:
         points = [*points, (None, now)]
         times.append("now")
     numbers = [number for _, number in points]
-    axis = Axis.from_values(numbers)
+    axis = Axis.from_values(numbers if minimum is None else [*numbers, minimum])
     width = 100 / len(points)
     line = f"M0 {100 - axis.to_percent(numbers[0]):.1f}"
     parts = []
@@ -86,6 +91,10 @@ def render_history_chart(
         tooltip = tag("title", f"{when}: {format_figure(number)}")
         area = {"x": f"{index * width:.2f}%", "width": f"{width:.2f}%", "height": "100%"}
         parts.append(tag("rect", tooltip, class_="hover", **area))
+    if minimum is not None:
+        y = f"{100 - axis.to_percent(minimum):.1f}%"
+        label = tag("text", f"Minimum {format_figure(minimum)}", y=y, dx=8, dy=-7)
+        parts.append(tag("g", tag("line", x2="100%", y1=y, y2=y), label, class_="minimum"))
     labels = dict[int, tuple[float, str]]()
     for index in range(0, len(points), math.ceil(len(points) / BLOCK_LABELS)):
         if (height := points[index][0]) is not None and index * width < 88:  # "now" needs room
@@ -111,7 +120,7 @@ def render_curve_chart(
         "svg",
         tag("text", caption, y=-10),
         *_render_plot(y_axis, "M" + "L".join(steps), x_axis.to_percent(points[0][0]), mark),
-        *_render_x_labels([(x_axis.to_percent(x), _format_tick(x)) for x in x_axis.ticks]),
+        *_render_x_labels([(x_axis.to_percent(x), format_tick(x)) for x in x_axis.ticks]),
         class_="chart",
         role="img",
         aria_label=f"{caption}: now {format_figure(now[1])} and {format_figure(now[0])}",
@@ -136,12 +145,12 @@ def _render_plot(axis: Axis, line: str, left: float, now: tuple[float, Number]) 
     for tick in axis.ticks:
         y = f"{100 - axis.to_percent(tick):.1f}%"
         parts.append(tag("line", x2="100%", y1=y, y2=y))
-        if abs(axis.to_percent(tick) - axis.to_percent(now_value)) > 9:  # or the mark covers it
-            parts.append(tag("text", _format_tick(tick), x="100%", y=y, dx=14, dy=4))
+        if abs(axis.to_percent(tick) - axis.to_percent(now_value)) > 12:  # or the mark covers it
+            parts.append(tag("text", format_tick(tick), x="100%", y=y, dx=14, dy=4))
     area = tag("path", d=f"{line}V100H{left:.1f}Z", fill="url(#chart-fill)")
     path = tag("path", d=line, class_="line")
     parts.append(tag("svg", area, path, viewBox="0 0 100 100", preserveAspectRatio="none"))
-    label = _format_tick(now_value)
+    label = format_tick(now_value)
     width = 7 * len(label) + 14
     y = f"{100 - axis.to_percent(now_value):.1f}%"
     mark = (

@@ -1,0 +1,172 @@
+"""An app's holdings and numeric fields: their key figures, and their history."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from fractions import Fraction
+from itertools import filterfalse
+from typing import NamedTuple
+
+from grail.client.app_coins import (
+    INTERNAL_FIELDS,
+    CoinView,
+    build_record_columns,
+    get_displayed_fields,
+)
+from grail.client.app_history import AppEvent
+from grail.client.apps.callees import read_coin_changes
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.maps.views import Record
+from grail.client.overview.units import ViewUnits
+from grail.contract.abi.types import join_path
+from grail.display import Html
+from grail.display.chart import render_history_chart
+from grail.display.key_figures import Unit, abbreviate_id, format_label, render_figure
+from grail.types import OutPoint
+from grail.wallet.amount_formatter import FormattedAmount
+
+MAX_FIGURES = 4
+
+
+class Series(NamedTuple):
+    """A number now and after each action, in smallest units. Its figure and its chart show it."""
+
+    label: str
+    unit: Unit | None
+    history: list[tuple[int | None, int]]
+    now: int | None
+    has_figure: bool
+
+    @property
+    def variety(self) -> int:
+        """The number of distinct values."""
+        return len({self.now, *(number for _, number in self.history)} - {None})
+
+    def render_figure(self) -> Html:
+        """Render the present value."""
+        assert self.now is not None
+        if self.unit:
+            return self.unit.render_figure(self.label, self.now)
+        return render_figure(self.label, f"{self.now:,}")
+
+    def render_chart(self) -> Html:
+        """Render the history up to the present value."""
+        scale = self.unit.denomination.scale if self.unit else 1
+        points = [(height, Fraction(number, scale)) for height, number in self.history]
+        now = None if self.now is None else Fraction(self.now, scale)
+        return render_history_chart(self.label, self.unit.label if self.unit else "", points, now)
+
+
+def find_field_units(own_token: str, state: CoinView, units: ViewUnits) -> dict[str, Unit]:
+    """Return the units of the app's shares, and of the fields that declare one."""
+    field_units = {"shares": units.of(own_token)}
+    for name, value in get_displayed_fields(state).items():
+        for path, token in _iter_declared_tokens(name, value):
+            field_units.setdefault(path, units.of(token))
+    return field_units
+
+
+def _iter_declared_tokens(path: str, value: object) -> Iterator[tuple[str, str]]:
+    """Yield the path and the token's name of each amount in a displayed value."""
+    if isinstance(value, FormattedAmount):
+        yield path, value.token.name
+    elif isinstance(value, list | tuple):
+        parts = vars(value).items() if isinstance(value, Record) else enumerate(value)
+        for name, part in parts:
+            yield from _iter_declared_tokens(join_path(path, str(name)), part)
+
+
+def _label_numeric_fields(state: CoinView) -> dict[str, str]:
+    labels = {
+        name: format_label(name)
+        for name, value in state.fields.items()
+        if type(value) is int and name not in INTERNAL_FIELDS and not name.startswith("_")
+    }
+    return labels | ({"shares": "Shares issued"} if state.fields.get("shares") else {})
+
+
+def render_app_figures(
+    series: Mapping[str, Series], positions: Sequence[CoinView], units: ViewUnits
+) -> list[Html]:
+    """Render what the app holds in all of its coins, what waits for it, and its numeric fields."""
+    shown = {key: each for key, each in series.items() if each.has_figure}
+    holdings = [each for key, each in shown.items() if key.startswith("holds ")]
+    fields = [each for key, each in shown.items() if not key.startswith("holds ")]
+    # The first figure stands above the chart, which begins with the liveliest number.
+    figures = [each.render_figure() for each in sorted(holdings, key=lambda each: -each.variety)]
+    for token, held in _sum_holdings(filter(_is_escrow, positions)).items():
+        figures.append(units.of(token).render_figure(f"{_label_token(token)} in escrow", held))
+    figures += [each.render_figure() for each in fields]
+    return figures[:MAX_FIGURES]
+
+
+def _label_token(name: str) -> str:
+    return "Bitcoin" if name == "sats" else abbreviate_id(name)
+
+
+def _is_escrow(coin: CoinView) -> bool:
+    return isinstance(coin.handle, OutPoint)
+
+
+def _sum_holdings(coins: Iterable[CoinView]) -> Counter[str]:
+    holdings = Counter[str]()
+    for coin in coins:
+        holdings.update(coin.holds)
+    return holdings
+
+
+def trace_holdings(
+    app: AsyncDeployedApp,
+    events: Sequence[AppEvent],
+    state: CoinView,
+    positions: Sequence[CoinView],
+) -> list[Counter[str]]:
+    """Return what all of the app's coins held after each of its newest actions, and then now."""
+    views = app.views(app.now())
+    has_guarded_coins = len(app.description.coins) > 1
+    guarded = _sum_holdings(filterfalse(_is_escrow, positions))
+    totals = [Counter(state.holds) + guarded]
+    for event in reversed(events):
+        totals.append(Counter(event.state.holds) + guarded)
+        if has_guarded_coins and (tx := app.session.ledger.ever_seen(event.txid)):
+            changes = read_coin_changes(app.session, views, app.contract, tx)
+            guarded += _sum_holdings(changes.before[1:])
+            guarded -= _sum_holdings(changes.after[1:])
+    return totals[::-1]
+
+
+def collect_series(
+    events: Sequence[AppEvent],
+    state: CoinView,
+    holdings: Sequence[Counter[str]],
+    units: ViewUnits,
+    field_units: Mapping[str, Unit],
+) -> dict[str, Series]:
+    """Return the `trace_holdings` of each token, and each numeric field, by its `?chart=`."""
+    states = [*(event.state for event in events), state]
+    series = {}
+
+    def build_series(
+        label: str, cells: Sequence[object], unit: Unit | None, *, has_figure: bool
+    ) -> Series:
+        *past, now = (cell if type(cell) is int else None for cell in cells)
+        history = [
+            (event.height, number)
+            for event, number in zip(events, past, strict=True)
+            if number is not None
+        ]
+        return Series(label, unit, history, now, has_figure)
+
+    for token in dict.fromkeys(token for held in reversed(holdings) for token in held):
+        totals = [held[token] for held in holdings]
+        series[f"holds {abbreviate_id(token)}"] = build_series(
+            f"{_label_token(token)} held", totals, units.of(token), has_figure=totals[-1] > 0
+        )
+    for name, label in _label_numeric_fields(state).items():
+        key = "units issued" if name == "shares" else name
+        values = [each.fields.get(name) for each in states]
+        series[key] = build_series(label, values, field_units.get(name), has_figure=True)
+    for name, cells in build_record_columns(states).items():
+        series[name] = build_series(name, cells, field_units.get(name), has_figure=False)
+    return series

@@ -1,0 +1,36 @@
+"""Chooses the unit in which a view counts each token."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from grail.display.amounts import Denominations
+from grail.display.key_figures import (
+    Unit,
+    abbreviate_id,
+)
+from grail.wallet.names import Labels
+
+
+class ViewUnits:
+    """The units of a view about some tokens. zkBTC counts in BTC if one of them has decimals."""
+
+    def __init__(self, labels: Labels, names: Sequence[str] = ()) -> None:
+        self.denominations: Denominations = labels.denominations.for_display(names)
+        self.names = names
+        self._labels = labels
+
+    @property
+    def in_btc(self) -> bool:
+        """Whether zkBTC counts in BTC."""
+        return bool(self.denominations.of("zkBTC").decimals)
+
+    def of(self, name: str) -> Unit:
+        """Return the unit of the token with this name, or of plain `sats`."""
+        token = self.denominations.of(name)
+        token_id = str(self._labels.known(name) or name)
+        if name != "zkBTC":
+            suffix = name if token.decimals else ""
+            return Unit(name, token.decimals, abbreviate_id(name), suffix, token_id)
+        label = "BTC" if token.decimals and not self._labels.known("BTC") else token.symbol
+        return Unit(name, token.decimals, label, token.symbol, token_id)

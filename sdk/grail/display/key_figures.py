@@ -1,0 +1,77 @@
+"""Key figures and their units, for the web UI and for cards in notebooks."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from fractions import Fraction
+
+from grail.display.amounts import Denomination, amount
+from grail.markup import Html, tag
+
+ID = re.compile(r"(?:[tn]/)?([0-9a-f]{64})[/:][0-9a-f]{64}")
+
+
+def abbreviate_id(name: str) -> str:
+    """Abbreviate the id of an unnamed token or app. Return any other name unchanged."""
+    match = ID.fullmatch(name)
+    return f"unnamed {match[1][:8]}\N{HORIZONTAL ELLIPSIS}" if match else name
+
+
+def abbreviate_token(token: Denomination) -> Denomination:
+    """As `abbreviate_id`, and keep the token's decimals."""
+    return Denomination(abbreviate_id(token.name), token.decimals)
+
+
+def format_label(identifier: str) -> str:
+    """Turn a name such as `add_liquidity` into a label."""
+    words = identifier.replace("_", " ").strip()
+    return words[:1].upper() + words[1:]
+
+
+def format_figure(number: int | Fraction) -> str:
+    """Format an integer in full, and a fraction with about five significant digits."""
+    magnitude = abs(Fraction(number))
+    if magnitude.denominator == 1 or magnitude >= 10_000:
+        return f"{round(number):,}"
+    decimals = 4 + len(str(int(1 / magnitude))) if magnitude < 1 else 5 - len(str(int(magnitude)))
+    return f"{float(number):,.{decimals}f}".rstrip("0").rstrip(".")
+
+
+def render_figure(label: str, number: str, unit: str = "", exact: str = "", note: str = "") -> Html:
+    """Render a key figure. Its tooltip has the `exact` value."""
+    value = tag("dd", number, " ", tag("small", unit), note, title=exact)
+    return tag("div", tag("dt", label), value)
+
+
+@dataclass(frozen=True)
+class Unit:
+    """How a view counts the token `name`: it shows `label`, and sends a number with `suffix`."""
+
+    name: str
+    decimals: int
+    label: str
+    suffix: str
+    id: str
+
+    @property
+    def denomination(self) -> Denomination:
+        """The token's name and the decimals in this view."""
+        return Denomination(self.name, self.decimals)
+
+    def render_option(self, text: str = "", **attributes: str) -> Html:
+        """Render an option of a select. The form sends the token's id, since names can pass on."""
+        return tag(
+            "option", text or self.label, value=self.name, data_token_id=self.id, **attributes
+        )
+
+    def render_amount(self, units: int) -> Html:
+        """Render an exact amount."""
+        number = self.denomination.format_number(units)
+        return tag("div", number, " ", tag("span", self.label, class_="soft"))
+
+    def render_figure(self, label: str, units: int) -> Html:
+        """Render a rounded amount as a key figure."""
+        rounded = format_figure(Fraction(units, self.denomination.scale))
+        exact = amount(units, abbreviate_token(self.denomination))
+        return render_figure(label, rounded, self.label, exact)
