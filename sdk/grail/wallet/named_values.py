@@ -59,6 +59,10 @@ class OwnerName(_Name):
     def __reduce__(self) -> tuple[Any, ...]:
         return OwnerName, (str(self), self.number, self.address)
 
+    def _grail_stored_number(self) -> int:
+        """Return the number that stands for this owner in the hash of a record or a list."""
+        return self.number
+
     def _names(self, other: object) -> bool | None:
         if isinstance(other, OwnerName):
             return self.number == other.number
@@ -99,6 +103,10 @@ class TokenName(_Name):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return TokenName, (str(self), self.token)
+
+    def _grail_stored_number(self) -> int:
+        """Return the number that stands for this token in the hash of a record or a list."""
+        return self.token.fe
 
     def _names(self, other: object) -> bool | None:
         token = extract_token(other)

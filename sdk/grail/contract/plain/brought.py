@@ -7,7 +7,8 @@ from typing import Any
 
 from grail.contract.language.public_names import described
 from grail.contract.language.running import get_plain_call
-from grail.contract.maps.hashes import HASHED, NOTE_PART, Digest, Note
+from grail.contract.maps.hash_encoding import Preimage
+from grail.contract.maps.hashes import NOTE_PART, Digest, Note
 from grail.contract.maps.journal import ID_BITS
 from grail.contract.plain.ids import (
     PlainAppId,
@@ -29,7 +30,7 @@ from grail.crypto.poseidon import poseidon
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
 
-Preimages = dict[int, tuple[int, ...]]
+Preimages = dict[int, Preimage]
 """The numbers that each hash covers."""
 
 
@@ -127,15 +128,18 @@ def get_argument_decoder(hint: type, base: type[PlainPrice] = PlainPrice) -> Any
     )
 
 
-def compute_plain_hash(parts: Sequence[object], preimages: Preimages | None = None) -> PlainHash:
+def compute_plain_hash(
+    shape: str, parts: Sequence[object], preimages: Preimages | None = None
+) -> PlainHash:
     """See `grail.hash`. `preimages` gets a hash that covers an owner or a token, at any depth."""
     elements = (*map(_to_field_element, parts),)
-    digest = PlainHash(poseidon([HASHED, *elements]) % (1 << ID_BITS))
+    preimage = Preimage(shape, elements)
+    digest = PlainHash(preimage.compute_digest())
     if preimages is not None and any(
         isinstance(part, PlainOwner | PlainToken | PlainAppId) or number in preimages
         for part, number in zip(parts, elements, strict=True)
     ):
-        preimages[digest.number] = elements
+        preimages[digest.number] = preimage
     return digest
 
 
@@ -153,6 +157,6 @@ def _to_field_element(part: object) -> int:
     if not isinstance(part, int) or (type(part) is int and not -BIAS <= part < 1 << ID_BITS):
         misused(
             f"grail.hash got {described(part)}, which it cannot hash",
-            "give integers, bools, strings, owners, notes or hashes, one by one",
+            "give integers, bools, strings, owners, notes or hashes, or records or lists of them",
         )
     return int(finalize_number(part)) % MODULUS

@@ -72,8 +72,8 @@ def names_an_event_freely(self, tx):
     tx.emit("paid 5 BTC")
 
 
-def hashes_a_list(self, tx):
-    return grail.hash([1, 2])
+def hashes_a_dict(self, tx):
+    return grail.hash({1: 2})
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ def hashes_a_list(self, tx):
     [
         *(counts, loops, copies, swaps, empties, compares, adds_to_a_map, gives_half_a_key),
         *(gives_an_owner_for_a_number, forges_the_root, emits_a_note, reads_a_secret),
-        *(names_an_event_freely, hashes_a_list),
+        *(names_an_event_freely, hashes_a_dict),
     ],
 )
 def test_a_misuse_is_refused_with_its_line(method):
