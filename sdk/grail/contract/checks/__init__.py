@@ -11,6 +11,7 @@ Whether each rule has an effect:
 
 - `ignored_code`: hooks, decorators and methods that never run.
 - `dead_rules`: rules that reach no circuit. `constant_switches`: those that are off on purpose.
+- `source_index`: what a name in an app's source stands for, and who calls a helper.
 - `guarding_tests`: the tests that decide whether such a rule runs.
 - `record_writes`, `shared_lists`: writes and aliases that stored state would lose.
 

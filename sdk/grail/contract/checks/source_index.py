@@ -1,0 +1,190 @@
+"""Finds in an app's source what a name stands for, and who calls a function. No app code runs."""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import inspect
+import re
+from collections.abc import Collection, Iterator, Sequence
+from types import FunctionType
+from typing import Any
+
+from grail.contract import source
+from grail.contract.declarations.app_code import AppCode
+from grail.contract.held import fields_of, maps_of
+
+UNKNOWN = object()
+
+_DECLARED_PROPERTIES = frozenset({"len", "isinstance", "type", "hasattr", "callable"})
+"""If a call of these has one result, that follows from a declared type or length."""
+
+MAX_DEPTH = 6
+"""How many variables and calls are followed. This also ends a recursion."""
+
+
+class SourceIndex:
+    """The source of the functions that an app's calls may run."""
+
+    def __init__(
+        self, code: AppCode, functions: Sequence[FunctionType], entry_points: Collection[str]
+    ) -> None:
+        self._code = code
+        self.functions = functions
+        self._entry_points = entry_points
+
+    def is_constant(self, function: FunctionType, node: ast.AST, depth: int) -> bool:
+        """Return whether an expression reads neither the app's state nor a call's arguments."""
+        if definitions := self.list_definitions(function, node, depth):
+            return all(self.is_constant(scope, value, depth + 1) for scope, value in definitions)
+        parts = list(ast.iter_child_nodes(node))
+        match node:
+            case ast.Call(ast.Name(name)) if name in _DECLARED_PROPERTIES:
+                return True
+            case ast.Call(ast.Name("getattr"), [owner, ast.Constant(str(name)), *_]):
+                return self.is_constant(function, ast.Attribute(owner, name, ast.Load()), depth)
+            case ast.BinOp(left, ast.Mult(), right) if any(
+                isinstance(factor, int) and factor == 0
+                for factor in (self.look_up(function, left), self.look_up(function, right))
+            ):
+                return True  # such as a fee whose rate is 0
+            case ast.Call(ast.Name()):
+                parts = [*node.args, *node.keywords]
+            case ast.Subscript(ast.Name(name), ast.Slice()) if _is_variadic(function, name):
+                return True  # `ignored_code` explains why a decorator's `args[2:]` is empty
+            case ast.Lambda():
+                return False
+            case ast.Name() | ast.Attribute():
+                value = self.look_up(function, node)
+                if value is not UNKNOWN:
+                    # A method lacks its parentheses, and a global iterator is soon exhausted.
+                    is_method = isinstance(value, FunctionType) and value in self.functions
+                    return not is_method and not isinstance(value, Iterator | property)
+                if isinstance(node, ast.Name):
+                    return node.id == "self" and bool(self.list_constant_owners(function))
+        return all(self.is_constant(function, part, depth) for part in parts)
+
+    def list_constant_owners(self, method: FunctionType) -> list[object]:
+        """Return the objects such as `LIMITS = Limits(cap=None)` that have this method."""
+        return [
+            value
+            for value in self._code.objects
+            if source.get_static_attribute(type(value), method.__name__) is method
+        ]
+
+    def look_up(self, function: FunctionType, node: ast.AST) -> object:
+        """Return the value of a global, a closure's variable, or an attribute that is no field."""
+        match node:
+            case ast.Name(name) if name in function.__code__.co_freevars:
+                return source.resolve_name(function, name)
+            case ast.Name(name) if name not in _list_local_names(function):
+                return function.__globals__.get(name, getattr(builtins, name, UNKNOWN))
+            case ast.Attribute(ast.Name("self" | "cls"), name):
+                owner: Any = self._code.named.get(function) or self._code.app
+                fields = (re.split(r"\W", field)[0] for field in fields_of(owner))
+                if name not in {*fields, *maps_of(owner)}:
+                    return inspect.getattr_static(owner, name, UNKNOWN)
+            case ast.Attribute(parent, name):
+                return inspect.getattr_static(self.look_up(function, parent), name, UNKNOWN)
+            case ast.Subscript(parent, ast.Constant(key)):
+                if type(table := self.look_up(function, parent)) is dict:
+                    return table.get(key, UNKNOWN)
+        return UNKNOWN
+
+    def list_definitions(
+        self, function: FunctionType, node: ast.AST, depth: int
+    ) -> list[tuple[FunctionType, ast.expr]]:
+        """Return what a local variable is set to, or what an author's function returns."""
+        if depth >= MAX_DEPTH:
+            return []
+        if isinstance(node, ast.Name):
+            values = [(function, value) for value in _iter_assigned_values(function, node.id)]
+            if node.id not in _get_parameters(function):
+                return values
+            arguments = list(self._iter_arguments(function, node.id))
+            return arguments and arguments + values
+        member = self.look_up(function, node.func if isinstance(node, ast.Call) else node)
+        callee = source.unwrap_function(member)
+        is_called = isinstance(node, ast.Call) or isinstance(member, property)
+        if callee is None or not is_called or callee not in self.functions:
+            return []
+        returns = (part for part in walk_source(callee) if isinstance(part, ast.Return))
+        return [(callee, part.value) for part in returns if part.value]
+
+    def is_entry_point(self, function: FunctionType) -> bool:
+        """Return whether users call this function, as an action or a view."""
+        if function.__name__ not in self._entry_points:
+            return False
+        member: Any = getattr(self._code.app, function.__name__, None)
+        return inspect.unwrap(member) is inspect.unwrap(function)
+
+    def iter_calls(self, helper: FunctionType) -> Iterator[tuple[FunctionType, ast.Call]]:
+        """Yield each call of a helper, with the function that makes it."""
+        if self.is_entry_point(helper):
+            return  # users call it too, with any arguments
+        for caller in self.functions:
+            for node in walk_source(caller):
+                match node:
+                    case ast.Call(ast.Name(name) | ast.Attribute(attr=name)):
+                        if name == helper.__name__ or self.look_up(caller, node.func) is helper:
+                            yield caller, node
+
+    def _iter_arguments(
+        self, helper: FunctionType, name: str
+    ) -> Iterator[tuple[FunctionType, ast.expr]]:
+        parameters = _get_parameters(helper)
+        positions = [parameter for parameter in parameters if parameter not in {"self", "cls"}]
+        for caller, call in self.iter_calls(helper):
+            arguments = dict(zip(positions, call.args, strict=False))
+            arguments |= {keyword.arg or "": keyword.value for keyword in call.keywords}
+            if name in arguments:
+                yield caller, arguments[name]
+            elif parameters[name].default is not inspect.Parameter.empty:
+                yield helper, ast.Constant(parameters[name].default)
+
+
+def walk_source(function: FunctionType) -> Iterator[ast.AST]:
+    """Yield the nodes of a function's source, if it has one."""
+    if tree := source.parse_function(function):
+        yield from ast.walk(tree)
+
+
+def _get_parameters(function: FunctionType) -> dict[str, inspect.Parameter]:
+    # A copy has no annotations, which Python 3.14 would evaluate, and no `__wrapped__`.
+    bare = FunctionType(function.__code__, {}, None, function.__defaults__, function.__closure__)
+    bare.__kwdefaults__ = function.__kwdefaults__
+    return dict(inspect.signature(bare).parameters)
+
+
+def _is_variadic(function: FunctionType, name: str) -> bool:
+    parameter = _get_parameters(function).get(name)
+    return parameter is not None and parameter.kind is inspect.Parameter.VAR_POSITIONAL
+
+
+def _list_local_names(function: FunctionType) -> tuple[str, ...]:
+    return function.__code__.co_varnames + function.__code__.co_cellvars
+
+
+def _iter_assigned_values(function: FunctionType, name: str) -> Iterator[ast.expr]:
+    for node in walk_source(function):
+        match node:
+            case ast.Assign([target, *_], value) | ast.NamedExpr(target, value):
+                pass
+            case ast.AnnAssign(target, _, ast.expr() as value) | ast.AugAssign(target, _, value):
+                pass
+            case ast.For(target, items) | ast.comprehension(target, items):
+                value = ast.Subscript(items, ast.Constant(0), ast.Load())
+            case _:
+                continue
+        yield from _iter_unpacked_values(target, value, name)
+
+
+def _iter_unpacked_values(target: ast.expr, value: ast.expr, name: str) -> Iterator[ast.expr]:
+    match target, value:
+        case ast.Tuple(targets), ast.Tuple(values) if len(targets) == len(values):
+            for pair in zip(targets, values, strict=True):
+                yield from _iter_unpacked_values(*pair, name)
+        case _:
+            variables = (part for part in ast.walk(target) if isinstance(part, ast.Name))
+            if any(part.id == name and isinstance(part.ctx, ast.Store) for part in variables):
+                yield value
