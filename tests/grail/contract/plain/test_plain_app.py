@@ -313,7 +313,7 @@ MISUSES = [
     "tx.pay_in(self.coin, a, to=self.Box(owner=tx.sender, n=a))",
     "tx.emit('no name', n=a)",
     "tx.emit('Said', n={1: a})",
-    "self.t = grail.hash([a]) == 0",
+    "self.t = grail.hash({1: a}) == 0",
 ]
 
 
