@@ -63,6 +63,12 @@ class Tags(HTMLParser):
 
 
 ALLOWED = {
+    "small",
+    "dl",
+    "dt",
+    "dd",
+    "line",
+    "g",
     *("p", "table", "thead", "tbody", "tr", "th", "td"),
     *("div", "style", "b", "i", "code", "span", "details", "summary"),
     *("svg", "path", "rect"),
