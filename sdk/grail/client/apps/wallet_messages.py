@@ -26,7 +26,7 @@ def public_key(self: SigningWallet, app: Any) -> str:
     The key follows from the seed words and the name of the app's class. So `app` may be the class,
     for a key that the deployment needs. Raises `InvalidInput`.
     """
-    name = messages.get_app_class_name(app) or _require_deployed_app(self, app).description.name
+    name = messages.get_app_class_name(app) or require_deployed_app(self, app).description.name
     return messages.derive_public_key(self.account.message_secret(name))
 
 
@@ -36,7 +36,7 @@ def sign(self: SigningWallet, app: Any, message: object, /, **fields: object) ->
     `message` is a `NamedTuple`; or the name of its class, with `fields`. The signature is valid
     only for this app, network and type. Raises `InvalidInput`.
     """
-    deployed_app = _require_deployed_app(self, app)
+    deployed_app = require_deployed_app(self, app)
     app_info = (
         deployed_app.description,
         deployed_app.reader,
@@ -45,7 +45,8 @@ def sign(self: SigningWallet, app: Any, message: object, /, **fields: object) ->
     return messages.sign_message(self.account.message_secret, app_info, message, fields)
 
 
-def _require_deployed_app(wallet: SigningWallet, app: object) -> AsyncDeployedApp:
+def require_deployed_app(wallet: SigningWallet, app: object) -> AsyncDeployedApp:
+    """Return the async handle of an app on the wallet's network. Raises `InvalidInput`."""
     inner = app if isinstance(app, AsyncDeployedApp) else getattr(app, "inner", None)
     if not isinstance(inner, AsyncDeployedApp) or (
         inner.session.network.id != wallet.session.network.id

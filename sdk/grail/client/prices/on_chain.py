@@ -1,0 +1,51 @@
+"""The standing prices of an app on a chain. Programs that share wallets share these too."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+
+from grail.client.prices.records import (
+    PriceChange,
+    StandingPrice,
+    decode_changes,
+    make_file_name,
+)
+from grail.client.prices.signing import load_oracle_secret, sign_standing_price
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract, fe
+
+
+class StoredPrices:
+    """The `FeedBackend` of an app on a chain."""
+
+    def __init__(self, session: Session, get_contract: Callable[[], Contract]) -> None:
+        """A deploy's handle learns its contract late, so this takes a function."""
+        self._session = session
+        self._get_contract = get_contract
+        self._decoded: tuple[bytes | None, Sequence[PriceChange]] = None, ()
+
+    def list_changes(self) -> Sequence[PriceChange]:
+        """See `FeedBackend`. The file is read each time, because another program may write it."""
+        store = self._session.store
+        name = make_file_name(self._get_contract())
+        raw = store.read(name)
+        if raw != self._decoded[0]:
+            self._decoded = raw, () if raw is None else decode_changes(raw, store.shown(name))
+        return self._decoded[1]
+
+    def read_standing(self) -> Sequence[StandingPrice]:
+        """See `FeedBackend`."""
+        changes = self.list_changes()
+        return changes[-1].prices if changes else ()
+
+    def derive_secret(self, wallet: str) -> bytes:
+        """See `FeedBackend`."""
+        return load_oracle_secret(self._session.store, self._session.network.chain, wallet)
+
+    def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
+        """See `FeedBackend`."""
+        session = self._session
+        scope = self._get_contract().fe, fe(session.network.id)
+        secret = self.derive_secret(price.wallet)
+        height = session.ledger.height
+        return sign_standing_price(secret, price, height, scope, names_token=names_token)

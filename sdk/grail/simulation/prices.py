@@ -1,0 +1,78 @@
+"""The standing prices of a simulated app."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from grail.client.prices.records import PriceChange, StandingPrice
+from grail.client.prices.signing import KEY_PURPOSE, sign_standing_price
+from grail.errors import InvalidInput
+from grail.simulation.log import Log
+from grail.simulation.signers import derive_signing_secret
+from grail.simulation.world import Deployed, World
+
+
+class StandingParts(dict[str, int]):
+    """The numbers of a signed price that the caller has omitted, as a call's argument."""
+
+
+class _LoggedChanges(Sequence[PriceChange]):
+    """The changes in a log, which has only plain values."""
+
+    def __init__(self, log: Log) -> None:
+        self._log = log
+
+    def __len__(self) -> int:
+        return len(self._log)
+
+    def __getitem__(self, index: Any) -> Any:
+        selection = range(len(self))[index]
+        if isinstance(selection, range):
+            return [self[position] for position in selection]
+        actions, height, prices = self._log[selection]
+        return PriceChange(actions, height, tuple(map(StandingPrice._make, prices)))
+
+
+class SimulatedPrices:
+    """The `FeedBackend` of a simulated app."""
+
+    def __init__(self, world: World, app: Deployed) -> None:
+        self._world = world
+        self._app = app
+
+    def list_changes(self) -> Sequence[PriceChange]:
+        """See `FeedBackend`."""
+        log = self._world.prices.get(self._app.key)
+        return () if log is None else _LoggedChanges(log)
+
+    def read_standing(self) -> Sequence[StandingPrice]:
+        """See `FeedBackend`."""
+        changes = self.list_changes()
+        return changes[-1].prices if changes else ()
+
+    def append(self, actions: int, prices: Sequence[StandingPrice]) -> None:
+        """Replace the app's prices, after this number of its actions."""
+        world = self._world
+        log = world.prices.get(self._app.key, Log())
+        log.put(len(log), (actions, world.height, tuple(map(tuple, prices))))
+        world.prices = {**world.prices, self._app.key: log}
+
+    def derive_secret(self, wallet: str) -> bytes:
+        """See `FeedBackend`."""
+        if wallet not in self._world.wallets:
+            raise InvalidInput(f"{wallet} is not a wallet here", hint="use sim.wallet(name)")
+        try:
+            return derive_signing_secret(self._world, wallet, KEY_PURPOSE)
+        except InvalidInput:
+            raise InvalidInput(
+                f"signing a price needs the key of {wallet}, which this simulation lacks",
+                hint="make a new wallet the oracle, with sim.set(app, oracle=sim.wallet(name)), "
+                "and set the prices with it",
+            ) from None
+
+    def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
+        """See `FeedBackend`."""
+        secret = self.derive_secret(price.wallet)
+        height = self._world.height
+        return sign_standing_price(secret, price, height, self._app.scope, names_token=names_token)
