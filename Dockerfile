@@ -70,6 +70,7 @@ FROM python AS project
 COPY LICENSE-MIT LICENSE-APACHE ./
 COPY sdk/grail sdk/grail
 COPY notebooks sdk/grail/notebooks
+COPY examples/apps sdk/grail/examples/apps
 COPY enclave enclave
 COPY devnet devnet
 COPY --from=crate /ready/_native.abi3.so /ready/

@@ -1,4 +1,4 @@
-"""`grail notebooks`: writes the notebooks that explain the network into a new folder."""
+"""`grail notebooks`: writes the notebooks and the gallery of apps into a new folder."""
 
 from __future__ import annotations
 
@@ -22,6 +22,8 @@ Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="The new folder f
 REPOSITORY_ROOT = Path(__file__).parents[3]
 """The repository, if the package runs from there. Only a wheel has a copy of the notebooks."""
 
+GALLERY = "gallery"
+
 REQUIRED_PACKAGES = ("jupyterlab", "matplotlib", "pandas")
 """The packages that the notebooks need, and that a plain install lacks."""
 
@@ -36,22 +38,36 @@ verbs = typer.Typer()
 
 @verbs.command(epilog=format_epilog("notebooks", LOCAL_EXITS))
 def notebooks(folder: Folder = Path("notebooks"), *, as_json: Json = False) -> None:
-    """Write the teaching notebooks into a new folder.
+    """Write the teaching notebooks and the gallery of apps into a new folder.
 
     The first notebook needs no knowledge of Bitcoin. To open the notebooks, first run: pip install
     jupyterlab matplotlib pandas.
     """
     from importlib.resources import files
 
-    packaged = files("grail").joinpath("notebooks")
-    contents = dict(
-        _iter_notebook_files(packaged if packaged.is_dir() else REPOSITORY_ROOT / "notebooks")
-    )
-    paths = write_files(folder, dict(sorted(contents.items())))
+    package = files("grail")
+    root = package if package.joinpath("notebooks").is_dir() else REPOSITORY_ROOT
+    books = dict(sorted(_iter_notebook_files(root / "notebooks")))
+    gallery = dict(sorted(_iter_gallery_files(root / "examples" / "apps")))
+    write_files(folder, books | gallery)
+    paths = list(books)
     missing = [name for name in REQUIRED_PACKAGES if find_spec(name) is None]
     install = f"pip install {' '.join(missing)}, then " if missing else ""
-    text = f"{folder}: {', '.join(paths)}\nnext: {install}jupyter lab {folder / paths[0]}"
-    emit({"folder": str(folder), "files": paths}, as_json=as_json, text=text)
+    text = (
+        f"{folder}: {', '.join(paths)}\n"
+        f"{folder / GALLERY}: apps to read and to copy, listed in README.md\n"
+        f"next: {install}jupyter lab {folder / paths[0]}"
+    )
+    result = {"folder": str(folder), "files": paths, "gallery": list(gallery)}
+    emit(result, as_json=as_json, text=text)
+
+
+def _iter_gallery_files(folder: Traversable) -> Iterator[tuple[str, str]]:
+    for file in folder.iterdir():
+        if file.name.endswith(".py"):
+            yield f"{GALLERY}/{file.name}", file.read_text("utf-8")
+    readme = folder.joinpath("README.md").read_text("utf-8")
+    yield f"{GALLERY}/README.md", REPOSITORY_LINK.sub(LINK_REPLACEMENT, readme)
 
 
 def _iter_notebook_files(folder: Traversable, prefix: str = "") -> Iterator[tuple[str, str]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -31,6 +32,17 @@ def test_the_notebooks_are_written_as_they_are(here: Path) -> None:
             assert "](../" not in one.source
             if one.cell_type == "code":
                 assert one == other
+
+
+def test_the_gallery_is_written_with_links_that_work(here: Path) -> None:
+    listed = shell.told("notebooks")["gallery"]
+    gallery = here / "notebooks/gallery"
+    for app in (SOURCE.parent / "examples/apps").glob("*.py"):
+        assert (gallery / app.name).read_bytes() == app.read_bytes()
+        assert f"gallery/{app.name}" in listed
+    links = re.findall(r"]\(([^):]+)\)", (gallery / "README.md").read_text("utf-8"))
+    assert "lending_market.py" in links
+    assert [link for link in links if not (gallery / link).exists()] == []
 
 
 def test_a_folder_that_is_there_is_left_alone(here: Path) -> None:
