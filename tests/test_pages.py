@@ -6,21 +6,17 @@ A new page needs no entry here: its Python runs from top to bottom in an empty f
 from __future__ import annotations
 
 import inspect
-import json
-import linecache
 import pkgutil
 import re
 import shlex
-import sys
 from pathlib import Path
 
 import pytest
 import typer
+from page_outputs import has_outputs, run_page
 
 import grail
 from grail.cli import build
-from grail.commands.init import write_project
-from grail.course import results
 
 pytestmark = pytest.mark.docs
 
@@ -55,21 +51,6 @@ ELSEWHERE = {
 SLOW = {"docs/how-to/audit.md", "docs/how-to/batch-auctions.md"}
 
 
-def starter_project():
-    write_project(Path("jar"), "jar")
-    sys.path.insert(0, str(Path("jar").resolve()))
-
-
-def handed_in():
-    Path("handed-in/ann").mkdir(parents=True)
-    result = {"rob": {"tries": 2, "solved": True, "hints": 0}}
-    Path("handed-in/ann", results.RESULTS_FILE).write_text(json.dumps(result))
-
-
-BEFORE = {"docs/how-to/audit.md": starter_project, "docs/how-to/teaching.md": handed_in}
-"""What a page tells its reader to do before he runs its Python."""
-
-
 @pytest.mark.parametrize(
     "page",
     [
@@ -78,33 +59,23 @@ BEFORE = {"docs/how-to/audit.md": starter_project, "docs/how-to/teaching.md": ha
         if PYTHON.search(text) and page not in ELSEWHERE
     ],
 )
-def test_python_of_a_page_runs(page, tmp_path, monkeypatch):
+def test_python_of_a_page_runs(page):
     """Tests that the page defines are called. An indented snippet must be a part of a file."""
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(sys, "path", [*sys.path])
-    monkeypatch.delitem(sys.modules, "jar", raising=False)
-    BEFORE.get(page, lambda: None)()
-    snippets = PYTHON.findall(PAGES[page])
-    for part in (each for each in snippets if each.startswith(" ")):
-        assert any(part in path.read_text() for path in tmp_path.rglob("*.py")), part
-    code = "\n".join(each for each in snippets if not each.startswith(" "))
-    names = {}
-    monkeypatch.setitem(linecache.cache, page, (0, None, code.splitlines(keepends=True), page))
-    try:
-        exec(compile(code, page, "exec", dont_inherit=True), names)
-        for name in [name for name in names if name.startswith("test_")]:
-            takes_net = "net" in inspect.signature(names[name]).parameters
-            names[name](*[grail.simulate()] if takes_net else [])
-    finally:
-        sys.modules.pop("jar", None)
-        if "net" in names:
-            names["net"].close()
+    with run_page(page) as run:
+        run.check_outputs()
+        for part in (each for each in PYTHON.findall(run.text) if each.startswith(" ")):
+            assert any(part in path.read_text() for path in Path().rglob("*.py")), part
+        for test in [value for name, value in run.names.items() if name.startswith("test_")]:
+            takes_net = "net" in inspect.signature(test).parameters
+            test(*[grail.simulate()] if takes_net else [])
 
 
 @pytest.mark.parametrize(("page", "tests"), ELSEWHERE.items())
 def test_a_page_that_runs_elsewhere_is_read_there(page, tests):
     assert PYTHON.search(PAGES[page])
-    assert f'{Path(page).name}"' in (ROOT / "tests" / tests).read_text()
+    source = (ROOT / "tests" / tests).read_text()
+    assert f'{Path(page).name}"' in source
+    assert "check_outputs()" in source or not has_outputs(PAGES[page])
 
 
 def test_no_python_hides_behind_another_label():
