@@ -31,8 +31,9 @@ def guard_hook(on_step: OnStep, originals: Sequence[Running]) -> OnStep:
             f"on_step: got {as_given(on_step)}, expected a function that is not async", hint=HINT
         )
 
-    def read_progress() -> list[tuple[int, int]]:
-        return [(original.world.count, original.world.height) for original in originals]
+    def read_progress() -> list[tuple[int, ...]]:
+        worlds = [original.world for original in originals]
+        return [(world.count, world.height, *map(len, world.prices.values())) for world in worlds]
 
     def call_hook(sim: Simulation, app: Any, price: float) -> None:
         progress = read_progress()
