@@ -3,151 +3,213 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import NamedTuple
+from collections.abc import Collection, Hashable, Iterable, Mapping
+from functools import cached_property
+from typing import Final, Literal, NamedTuple
 
-from grail.contract.held import SATS, elements_of, get_stored_types, maps_of, units_of
-from grail.contract.maps.hashes import _hash_cache
+from grail.contract.checks.privacy.outputs import Output, identify_key, iter_outputs
+from grail.contract.maps.hashes import list_digest_wires
+from grail.contract.other_apps.links import Child, Terms, Use
 from grail.contract.traced.call import TracedCall
 from grail.zk.circuit import Field
 from grail.zk.program import Op
 
-CLEAR, HASHED, REVEALED = "shows", "hashes", "reveals"
+Visibility = Literal["shows", "hashes", "reveals", "hides"]
+
+SHOWS: Final = "shows"
+HASHES: Final = "hashes"
+REVEALS: Final = "reveals"
+HIDES: Final = "hides"
+
+_COMPARISON = "comparison"
+
+_ACCESS_INPUT = re.compile(r"(.*#\d+)#\d+")
+"""Matches a `make_access_input_name`, also after another app's prefix."""
 
 
 class Source(NamedTuple):
-    """A private input, such as `path[0][1]`, and how it has reached a value."""
+    """An input, such as `path[0][1]`, and how it has reached a value."""
 
     input: str
-    way: str = CLEAR
-
-    @property
-    def parameter(self) -> str:
-        """The name of the parameter that the input is a part of."""
-        return re.split(r"[.#\[]", self.input)[0]
+    visibility: Visibility = SHOWS
+    via: Hashable = None
+    """For `HASHES`, the register of the outermost hash. For `SHOWS`, the key of the last lookup or
+    `_COMPARISON`, unless the value is computed from the input by arithmetic alone."""
 
 
 Sources = frozenset[Source]
 
-_NONE: Sources = frozenset()
+_NO_SOURCES: Sources = frozenset()
 
 
-class Output(NamedTuple):
-    """A part of the transaction, such as a field or a payment."""
+def get_parameter_name(input_name: str) -> str:
+    """Return the parameter of which an input is a part."""
+    return re.split(r"[.#\[]", input_name)[0]
 
-    label: str
-    values: list[Field]
+
+def list_shown_parameters(sources: Iterable[Source]) -> list[str]:
+    """Return the parameters that reach a value other than through a hash or `reveal`."""
+    inputs = (source.input for source in sources if source.visibility == SHOWS)
+    return sorted(set(map(get_parameter_name, inputs)))
 
 
 class Dataflow:
-    """The sources of the values of one execution path. It may find too many, but no fewer."""
+    """The sources of the values of one execution path. It may find too many, but never too few.
 
-    def __init__(self, call: TracedCall, names: Collection[str]) -> None:
+    `origins` names the registers to follow.
+    """
+
+    def __init__(self, call: TracedCall, origins: Mapping[int, str]) -> None:
         self.call = call
-        self._circuit = circuit = call.circuit
-        self._inputs = dict(zip(circuit.operations.inputs, circuit.input_names, strict=True))
-        self._keys = self._find_hidden_keys()
-        self.outputs = list(_iter_outputs(call))
-        self._sources = self._propagate(
-            {
-                register: frozenset([Source(name)])
-                for register, name in self._inputs.items()
-                if Source(name).parameter in names
-            }
+        self.preimages: dict[Hashable, Sources] = {}
+        """The sources of each hash's input, by the hash's register. Inner hashes come first."""
+        self._circuit = call.circuit
+        self._input_names = _name_input_registers(call)
+        self._hidden_keys = _find_hidden_keys(call)
+        self._sources = {register: frozenset([Source(name)]) for register, name in origins.items()}
+        self._unions: dict[tuple[Sources, Sources], Sources] = {}
+        self._propagate()
+
+    @classmethod
+    def from_parameters(cls, call: TracedCall, names: Collection[str]) -> Dataflow:
+        """Follow all inputs of these parameters."""
+        inputs = _name_input_registers(call).items()
+        origins = {register: name for register, name in inputs if get_parameter_name(name) in names}
+        return cls(call, origins)
+
+    @cached_property
+    def outputs(self) -> list[tuple[Output, Sources]]:
+        """Each public part of the transaction, with its sources."""
+        return [(output, self.find_output_sources(output)) for output in iter_outputs(self.call)]
+
+    @cached_property
+    def published(self) -> Sources:
+        """The sources of all outputs."""
+        return _NO_SOURCES.union(*(sources for _, sources in self.outputs))
+
+    @cached_property
+    def published_inputs(self) -> set[str]:
+        """The inputs that reach an output other than through a hash."""
+        return {source.input for source in self.published if source.visibility != HASHES}
+
+    def find_sources(self, *values: Field) -> Sources:
+        """Return the inputs on which these values depend."""
+        return self._collect_wires(wire for value in values for wire in value.terms)
+
+    def find_output_sources(self, output: Output) -> Sources:
+        """Return an output's sources. Anybody can look up the key that an entry publishes."""
+        sources = self.find_sources(*output.values)
+        if output.key is None:
+            return sources
+        return frozenset(source for source in sources if source.via != output.key)
+
+    def _collect_wires(self, wires: Iterable[int]) -> Sources:
+        return self._collect_registers(self._circuit.list_registers(wires))
+
+    def _collect_registers(self, registers: Iterable[int]) -> Sources:
+        total = _NO_SOURCES
+        for register in registers:
+            sources = self._sources.get(register)
+            if sources is None:
+                sources = self._sources[register] = self._find_input_sources(register)
+            if not total:
+                total = sources
+            elif sources and sources is not total:
+                if (total, sources) not in self._unions:  # a hash repeats a few unions very often
+                    self._unions[total, sources] = total | sources
+                total = self._unions[total, sources]
+        return total
+
+    def _find_input_sources(self, register: int) -> Sources:
+        """A wallet supplies a map's entry as inputs, so the program does not link it to its key."""
+        access = _ACCESS_INPUT.fullmatch(self._input_names.get(register, ""))
+        if access is None:
+            return _NO_SOURCES
+        map_name, key = self._hidden_keys[access[1]]
+        via = identify_key(map_name, key)
+        return frozenset(
+            source if source.visibility == REVEALS else Source(source.input, SHOWS, via)
+            for source in self._collect_wires(wire for terms in key for wire, _ in terms)
         )
 
-    def sources(self, values: Iterable[Field]) -> Sources:
-        """Return the inputs on which these values depend."""
-        return self._collect(self._sources, (wire for value in values for wire in value.terms))
-
-    def find_shown(self, values: Mapping[int, Field], output: Output) -> list[int]:
-        """Return the keys of the values of which an output shows a wire. This takes a new pass."""
-        markers = {
-            register: frozenset([Source(str(key))])
-            for key, value in values.items()
-            for register in self._circuit.list_registers(filter(None, value.terms))
-        }
-        wires = (wire for value in output.values for wire in value.terms)
-        found = self._collect(self._propagate(markers), wires)
-        return [int(key) for key, way in found if way == CLEAR]
-
-    def _find_hidden_keys(self) -> dict[str, list[int]]:
-        """Return the wires of each unpublished key, by the prefix of the inputs that answer it."""
-        call = self.call
-        keys = {
-            f"#{index}": [wire for terms in key for wire, _ in terms]
-            for index, key in call.recorder.iter_unwritten_keys()
-        }
-        for use in call.others.build_links().uses if call.others else ():
-            for index, access in enumerate(use.accesses):
-                wires = [wire for terms in access.numbers for wire, _ in terms]
-                keys[f"{use.prefix}#{index}"] = wires
-        return keys
-
-    def _collect(self, table: dict[int, Sources], wires: Iterable[int]) -> Sources:
-        return _NONE.union(*(self._get(table, r) for r in self._circuit.list_registers(wires)))
-
-    def _get(self, table: dict[int, Sources], register: int) -> Sources:
-        if register not in table and register in self._inputs:  # an entry depends on its key
-            table[register] = _NONE
-            key = self._keys.get(self._inputs[register].rpartition("#")[0], ())
-            table[register] = _relabel(self._collect(table, key), {HASHED: CLEAR})
-        return table.get(register, _NONE)
-
-    def _propagate(self, table: dict[int, Sources]) -> dict[int, Sources]:
+    def _propagate(self) -> None:
         circuit = self._circuit
         program = circuit.operations
-        digests = set(
-            circuit.list_registers(w for t in _hash_cache.get(circuit, {}).values() for w in t)
-        )
-        revealed = set(circuit.list_registers(circuit.revealed))
+        digests = set(circuit.list_registers(list_digest_wires(circuit)))
+        revealed = set(circuit.list_registers(circuit.revealed.values()))
+        implied_guards = _find_implied_guards(self.call)
         register = 0
-        for span, call in program.runs():
+        for span, routine_call in program.runs():
             for index in range(span.start, span.stop):
-                found = table.get(register, _NONE)
-                for operand in program.operands[3 * index : 3 * index + 3]:
-                    if (more := self._get(table, operand)) and more is not found:
-                        found = found | more if found else more
-                if register in revealed:
-                    found = _relabel(found, {CLEAR: REVEALED, HASHED: REVEALED})
+                sources = self._collect_registers(program.operands[3 * index : 3 * index + 3])
+                if register in implied_guards:
+                    sources = self.find_sources(implied_guards[register])
+                elif register in revealed:
+                    sources = frozenset(Source(source.input, REVEALS) for source in sources)
                 elif register in digests:
-                    found = _relabel(found, {CLEAR: HASHED})
-                elif program.codes[index] in (Op.EQ, Op.LT):  # a test of a hash is no hash
-                    found = _relabel(found, {HASHED: CLEAR})
-                table[register] = found
+                    self.preimages[register] = sources
+                    sources = frozenset(_mark_hashed(source, register) for source in sources)
+                elif sources and program.codes[index] in (Op.EQ, Op.LT):
+                    sources = frozenset(map(_mark_compared, sources))
+                elif register in self._sources:  # one of the origins
+                    sources |= self._sources[register]
+                self._sources[register] = sources
                 register += 1
-            if call is not None:
-                found = _NONE.union(*(self._get(table, call.start - n) for n in call.distances))
-                register += call.routine.length
-                table |= dict.fromkeys(range(call.start, register), found)
-        return table
+            if routine_call is not None:
+                start = routine_call.start
+                sources = self._collect_registers(start - n for n in routine_call.distances)
+                register += routine_call.routine.length
+                self._sources |= dict.fromkeys(range(start, register), sources)
 
 
-def _relabel(sources: Sources, ways: Mapping[str, str]) -> Sources:
-    return frozenset(Source(name, ways.get(way, way)) for name, way in sources)
+def _mark_hashed(source: Source, register: int) -> Source:
+    return source if source.visibility == REVEALS else Source(source.input, HASHES, register)
 
 
-def _iter_outputs(call: TracedCall) -> Iterator[Output]:
-    """Yield all that a transaction shows of a run. A map's root and size follow from its writes."""
-    for shape, values in call.recorder.published:
-        yield Output(f"an entry of {shape.name}", values)
-    for owner, units in call.paid:
-        amounts = [amount.element for amount in (units | units.others).values()]
-        yield Output("a payment", [owner.field, *amounts, *(t.value for t in units.others)])
-    for coin in call.live:
-        kind = type(coin)
-        derived = {name for app_map in maps_of(kind).values() for name in app_map.fields}
-        for name, value in zip(get_stored_types(kind), elements_of(coin), strict=True):
-            if name not in derived:
-                yield Output(f"{kind.__name__}.{name}", [value])
-    for coin in (*call.live, *call.answered):
-        for token, amount in (units_of(coin) | units_of(coin).others).items():
-            unit = "sats" if token is SATS else "token"
-            yield Output(f"the {unit} balance of {type(coin).__name__}", [amount.element])
-    yield Output("the supply of shares", [call.minted.element, call.burned.element])
-    if call.others:  # whatever another app is given counts as public
+def _mark_compared(source: Source) -> Source:
+    """The result of comparing a hash is a fact about its input, which no salt hides."""
+    if source.visibility == HASHES or (source.visibility == SHOWS and source.via is None):
+        return Source(source.input, SHOWS, _COMPARISON)
+    return source
+
+
+def _name_input_registers(call: TracedCall) -> dict[int, str]:
+    circuit = call.circuit
+    return dict(zip(circuit.operations.inputs, circuit.input_names, strict=True))
+
+
+def _find_hidden_keys(call: TracedCall) -> dict[str, tuple[str, tuple[Terms, ...]]]:
+    """Return the map and the key of each access, by the start of its inputs' names.
+
+    A key that all calls write is public, and so is left empty.
+    """
+    keys = {}
+    written_keys = call.recorder.find_always_written_keys()
+    for index, (map_name, key) in enumerate(call.recorder.list_accessed_keys()):
+        keys[f"#{index}"] = map_name, () if (map_name, key) in written_keys else key
+    if call.others:
         links = call.others.build_links()
-        for use in (*links.calls, *links.requests):
-            sums = [getattr(use, "app", ()), *getattr(use, "tokens", ())]
-            sums += [terms for _, terms in use.arguments]
-            yield Output("a call of another app", [Field(dict(terms)) for terms in sums])
+        children = [request for request in links.requests if isinstance(request, Child)]
+        apps: list[Use | Child] = [*links.uses, *children]
+        for app in apps:
+            for index, access in enumerate(app.accesses):
+                keys[f"{app.prefix}#{index}"] = app.prefix, access.numbers
+    return keys
+
+
+def _find_implied_guards(call: TracedCall) -> dict[int, Field]:
+    """Return the values that guards have in all accepted calls, by their registers.
+
+    No such call takes the side of `if ..: raise`. So the code after it runs whenever the `if` does.
+    """
+    log = call.merged
+    values = {}
+    for number in log.refusing:
+        side = log.sides[number]
+        opposite = log.sides[number ^ 1]
+        register, opposite_register = call.circuit.list_registers(
+            [*side.field.terms, *opposite.field.terms]
+        )
+        values[register] = Field.constant(0)
+        values[opposite_register] = side.outer.field if side.outer else Field.constant(1)
+    return values

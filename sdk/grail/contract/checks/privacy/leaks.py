@@ -1,0 +1,127 @@
+"""Rejects an action whose transaction would show a `Private` argument."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator, Sequence
+
+from grail.contract import source
+from grail.contract.checks.privacy.dataflow import Dataflow, list_shown_parameters
+from grail.contract.checks.privacy.forks import find_varying_lists, iter_forks
+from grail.contract.checks.privacy.outputs import Output
+from grail.contract.held import place
+from grail.contract.language.private import PrivacyError
+from grail.contract.layout import Layout
+from grail.contract.parameters import find_private_parameters
+from grail.contract.traced.call import TracedCall
+from grail.zk import location
+
+SourceLine = tuple[str, int]
+
+
+def check_private_arguments(layout: Layout, calls: Sequence[TracedCall]) -> None:
+    """Raise `PrivacyError` at the first leak. `calls` are an action's paths that accept calls."""
+    names = find_private_parameters(calls[0].method, layout.app) if calls else []
+    if not names:
+        return
+    _check_declarations(layout, calls, names)
+    flows = [Dataflow.from_parameters(call, names) for call in calls]
+    _check_forks(flows)
+    for flow in flows:
+        _check_outputs(layout, flow)
+
+
+def _check_declarations(layout: Layout, calls: Sequence[TracedCall], names: Sequence[str]) -> None:
+    position = place(calls[0].method)
+    action = calls[0].method_name
+    if action in layout.offers:
+        raise PrivacyError(
+            f"{position}: {names[0]} is private, but unknown apps call {action} through an "
+            "interface, and may publish its arguments and its result",
+            hint="take the private value in an action that is part of no interface",
+        )
+    if lists := find_varying_lists(calls, names):
+        raise PrivacyError(
+            f"{position}: {lists[0]} is private, but each length has its own circuit, and the "
+            "chain shows which one a call uses",
+            hint="give it one length, as in Annotated[list[U64], Length(8)], and pad shorter lists",
+        )
+
+
+def _check_forks(flows: Sequence[Dataflow]) -> None:
+    for fork in iter_forks(flows):
+        if shown := list_shown_parameters(fork.sources):
+            cause = fork.cause or "whether a value is None"
+            hint = "do the same in both cases, or publish the choice: `if grail.reveal(..):`"
+            if not fork.cause:
+                hint = "instead of `X | None`, take an X and a bool"
+            raise PrivacyError(
+                f"{location.place(*fork.line)}: {_format_subject(shown)}, but decides on {cause}. "
+                "That takes two circuits, and the chain shows which one a call uses",
+                hint=hint,
+            )
+
+
+def _check_outputs(layout: Layout, flow: Dataflow) -> None:
+    for output, sources in flow.outputs:
+        if not (shown := list_shown_parameters(sources)):
+            continue
+        hint = "publish only a grail.hash(.., note) of it, or allow this with grail.reveal(..)"
+        position = place(flow.call.method)
+        if branch := _find_branch(flow, output):
+            position = location.place(*branch)
+            hint = (
+                "do the same in both cases, or publish the choice with `if grail.reveal(..):`, "
+                "or only its result with grail.reveal(result)"
+            )
+        lines = sorted(set(_iter_writing_lines(layout, flow, output)))
+        places = ", ".join(location.place(*line) for line in lines)
+        label = f"{output.label} ({places})" if places else output.label
+        raise PrivacyError(
+            f"{position}: {_format_subject(shown)}, but {label} depends on it, and is public",
+            hint=hint,
+        )
+
+
+def _format_subject(names: Sequence[str]) -> str:
+    first, *others = names
+    return f"{first} is private (like {', '.join(others)})" if others else f"{first} is private"
+
+
+def _find_branch(flow: Dataflow, output: Output) -> SourceLine | None:
+    """Return the last merged branch through which an output shows a private value."""
+    call = flow.call
+    origins = {}
+    for side in call.merged.sides:
+        if list_shown_parameters(flow.find_sources(side.test.element)):
+            [register] = call.circuit.list_registers(side.field.terms)
+            origins[register] = str(side.number // 2)
+    branches = list_shown_parameters(Dataflow(call, origins).find_output_sources(output))
+    return call.merged.branches[max(map(int, branches))][1] if branches else None
+
+
+def _iter_writing_lines(layout: Layout, flow: Dataflow, output: Output) -> Iterator[SourceLine]:
+    """Yield the lines that may have put a private value into an output, for its error."""
+    if output.line:
+        yield output.line
+    elif output.field:
+        for function in layout.code.find_called_functions(flow.call.method.__name__):
+            tree = source.parse_function(function)
+            for node in ast.walk(tree) if tree else ():
+                if isinstance(node, ast.expr) and _is_store(node, output.field):
+                    yield function.__code__.co_filename, node.lineno
+    else:
+        for move in flow.call.moves:
+            if list_shown_parameters(flow.find_sources(move.amount)):
+                yield move.line
+
+
+def _is_store(target: ast.expr, field: str) -> bool:
+    """Return whether an expression is assigned to, and is this field or a part of it."""
+    if not isinstance(getattr(target, "ctx", None), ast.Store):
+        return False
+    while isinstance(target, ast.Attribute | ast.Subscript):
+        if isinstance(target, ast.Attribute) and target.attr == field:
+            return True
+        target = target.value
+    return False

@@ -1,0 +1,180 @@
+"""Finds code that breaks no promise, but probably shows what its author wants to hide."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from grail.contract.abi.defined import count_words
+from grail.contract.bytes32.halves import list_piece_input_names
+from grail.contract.bytes32.traced import Bytes32
+from grail.contract.checks.privacy.dataflow import (
+    HASHES,
+    SHOWS,
+    Dataflow,
+    Source,
+    get_parameter_name,
+    list_shown_parameters,
+)
+from grail.contract.checks.privacy.forks import iter_forks
+from grail.contract.forms.packed import Packed, list_leaf_classes
+from grail.contract.held import Pooled, actions_of, collect_app_code
+from grail.contract.list_fields import get_own_annotations
+from grail.contract.maps.hashes import NOTE_PART, Hash, Note
+from grail.contract.parameters import find_private_parameters, is_declared_private, parameters
+from grail.contract.secret import Secret
+from grail.contract.traced.call import TracedCall
+from grail.zk.r1cs import ONE
+
+SourceLine = tuple[str, int]
+
+Finding = tuple[SourceLine, str]
+
+
+def find_likely_leaks(
+    app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]
+) -> Iterator[Finding]:
+    """Yield the line and the text of each `PrivacyWarning` about a class."""
+    yield from _find_unchecked_annotations(app)
+    for calls in filter(None, runs.values()):
+        types = dict(parameters(calls[0].method, app))
+        private_names = find_private_parameters(calls[0].method, app)
+        has_secret = any(type_ in (Note, Secret) for type_ in types.values())
+        may_reveal = has_secret and len(calls) > 1
+        if not (private_names or may_reveal):
+            continue
+        flows = [Dataflow.from_parameters(call, types) for call in calls]
+        if may_reveal:
+            yield from _find_revealing_forks(flows)
+        for flow in flows if private_names else ():
+            yield from _find_unsalted_hashes(flow, types, private_names)
+
+
+def _get_first_line(function: Callable[..., object]) -> SourceLine:
+    code = inspect.unwrap(function).__code__
+    return code.co_filename, code.co_firstlineno
+
+
+# ---- `Private` on a helper
+
+
+def _find_unchecked_annotations(app: type[Pooled]) -> Iterator[Finding]:
+    """Find the functions with a `Private` parameter that an action without one calls."""
+    code = collect_app_code(app)
+    annotated = [
+        (function, name)
+        for function in code.functions
+        for name in _list_private_annotations(function, app)
+    ]
+    for action, method in {"start": app.start, **actions_of(app)}.items() if annotated else ():
+        if find_private_parameters(method, app):
+            continue
+        callees = code.find_called_functions(action)
+        for function, name in annotated:
+            if function in callees:
+                text = (
+                    f"{name} is declared Private here, but nothing checks that when {action} calls "
+                    f"{function.__name__}. Only an action's own parameters count, so declare it "
+                    f"in {action}"
+                )
+                yield _get_first_line(function), text
+
+
+def _list_private_annotations(function: Callable[..., object], app: type[Pooled]) -> list[str]:
+    names = []
+    with suppress(NameError):  # Python 3.14 evaluates annotations only now
+        for name in get_own_annotations(function):
+            with suppress(Exception):  # the annotations of a helper may be anything
+                if name != "return" and is_declared_private(function, app, name):
+                    names.append(name)
+    return names
+
+
+# ---- forks in an action with a note or a secret
+
+
+def _find_revealing_forks(flows: Sequence[Dataflow]) -> Iterator[Finding]:
+    """Find the forks that alone show an argument, because both paths have the same effects."""
+    effects = {flow: _summarize_outputs(flow) for flow in flows}
+    for fork in iter_forks(flows):
+        flow, other = fork.paths
+        unpublished = (each for each in fork.sources if each.input not in flow.published_inputs)
+        shown = list_shown_parameters(unpublished)
+        if shown and effects[flow] == effects[other]:
+            text = (
+                f"{flow.call.method_name} does not publish {' or '.join(shown)}, but this line "
+                "branches on it, and the chain shows which circuit a call uses. To hide it, "
+                "declare its type as grail.Private[..]; to allow this, test grail.reveal(..)"
+            )
+            yield fork.line, text
+
+
+def _summarize_outputs(flow: Dataflow) -> object:
+    """Return a value that differs between paths whose outputs tell them apart anyway."""
+    inputs = {ONE, *flow.call.circuit.given}
+    summary = []
+    for output, sources in flow.outputs:
+        shown_inputs = {source.input for source in sources if source.visibility != HASHES}
+        coefficients = [
+            [coefficient for wire, coefficient in value.terms.items() if wire in inputs]
+            for value in output.values
+        ]
+        summary.append((output.label, shown_inputs, coefficients))
+    return summary
+
+
+# ---- hashes without a salt
+
+
+def _find_unsalted_hashes(
+    flow: Dataflow, types: Mapping[str, Any], private_names: Collection[str]
+) -> Iterator[Finding]:
+    salts = {salt for name, type_ in types.items() for salt in _list_salt_inputs(name, type_)}
+    salts -= flow.published_inputs
+    # A secret's number can be the salt of other values, but not its own.
+    secret_numbers = {f"{name}.number" for name, type_ in types.items() if type_ is Secret}
+    secret_numbers -= flow.published_inputs
+    unknowns = _find_unknown_preimages(flow)
+    for output, sources in flow.outputs:
+        for digest in {source.via for source in sources if source.visibility == HASHES}:
+            inputs = {source.input for source in unknowns[digest]}
+            whole_inputs = {source.input for source in unknowns[digest] if source.via is None}
+            if whole_inputs & salts or (whole_inputs & secret_numbers and len(inputs) > 1):
+                continue
+            if names := sorted(set(map(get_parameter_name, inputs)).intersection(private_names)):
+                text = (
+                    f"{output.label} has a hash of {' and '.join(names)} without a salt, so "
+                    "anybody can find a private value by hashing guesses. Add a parameter "
+                    "`salt: grail.Note` to that hash; to allow this, publish grail.reveal(hash)"
+                )
+                yield output.line or _get_first_line(flow.call.method), text
+
+
+def _find_unknown_preimages(flow: Dataflow) -> dict[Hashable, set[Source]]:
+    """Return what an observer must guess to compute each hash. A published hash needs no guess."""
+    published = {source.via for source in flow.published if source.visibility == HASHES}
+    unknowns: dict[Hashable, set[Source]] = {}
+    for digest, sources in flow.preimages.items():
+        inner_digests = {source.via for source in sources if source.visibility == HASHES}
+        own_inputs = {source for source in sources if source.visibility == SHOWS}
+        unknowns[digest] = own_inputs.union(*(unknowns[each] for each in inner_digests - published))
+    return unknowns
+
+
+def _list_salt_inputs(name: str, type_: Any) -> list[str]:
+    """Return the inputs of a parameter that are wide enough to be unguessable."""
+    if type_ is Note:
+        return [f"{name}.{NOTE_PART}"]
+    if type_ is Secret:
+        return [f"{name}.salt"]
+    if type_ is Hash:
+        return [name]
+    if type_ is Bytes32:
+        return list_piece_input_names(name)
+    if isinstance(type_, type) and issubclass(type_, Packed):
+        leaves = [leaf for leaf in list_leaf_classes(type_) for _ in range(count_words(leaf.ABI))]
+        pieces = zip(list_piece_input_names(name, type_.COUNT), leaves, strict=True)
+        return [piece for piece, leaf in pieces if leaf in (Hash, Bytes32)]
+    return []

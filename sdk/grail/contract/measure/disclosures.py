@@ -1,0 +1,95 @@
+"""`grail.disclosures`: what the transaction of each action shows of its arguments."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from grail.contract.checks.privacy.dataflow import (
+    HIDES,
+    SHOWS,
+    Dataflow,
+    Visibility,
+    get_parameter_name,
+)
+from grail.contract.checks.privacy.forks import find_varying_lists, iter_forks
+from grail.contract.escrow import escrows_of
+from grail.contract.guarded import PooledApp
+from grail.contract.held import coins_of
+from grail.contract.parameters import parameters
+from grail.contract.pooled_compiler import compile_to_trace
+from grail.contract.traced.call import TracedCall
+from grail.display import Listed
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+from grail.protocol.charms.fact_list import Name
+from grail.zk import location
+
+_LIMITS = """\
+This report cannot judge:
+- a hash of few possible values, which anybody can find by guessing
+- what an accepted call implies, such as that an argument equals a public field
+- the caller's coins, which may link a call to a wallet
+- timing: when a call is made, and which calls are near it"""
+
+
+class Disclosure(NamedTuple):
+    """One public use of an argument. `where` is a part of the transaction, such as a field.
+
+    `visibility` is "shows" if that part depends on the argument directly, "hashes" if through
+    `grail.hash`, and "reveals" if through `grail.reveal`. An argument without a public use has one
+    row with "hides".
+    """
+
+    action: str
+    argument: str
+    visibility: Visibility
+    where: str
+
+
+def disclosures(app: type[PooledApp]) -> Listed[Disclosure]:
+    """Return what a transaction shows of each argument of each action. No network is needed.
+
+    Each row has `action`, `argument`, `visibility` and `where`. The visibility is "shows",
+    "hashes", "reveals" or "hides". The report cannot judge a hash of few possible values, what an
+    accepted call implies, the caller's coins, or timing.
+
+    Raises `InvalidInput` if the class does not compile, as when it shows a `Private` argument.
+    """
+    if not (isinstance(app, type) and issubclass(app, PooledApp)):
+        raise InvalidInput(
+            f"got {as_given(app, 60)}, expected a class of an app",
+            hint="give the class itself: grail.disclosures(Poll)",
+        )
+    runs = compile_to_trace(app).runs
+    rows = [row for calls in runs.values() for row in _iter_rows(app, calls)]
+    signed_actions = [
+        action for action, calls in runs.items() if any(Name.SIGNER in call.known for call in calls)
+    ]
+    lines = [
+        f"disclosures of arguments in {app.__name__}",
+        "Each call shows its action, the app's new state, its writes, events and payments.",
+    ]
+    if signed_actions:
+        lines.append(f"tx.sender shows the caller of: {', '.join(signed_actions)}.")
+    return Listed("\n".join([*lines, _LIMITS]), Disclosure._fields, tuple, rows)
+
+
+def _iter_rows(app: type[PooledApp], calls: Sequence[TracedCall]) -> Iterator[Disclosure]:
+    types = dict(parameters(calls[0].method, app))
+    flows = [Dataflow.from_parameters(call, types) for call in calls]
+    parts = [(output.label, sources) for flow in flows for output, sources in flow.outputs]
+    for fork in iter_forks(flows):
+        label = f"the circuit, by {location.place(*fork.line)}"
+        parts.append((label, fork.sources))
+    uses: dict[str, set[tuple[Visibility, str]]] = {name: set() for name in types}
+    for label, sources in parts:
+        for source in sources:
+            uses[get_parameter_name(source.input)].add((source.visibility, label))
+    for name in find_varying_lists(calls, types):
+        uses[name].add((SHOWS, "the circuit, by its length"))
+    for name, type_ in types.items():
+        if coins_of(type_) or escrows_of(type_):
+            uses[name].add((SHOWS, "the transaction's inputs"))
+        for visibility, where in sorted(uses[name]) or [(HIDES, "")]:
+            yield Disclosure(calls[0].method_name, name, visibility, where)
