@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from grail.client.prices.records import PriceChange, StandingPrice
@@ -60,16 +61,15 @@ class SimulatedPrices:
 
     def derive_secret(self, wallet: str) -> bytes:
         """See `FeedBackend`."""
-        if wallet not in self._world.wallets:
-            raise InvalidInput(f"{wallet} is not a wallet here", hint="use sim.wallet(name)")
-        try:
-            return derive_signing_secret(self._world, wallet, KEY_PURPOSE)
-        except InvalidInput:
-            raise InvalidInput(
-                f"signing a price needs the key of {wallet}, which this simulation lacks",
-                hint="make a new wallet the oracle, with sim.set(app, oracle=sim.wallet(name)), "
-                "and set the prices with it",
-            ) from None
+        world = self._world
+        if wallet in world.wallets or wallet in world.directory.scripts:
+            with suppress(InvalidInput):
+                return derive_signing_secret(world, wallet, KEY_PURPOSE)
+        raise InvalidInput(
+            f"signing a price needs the key of {wallet}, which this simulation lacks",
+            hint="make a new wallet the oracle, with sim.set(app, oracle=sim.wallet(name)), "
+            "and set the prices with it",
+        )
 
     def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
         """See `FeedBackend`."""
