@@ -5,7 +5,8 @@ A debugger must stop in the user's own thread: in the event loop, it would also 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
 from typing import ParamSpec, TypeVar
@@ -24,6 +25,18 @@ def defer_to_caller_thread(callback: Callable[[], None]) -> None:
         callback()
     else:
         callbacks.append(callback)
+
+
+@contextmanager
+def discard_deferred_callbacks() -> Iterator[None]:
+    """Drop the work that the `with` block defers, for calls that have no user's thread."""
+    callbacks: list[Callable[[], None]] = []
+    reset_token = _deferred_callbacks.set(callbacks)
+    try:
+        yield
+    finally:
+        _deferred_callbacks.reset(reset_token)
+        callbacks.clear()  # timers keep copies of the context
 
 
 def runs_deferred_callbacks(call: Callable[P, T]) -> Callable[P, T]:
