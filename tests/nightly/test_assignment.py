@@ -22,6 +22,7 @@ GOAL = "tx.require(self.goal <= self.holds(SATS), 'too early')"
 PAY = "tx.pay_out(SATS, sats)"
 ANSWERS = {"right": [OWNER, GOAL, PAY], "anybody_withdraws": [GOAL, PAY], "erased_tests": [STUB]}
 ANSWERS["undeployable"] = [OWNER, GOAL, "if sats == 0: sats = self.holds(SATS) / 2", PAY]
+ANSWERS["left_a_print"] = [OWNER, GOAL, "print(int('no number'))", PAY]
 
 
 def test_hidden_tests_tell_a_right_answer_from_wrong_ones(tmp_path, monkeypatch):
@@ -50,4 +51,10 @@ def test_hidden_tests_tell_a_right_answer_from_wrong_ones(tmp_path, monkeypatch)
     rows = csv.DictReader(Path("grades.csv").read_text().splitlines())
     grades = {row["student_id"]: float(row["score"]) for row in rows}
     print(grades)
-    assert grades == {"right": 3, "anybody_withdraws": 2, "erased_tests": 0, "undeployable": 0}
+    assert grades == {
+        "right": 3,
+        "left_a_print": 3,
+        "anybody_withdraws": 2,
+        "erased_tests": 0,
+        "undeployable": 0,
+    }

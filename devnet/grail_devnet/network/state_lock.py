@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import fcntl
 import os
-import sys
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from grail.display.notebook import print_status_line
 from grail.errors import Unavailable
 from grail.storage.private_files import unwritable
 
@@ -56,7 +56,7 @@ def _wait_for_lock(path: Path, devnet_name: str) -> int:
     if (fd := _try_lock_file(path)) is not None:
         return fd
     busy_message = f"another program is saving or reverting devnet {devnet_name}"
-    sys.stderr.write(f"waiting: {busy_message}\n")
+    print_status_line(f"waiting: {busy_message}")
     deadline = time.monotonic() + WAIT_SECONDS
     while (fd := _try_lock_file(path)) is None:
         if time.monotonic() >= deadline:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from typing import Any
 
+from grail.display.notebook import print_status_line as print_status_line  # noqa: PLC0414 -- exports it
 from grail.display.notebook import shell
 
 DELAY = 0.4
@@ -15,11 +16,6 @@ DELAY = 0.4
 
 Step = Callable[[str], None]
 """A function that is called with the name of each step at its beginning."""
-
-
-def print_status_line(text: str) -> None:
-    """Print a line below the running cell, or else to stderr, so that it is also in a log."""
-    (sys.stderr if shell() is None else sys.stdout).write(f"{text}\n")
 
 
 def _is_in_notebook() -> bool:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import inspect
 import secrets
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -438,7 +437,7 @@ class Keeper(StaysHere, Renderable):
         if self._log is not None or urgent:
             line = f"block {self._backend.height:,}: {escaped(' '.join(text.split()))}"
             with suppress(OSError):  # a full disk or a closed pipe must not interrupt a payment
-                (self._log or partial(print, file=sys.stderr, flush=True))(line)
+                (self._log or notebook.print_status_line)(line)
 
     # ---- what it shows
 

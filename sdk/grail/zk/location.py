@@ -6,7 +6,6 @@ division fails, the error names the app's line that divides.
 
 from __future__ import annotations
 
-import linecache
 import sys
 import traceback
 from collections.abc import Iterator, Mapping
@@ -15,10 +14,11 @@ from contextvars import ContextVar
 from functools import lru_cache
 from pathlib import PurePath
 from types import FrameType
-from typing import Any, NoReturn
+from typing import NoReturn
 
 from grail.errors import RefusalKind, Unsatisfied, escaped
 from grail.native import R
+from grail.runtime.cell_names import find_cell_name
 from grail.runtime.code_origin import (
     LANGUAGE,
     find_origin,
@@ -96,23 +96,13 @@ def place(file: str, line: int) -> str:
     """Format a location for errors: `app.py:12`, or in a notebook `Cell In[3], line 12`."""
     ipython = sys.modules.get("IPython")
     shell = None if ipython is None else ipython.get_ipython()
-    cell = None if shell is None else _find_notebook_cell(file, shell)
+    cell = None if shell is None else find_cell_name(file, shell)
     return f"{_get_base_name(file)}:{line}" if cell is None else f"{cell}, line {line}"
 
 
 @lru_cache(256)
 def _get_base_name(file: str) -> str:
     return PurePath(file).name
-
-
-def _find_notebook_cell(file: str, shell: Any) -> str | None:
-    if format_code_name := getattr(getattr(shell, "compile", None), "format_code_name", None):
-        return " ".join(format_code_name(file) or ()) or None
-    # IPython 7, which Google Colab has, keeps no table of its cells' files.
-    text = "".join(linecache.getlines(file)).strip()
-    cells = getattr(getattr(shell, "history_manager", None), "input_hist_parsed", ())
-    matching_cells = [number for number, cell in enumerate(cells) if text and cell.strip() == text]
-    return f"Cell In[{matching_cells[-1]}]" if matching_cells else None
 
 
 def format_without_location(error: Exception) -> str:

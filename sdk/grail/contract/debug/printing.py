@@ -92,7 +92,9 @@ class Guard(Rewritten):
                 if is_debugger_quit(exc):
                     raise
                 cause = f"{type(exc).__name__}: {exc}"
-                sys.stderr.write(f"{location.place(*source_line)}: nothing was printed: {cause}\n")
+                notebook.print_status_line(
+                    f"{location.place(*source_line)}: nothing was printed: {cause}"
+                )
                 return None
             finally:
                 for name, value, items in variables:
@@ -127,9 +129,9 @@ class Guard(Rewritten):
 
 
 def _report_ignored_effect(source_line: tuple[str, int], effect: str, hint: str) -> None:
-    sys.stderr.write(
+    notebook.print_status_line(
         f"{location.place(*source_line)}: this print {effect}, but a print is no part of the app, "
-        f"so the call goes on without that effect. Hint: {hint}\n"
+        f"so the call goes on without that effect. Hint: {hint}"
     )
 
 
