@@ -48,8 +48,13 @@ OTHER_SITE = (
     "To let your own front end use the API: grail page --allow-origin ORIGIN\n"
 )
 
-FRAME_ANCESTORS = "http://localhost:* http://127.0.0.1:* https://localhost:* vscode-webview:"
-"""The sites that may show the page in an iframe: notebooks on this machine."""
+FRAME_ANCESTORS = (
+    "http://localhost:* http://127.0.0.1:* https://localhost:* vscode-webview: vscode-file:"
+)
+"""The sites that may show the page in an iframe: notebooks on this machine.
+
+A browser checks every ancestor of a frame. In VS Code, these are the notebook's webview and the
+editor's window. No website can have either scheme."""
 
 
 def normalize_origins(raw_origins: Iterable[str] | str) -> frozenset[str]:
