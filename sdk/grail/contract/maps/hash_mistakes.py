@@ -14,6 +14,7 @@ from types import NoneType, UnionType
 from typing import Any
 
 from grail.calls.user_warnings import warn
+from grail.contract.abi.record import Record
 from grail.contract.maps.hash_encoding import read_record_fields
 from grail.contract.values import Id, Number, Text, misused
 from grail.display.user_input import split_amount
@@ -43,6 +44,16 @@ def warn_of_strings(values: Sequence[object]) -> None:
         warn(UserWarning(message))
 
 
+def warn_of_digits(item: object) -> None:
+    """Warn of an item that has the form in which an app's state shows a key or a seal."""
+    if type(item) is str and re.fullmatch("[0-9a-f]{64}", item):
+        message = (
+            "grail.hash got a string of 64 hexadecimal digits, and hashes it as text. For a key, a "
+            "seal or a hash, write int(digits, 16); for a Bytes32, bytes.fromhex(digits)"
+        )
+        warn(UserWarning(message))
+
+
 def _is_written_amount(value: object) -> bool:
     """Whether a value is a string such as "500 USD" or "5 vUSD", unlike "3 apples"."""
     written = split_amount(value)
@@ -53,19 +64,33 @@ def _is_written_amount(value: object) -> bool:
 
 def check_record_fields(value: object) -> None:
     """Raise `InvalidInput` if a record has a shorthand for a value, such as "bob" for an owner."""
+    class_: type | None = type(value)
     fields = read_record_fields(value)
+    if isinstance(value, Record):
+        class_ = value.__record_class__
+        fields = vars(value)
     if fields is None:
         return
+    if class_ is None:
+        if any(type(field) is str for field in fields.values()):
+            misused(
+                "grail.hash got a record without its class, so it cannot tell a string in it "
+                "from the name of an enum's member",
+                "build it with its class, as in Order(*record), or give tuple(record) if all its "
+                "strings are text",
+            )
+        return
     try:
-        hints = typing.get_type_hints(type(value))
+        hints = typing.get_type_hints(class_)
     except (NameError, TypeError):  # a quoted annotation may name a local class
         return
     for name, field in fields.items():
         if _is_shorthand(hints.get(name), field):
             misused(
-                f"grail.hash got a string or a number in {type(value).__name__}.{name}, "
+                f"grail.hash got a string or a number in {class_.__name__}.{name}, "
                 "which is declared as another type, so an action's hash would differ",
-                "give the value itself: a wallet, a token, an enum's member, bytes or an integer",
+                "give the value itself: a wallet, a token, an enum's member, bytes or an integer. "
+                "For a key, write int(key, 16)",
             )
 
 
