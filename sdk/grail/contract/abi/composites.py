@@ -157,7 +157,8 @@ class ListOf(AbiType):
         if len(self.types) == 1:
             return parse_none_cell(self.types[0], item)
         is_row = isinstance(item, tuple | list) and len(item) == len(self.types)
-        return type(item)(map(parse_none_cell, self.types, item)) if is_row else item
+        make_row = getattr(item, "_make", type(item))  # a NamedTuple takes no iterable
+        return make_row(map(parse_none_cell, self.types, item)) if is_row else item
 
 
 @dataclass(frozen=True)
