@@ -121,6 +121,7 @@ if TYPE_CHECKING:
         height: Any
         network: Any
         history: Any
+        metrics: Any
         proving_keys: Any
         send_keys: Any
         actions: Any

@@ -15,6 +15,7 @@ def skip_if_overridden(*members: str) -> Callable[[MethodT], MethodT]:
     """Mark an invariant as following from these members, so a subclass that overrides one skips it.
 
     An invariant that is added to a released app needs this: existing subclasses never promised it.
+    The same holds for a metric, which would misstate their rules.
     """
 
     def mark_invariant(method: MethodT) -> MethodT:
@@ -44,6 +45,11 @@ def _list_overridden_members(app: type, name: str) -> list[str]:
     method = getattr(app, name)
     if getattr(method, "__name__", None) != name or hasattr(method, "__wrapped__"):
         return []  # an author's alias or wrapper has the mark too, but is the author's own
+    return list_overridden_premises(app, name, method)
+
+
+def list_overridden_premises(app: type, name: str, method: object) -> list[str]:
+    """Return the members in a method's `skip_if_overridden` that a class overrides."""
     owner = next((base for base in app.__mro__ if name in vars(base)), app)
     return [
         member

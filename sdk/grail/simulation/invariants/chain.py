@@ -9,9 +9,7 @@ from itertools import islice
 from types import FunctionType
 from typing import Any
 
-from grail.contract.audit.leaf_classes import flatten_row
-from grail.contract.audit.named_values import AppOwner, NamedId
-from grail.contract.audit.simulation import AuditChain
+from grail.contract.audit.deployed import DeployedChain
 from grail.contract.audit.steps import (
     AuditState,
     CoinRef,
@@ -22,9 +20,8 @@ from grail.contract.audit.steps import (
     iter_coin_refs,
 )
 from grail.contract.audit.vacuity.monitor import InvariantMonitor
-from grail.contract.audit.views import MapAttribute, View
 from grail.contract.call import STATE
-from grail.contract.held import SATS, FieldClass, actions_of
+from grail.contract.held import actions_of
 from grail.contract.plain.around import CallContext
 from grail.contract.plain.call import PlainCall
 from grail.contract.plain.coins import Coin
@@ -33,14 +30,13 @@ from grail.contract.plain.refusal import Refusal
 from grail.contract.plain.stored import Content
 from grail.contract.price import Price
 from grail.contract.reflection.instructions import find_first_strings
-from grail.contract.signed.keys import PublicKey
 from grail.contract.signed.parameter import MessageType
-from grail.contract.values import OracleKey, Owner, Token
+from grail.contract.values import Owner, Token
 from grail.errors import InvalidInput
 from grail.simulation.invariants.errors import NotCheckable
 from grail.simulation.invariants.overlays import PendingMap
 from grail.simulation.other_apps import build_call_context, get_field_app_state
-from grail.simulation.world import SATS_NUMBER, AppState, World
+from grail.simulation.world import AppState, World
 
 
 class VisibleState(AuditState):
@@ -56,31 +52,16 @@ class VisibleState(AuditState):
         return tuple(self.chain.widen_coin(each.coin) for each in self.stored.coins.values())
 
 
-class SimulatedChain(AuditChain):
+class SimulatedChain(DeployedChain):
     """Decodes the states of one deployed app, and runs its view methods."""
 
     def __init__(self, state: AppState) -> None:
         deployed = state.app
-        super().__init__(deployed.plain.layout.app)
-        self.plain = deployed.plain  # it keeps the rules that the class had at the deploy
-        self.others = dict.fromkeys(self.plain.apps, ())
+        super().__init__(deployed.plain, state.tokens[0], deployed.owner, state.tokens[1:-1])
         self._directory = deployed.directory
-        self._fixed_tokens = state.tokens
         self._known_owners = 0
         self._known_tokens = 0
         self._monitor: InvariantMonitor | None = None
-        self._id_types: dict[int, type] = {}
-        self.id_types = self._id_types
-        self.named = {}
-        self.token = self._name_id(Token, state.tokens[0], "shares")
-        self.shares = self.token
-        self.owner = AppOwner(deployed.owner, deployed.outline.name)
-        # A test's maps are far larger than an audit's, so a view decodes each of them only once.
-        map_properties = {
-            map_type.name: MapAttribute(map_type.of, index, cache_as=map_type.name)
-            for index, map_type in enumerate(self.plain.maps)
-        }
-        self.views[0] = type("View", (View,), map_properties)
 
     def get_monitor(self, invariants: Mapping[str, FunctionType]) -> InvariantMonitor:
         """Return the monitor of the app's invariants. The first call creates it."""
@@ -90,12 +71,6 @@ class SimulatedChain(AuditChain):
             for function in self.layout.code.find_called_functions(*actions_of(self.app)):
                 self._monitor.emitted.update(find_first_strings(function.__code__, "emit"))
         return self._monitor
-
-    def _name_id(self, type_: type, number: int, name: str) -> NamedId:
-        named = NamedId(number, name)
-        self._id_types[number] = type_
-        self.named[named] = named
-        return named
 
     def learn_new_ids(self) -> None:
         """Name the owners and tokens that the simulation has seen since the last call."""
@@ -108,50 +83,14 @@ class SimulatedChain(AuditChain):
             return
         for number, token in directory.tokens.items():
             self._name_id(Token, number, token.name or str(token))
-        numbers = list(self._fixed_tokens[1:-1])
-        if self.layout.any_token:  # views need one position in `holds` for each possible token
-            numbers += [token for token in directory.tokens if token not in self._fixed_tokens]
-        self.tokens = tuple(self.decode_value(Token, number) for number in numbers)
-        self.units = ("shares", *map(str, self.tokens), "sats")
-        self.zero_amounts = (0,) * len(self.units)
-        self.places = self.plain.build_token_slots(numbers)
-        self._place_of = {token: at for at, token in enumerate([self.token, *self.tokens, SATS])}
+        self.set_other_tokens(directory.tokens)
         self._known_tokens = len(directory.tokens)
-
-    def decode_value(self, type_: FieldClass, number: int) -> Any:
-        """Also remember the type of a key, which an invariant may pass to a method."""
-        if number and type_ in (OracleKey, PublicKey):
-            return self._name_id(type_, number, f"key {number:064x}"[:12])
-        return super().decode_value(type_, number)
-
-    def list_owners(self, coin: Coin) -> list[NamedId]:
-        """Return the distinct owners in a coin's fields, without `NOBODY`."""
-        leaves = flatten_row(self.types[coin.kind].values(), coin.fields)
-        owners = dict.fromkeys(number for type_, number in leaves if type_ is Owner and number)
-        return [self.decode_value(Owner, number) for number in owners]
-
-    def order_amounts(self, units: Mapping[int, int]) -> tuple[int, ...]:
-        """Return amounts by token in the order of `units`. Other tokens are left out."""
-        return tuple(units.get(token, 0) for token in (self.token, *self.tokens, SATS_NUMBER))
-
-    def widen_coin(self, coin: Coin) -> Coin:
-        """Return a stored coin with its holdings in the order of `units`."""
-        if not self.layout.any_token:
-            return coin
-        holdings = dict(zip(self._fixed_tokens[:-1], coin.holds, strict=False))
-        holdings |= self.plain.amounts.others(coin)
-        holdings[SATS_NUMBER] = coin.holds[-1]
-        return coin._replace(holds=self.order_amounts(holdings))
 
     def get_coin(self, state: AuditState, ref: CoinRef) -> Coin:
         """Find a coin by its key, without a search."""
         if isinstance(state, VisibleState) and (ref.kind, ref.serial) in state.stored.coins:
             return self.widen_coin(state.stored.coins[ref.kind, ref.serial].coin)
         return super().get_coin(state, ref)
-
-    def get_visible_state(self, state: AuditState) -> AuditState:
-        """Return the state itself: `Chains.build_state` has run `before` already."""
-        return state
 
     def build_context(self, state: AuditState) -> CallContext:
         """Return the app's waiting payments and the other apps."""

@@ -1,0 +1,10 @@
+"""An app's metrics: the numbers that its author declares for displays.
+
+- `specs` reads a class's declarations, and `runner` runs them on one of an app's `moments`.
+  `program` caches both.
+- `evaluator` lists a moment's `values`, in the `units` of the app's tokens. They run when read.
+- `source` is what displays ask. `chain_source` implements it with `chain_state`;
+  `grail.simulation.metrics` implements it for simulations.
+- `holdings` adds a wallet's coins and map entries, and `changes` compares two moments.
+- `handles` gives users `calls` of one metric, and `results` and `history`, with their `tables`.
+"""

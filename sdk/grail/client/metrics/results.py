@@ -1,0 +1,194 @@
+"""The results of `app.metrics()`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any, Protocol, TypeVar
+
+from grail.client.metrics import tables
+from grail.client.metrics.history import MetricHistory, name_column
+from grail.client.metrics.source import MetricSource, PositionRow
+from grail.client.metrics.values import MetricValue
+from grail.display import Cell, Table
+from grail.display.frames import columns_to_frame, frame, rows_to_columns
+from grail.display.user_input import whole
+from grail.errors import InvalidInput
+from grail.markup import Html, NumberText, card
+from grail.wallet.named_values import label_owner
+
+T = TypeVar("T")
+
+
+class SourceReader(Protocol):
+    """Calls a function with an app's present `MetricSource`; on a chain, in its event loop."""
+
+    def __call__(self, function: Callable[[MetricSource], T], /) -> T:
+        """Return the function's result."""
+
+
+def explain_missing(source: MetricSource) -> str:
+    """Name the metrics that need the app's class, and say how to give it; or return ""."""
+    if not source.missing:
+        return ""
+    opening = f"net.app({source.name!r}, {source.evaluator.description.name})"
+    return f"these metrics need the app's class, as in {opening}: {', '.join(source.missing)}"
+
+
+class Metrics(Table, Mapping[str, Any]):
+    """An app's metrics at one block, by keys such as `borrow_APR USD` or `Loan 1 health_factor`.
+
+    A value is what the method returns, so an amount is in the smallest units. An unknown value is
+    None. Each metric runs when it is first read.
+    """
+
+    def __init__(self, source: MetricSource, owner: int, read: SourceReader) -> None:
+        self._app_name = source.name
+        self._owner = owner
+        self._wallet = str(label_owner(source.views.owner(owner))) if owner else ""
+        self._note = explain_missing(source)
+        self._values = {value.key: value for value in source.list_values(owner)}
+        self._read: SourceReader | None = read
+        source.detach(self._values.values())
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_read": None}
+
+    def __getitem__(self, key: str) -> Any:
+        if key not in self._values:
+            similar = [other for other in self._values if str(key) in other] or list(self._values)
+            error = KeyError(key)
+            error.add_note(self._note or f"choose from: {', '.join(map(repr, similar[:20]))}")
+            raise error
+        return self._values[key].value
+
+    def __contains__(self, key: object) -> bool:
+        return key in self._values
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._values)
+
+    def __len__(self) -> int:
+        return len(self._values)
+
+    def _ipython_key_completions_(self) -> list[str]:
+        return list(self._values)
+
+    def _read_source(self, function: Callable[[MetricSource], T]) -> T:
+        if self._read is None:
+            raise InvalidInput("a copy of metrics has no network", hint="call app.metrics() again")
+        return self._read(function)
+
+    @property
+    def positions(self) -> PositionMetrics:
+        """The present metrics of all of the app's coins, whoever owns them."""
+        return self._read_source(PositionMetrics)
+
+    def history(self, most: int = 1_000) -> MetricHistory:
+        """These metrics at the `most` newest steps: actions, changes of a price, and now."""
+        limit = whole(most, "steps")
+        if limit < 1:
+            raise InvalidInput(f"history: got most={limit:,}, expected 1 or more")
+
+        def read_history(source: MetricSource) -> MetricHistory:
+            steps = source.list_history(self._owner, limit)
+            source.detach(steps[-1][1])
+            return MetricHistory(self._format_heading(), steps)
+
+        return self._read_source(read_history)
+
+    def to_frame(self) -> Any:
+        """A pandas DataFrame with a row for each value, in whole tokens and in percent."""
+        rows = [(v.coin, v.name, v.token, v.cell, v.unit, v.problem) for v in self._values.values()]
+        return frame(("coin", "metric", "token", "value", "unit", "problem"), rows)
+
+    def _format_heading(self) -> str:
+        return f"metrics of {self._app_name}" + (f", for {self._wallet}" if self._wallet else "")
+
+    def _explain_gaps(self) -> str:
+        if self._note or self._values:
+            return self._note
+        return "none here: declare one with @grail.metric, or give a wallet for its position"
+
+    def _title(self) -> str:
+        problems = (f"unknown: {text}" for text in tables.list_problems(self._values.values()))
+        return "\n".join(filter(None, (self._format_heading(), self._explain_gaps(), *problems)))
+
+    _may_omit_rows = False
+
+    def _list_tokens(self) -> list[str]:
+        tokens = (value.token for value in self._values.values() if not value.is_price)
+        return list(dict.fromkeys(filter(None, tokens)))
+
+    def _head(self) -> Sequence[str]:
+        return "metric", "value", *self._list_tokens()
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        rows: dict[str, dict[str, str]] = {}
+        for value in sorted(self._values.values(), key=lambda value: not value.is_personal):
+            token = "" if value.is_price else value.token
+            rows.setdefault(value.key.removesuffix(f" {token}"), {})[token] = value.flagged_text
+        columns = "", *self._list_tokens()
+        return [
+            (name, *(NumberText(cells.get(column, "")) for column in columns))
+            for name, cells in rows.items()
+        ]
+
+    def _render_card(self) -> Iterable[Html]:
+        yield card.heading(self._app_name, card.badge("metrics"), icon=card.avatar(self._app_name))
+        yield from tables.render_values(list(self._values.values()), self._wallet)
+        if note := self._explain_gaps():
+            yield card.notice("", note)
+
+
+class PositionMetrics(Table):
+    """The metrics of each of an app's coins. Displays begin with those below a minimum."""
+
+    def __init__(self, source: MetricSource) -> None:
+        self._app_name = source.name
+        self._note = explain_missing(source)
+        self._positions = source.list_positions()
+        source.detach(value for row in self._positions for value in row.values)
+
+    def __len__(self) -> int:
+        return len(self._positions)
+
+    def to_frame(self) -> Any:
+        """A pandas DataFrame with a row for each coin, in whole tokens and in percent."""
+        labels = {
+            "coin": [row.coin for row in self._positions],
+            "owner": [row.owner or None for row in self._positions],
+        }
+        cells = [{_name_column(v): v.cell for v in row.values} for row in self._positions]
+        return columns_to_frame(labels | rows_to_columns(cells, math.nan))
+
+    def _iter_shown(self) -> Iterator[MetricValue]:
+        return (value for row in self._positions for value in tables.select_columns(row))
+
+    def _title(self) -> str:
+        problems = (f"unknown: {text}" for text in tables.list_problems(self._iter_shown()))
+        return "\n".join(filter(None, (f"positions of {self._app_name}", self._note, *problems)))
+
+    def _head(self) -> Sequence[str]:
+        return "coin", "owner", *dict.fromkeys(map(_name_column, self._iter_shown()))
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        columns = self._head()[2:]
+        return [_format_row(row, columns) for row in tables.sort_low_first(self._positions)]
+
+    def _render_card(self) -> Iterable[Html]:
+        low_count = sum(any(value.is_low for value in row.values) for row in self._positions)
+        flag = card.badge(f"{low_count:,} below a minimum" if low_count else "", "bad")
+        yield card.heading(f"Positions of {self._app_name}", card.badge(f"{len(self):,}"), flag)
+        yield card.pad(tables.render_positions(self._positions))
+        if self._note:
+            yield card.notice("", self._note)
+
+
+def _name_column(value: MetricValue) -> str:
+    return name_column(f"{value.name} {value.token}".rstrip(), "coin", "owner")
+
+
+def _format_row(row: PositionRow, columns: Sequence[str]) -> Sequence[Cell]:
+    cells = {_name_column(value): value.flagged_text for value in tables.select_columns(row)}
+    return row.coin, row.owner, *(NumberText(cells.get(column, "")) for column in columns)

@@ -1,0 +1,113 @@
+"""Lays metrics out for a notebook's cards."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from grail.client.metrics.source import PositionRow
+from grail.client.metrics.values import MetricValue
+from grail.display.key_figures import abbreviate_id, format_label
+from grail.markup import Html, NumberHtml, card, join, tag
+from grail.markup.long_tables import select_ends
+
+MAX_OWN_COINS = 3
+"""A position with more coins is a table."""
+
+
+def list_problems(values: Iterable[MetricValue]) -> list[str]:
+    """Return why values are unknown, each reason once."""
+    return list(dict.fromkeys(value.problem for value in values if value.problem))
+
+
+def group_by_coin(values: Iterable[MetricValue]) -> dict[str, list[MetricValue]]:
+    """Return values by their coin; those without one have the key ""."""
+    groups: dict[str, list[MetricValue]] = {}
+    for value in values:
+        groups.setdefault(value.coin, []).append(value)
+    return groups
+
+
+def render_values(values: Sequence[MetricValue], wallet: str = "") -> Iterator[Html]:
+    """Render a wallet's position, the app's own metrics, and those of coins without owners."""
+    own = group_by_coin(value for value in values if value.is_personal)
+    public = group_by_coin(value for value in values if not value.is_personal)
+    shared = public.pop("", [])
+    # One of its coins has the number that matters most, such as a health factor.
+    groups = sorted(own.items(), key=lambda group: not group[0])
+    if len(own) > MAX_OWN_COINS:
+        rows = [PositionRow(coin, "", group) for coin, group in groups if coin]
+        yield card.section(f"Position of {wallet}", render_positions(rows), is_open=True)
+        groups = [group for group in groups if not group[0]]
+    for coin, group in groups:
+        yield _render_caption(f"{coin or 'Position'} of {wallet}")
+        yield from _render_group(group, "lead" if group is groups[0][1] else "")
+    if own and shared:
+        yield _render_caption("All users")
+    yield from _render_group(shared, "" if own else "lead")
+    yield card.pad(
+        render_positions([PositionRow(coin, "", group) for coin, group in public.items()])
+    )
+    yield card.pad(_render_problems([*shared, *(value for _, group in groups for value in group)]))
+
+
+def _render_caption(text: str) -> Html:
+    return tag("p", tag("b", text))
+
+
+def _render_problems(values: Iterable[MetricValue]) -> Html:
+    return join(*(tag("div", tag("small", f"Unknown: {text}")) for text in list_problems(values)))
+
+
+def _render_group(values: Sequence[MetricValue], kind: str) -> Iterator[Html]:
+    figures = [
+        card.figure(_format_title(value), render_value(value))
+        for value in values
+        if value.is_price or not value.token
+    ]
+    yield card.figures(*figures, kind=kind)
+    by_token: dict[str, list[MetricValue]] = {}
+    for value in values:
+        if value.token and not value.is_price:
+            by_token.setdefault(value.token, []).append(value)
+    titles = [format_label(value.name) for value in next(iter(by_token.values()), ())]
+    rows = [[abbreviate_id(token), *map(render_value, row)] for token, row in by_token.items()]
+    yield card.pad(card.table(["Token", *titles], rows))
+
+
+def _format_title(value: MetricValue) -> str:
+    if value.token:
+        return f"{abbreviate_id(value.token)} {value.name.replace('_', ' ')}"
+    return format_label(value.name)
+
+
+def render_value(value: MetricValue) -> NumberHtml:
+    """Render a number with its unit. A dash has its reason as a tooltip, and a flag is a word."""
+    has_small_unit = value.number is not None and value.unit != "%"
+    text = card.quantity(value.digits, abbreviate_id(value.unit)) if has_small_unit else value.text
+    if tooltip := value.problem or value.about:
+        text = tag("span", text, title=tooltip)
+    return NumberHtml(join(text, card.badge(value.flag, "bad"), separator=" "))
+
+
+def select_columns(row: PositionRow) -> Sequence[MetricValue]:
+    """Return a coin's values for a table of many coins, which has no room for those by token."""
+    return [value for value in row.values if not value.token] or row.values
+
+
+def sort_low_first(rows: Iterable[PositionRow]) -> list[PositionRow]:
+    """Move the coins with a value below its minimum to the top."""
+    return sorted(rows, key=lambda row: not any(value.is_low for value in row.values))
+
+
+def render_positions(rows: Sequence[PositionRow]) -> Html:
+    """Render a row for each coin, those below a minimum first. A long table shows its ends."""
+    shown, omitted = select_ends(sort_low_first(rows))
+    cells = [{_format_title(value): value for value in select_columns(row)} for row in shown]
+    titles = list(dict.fromkeys(title for values in cells for title in values))
+    lines = [
+        [row.coin, row.owner, *(render_value(values[t]) if t in values else "" for t in titles)]
+        for row, values in zip(shown, cells, strict=True)
+    ]
+    gap = card.prose(f"{omitted:,} more rows: `app.metrics().positions.to_frame()` has all")
+    table = card.table(["Coin", "Owner", *titles], lines, gap if omitted else "")
+    return join(table, _render_problems(value for values in cells for value in values.values()))

@@ -1,0 +1,155 @@
+"""One metric at one moment. The author's code runs when somebody first reads the value."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from decimal import Decimal
+from enum import Enum
+from functools import cached_property
+from numbers import Integral, Real
+from typing import Any
+
+from grail.client.metrics.units import NO_UNIT, MetricUnit, format_number
+from grail.errors import GrailError, InvalidInput
+
+DASH = "\N{EN DASH}"
+
+Value = float | str | None
+"""A result: a number, a bool or a string. None is unknown."""
+
+
+@dataclass(eq=False)
+class MetricValue:
+    """A number of an app, of one of its tokens, of a coin or of a wallet.
+
+    - `token`, `coin`: what it is about, such as `USD` and `Loan 3`; or "".
+    - `is_personal`: whether it belongs to a wallet's position. A coin without an owner does not.
+    - `is_price`: whether it is the standing price of `token`.
+    - `is_stored`: whether it is a coin's field or holding, or an entry of a map.
+    """
+
+    name: str
+    compute: Callable[[], Value] = field(repr=False)
+    scale: MetricUnit = NO_UNIT
+    token: str = ""
+    coin: str = ""
+    is_personal: bool = False
+    is_price: bool = False
+    is_stored: bool = False
+    minimum: float | None = None
+    about: str = ""
+
+    @cached_property
+    def _outcome(self) -> tuple[Value, str]:
+        try:
+            value = self.compute()
+        except GrailError as error:
+            return None, str(error)
+        except Exception as error:  # noqa: BLE001 -- one broken metric must not hide the others
+            return None, f"{self.name} raised {type(error).__name__}: {error}"
+        return value, f"{self.name} has no value" if value is None else ""
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Pickle the result, and not the app."""
+        return {**vars(self), "_outcome": self._outcome, "compute": None}
+
+    @property
+    def key(self) -> str:
+        """Its name in `app.metrics()`, such as `Account 2 loans USD`."""
+        return " ".join(filter(None, (self.coin, self.name, self.token)))
+
+    @property
+    def label(self) -> str:
+        """Its name for people, without the coin."""
+        name = self.name if self.is_stored else self.name.replace("_", " ")
+        return f"{name} {self.token}".strip()
+
+    @property
+    def unit(self) -> str:
+        """What `number` counts, such as `USD`, `USD per ETH` or `%`; or ""."""
+        return self.scale.label
+
+    @property
+    def value(self) -> Value:
+        """What the method returns, so an amount is in the smallest units. None if it is unknown."""
+        return self._outcome[0]
+
+    @property
+    def problem(self) -> str:
+        """Why the value is unknown, or ""."""
+        return self._outcome[1]
+
+    @property
+    def _numeric_value(self) -> float | None:
+        value = self.value
+        return None if isinstance(value, bool | str) else value
+
+    @property
+    def number(self) -> float | None:
+        """The value in `unit`. None if it is unknown, a bool or a string."""
+        value = self._numeric_value
+        factor = self.scale.factor
+        return None if value is None else value * factor.numerator / factor.denominator
+
+    @property
+    def cell(self) -> Value:
+        """The value for a data frame: `number`, a bool, a string, or NaN for a gap."""
+        if self.value is None:
+            return math.nan
+        return self.value if self.number is None else self.number
+
+    @property
+    def is_low(self) -> bool:
+        """Whether the value is below the declared minimum."""
+        if self.minimum is None or self._numeric_value is None:
+            return False
+        return self._numeric_value < self.minimum
+
+    @property
+    def digits(self) -> str:
+        """The rounded number without its unit, or a dash."""
+        if (value := self._numeric_value) is not None:
+            return format_number(value, self.scale, self.minimum)
+        if isinstance(self.value, bool):
+            return "yes" if self.value else "no"
+        return DASH if self.value is None else str(self.value)
+
+    @property
+    def text(self) -> str:
+        """The rounded number with its unit."""
+        return self.digits if self.number is None else f"{self.digits} {self.unit}".rstrip()
+
+    @property
+    def flag(self) -> str:
+        """A text such as `below 1` if `is_low`, or else ""."""
+        if self.minimum is None or not self.is_low:
+            return ""
+        return f"below {format_number(self.minimum, self.scale, self.minimum)} {self.unit}".rstrip()
+
+    @property
+    def flagged_text(self) -> str:
+        """`text`, followed by `flag` in parentheses."""
+        return f"{self.text} ({self.flag})" if self.is_low else self.text
+
+
+def to_value(name: str, result: object, minimum: float | None = None) -> Value:
+    """Convert what a metric has returned. Raises `InvalidInput` for a list and the like."""
+    if result is None or isinstance(result, bool):
+        return result
+    if isinstance(result, Enum):
+        return result.name
+    if isinstance(result, str):
+        return str(result)
+    if not isinstance(result, Real | Decimal):
+        raise InvalidInput(
+            f"{name} returned a {type(result).__name__}, expected a number, a bool or a string",
+            hint="write one metric for each number",
+        )
+    number = float(result)  # raises for an integer that no frame or chart could hold
+    if isinstance(result, Integral):
+        return int(result)
+    if number == minimum and result < Decimal(str(minimum)) and not isinstance(result, float):
+        return math.nextafter(number, -math.inf)  # rounding must not lift it to the minimum
+    return None if math.isnan(number) else number

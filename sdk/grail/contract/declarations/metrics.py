@@ -1,0 +1,97 @@
+"""`@metric`: a number that displays show. A metric is no part of an app's rules, or of its id."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from functools import partial
+from types import FunctionType
+from typing import Any, Self, TypeVar, overload
+
+from grail.contract.declarations.invariants import list_overridden_premises
+from grail.contract.list_fields import get_own_annotations
+from grail.errors import InvalidInput
+
+ResultT = TypeVar("ResultT")
+
+
+class MetricMethod:
+    """A method under `@metric`. It is not a function, so the compiler never takes it for a view."""
+
+    def __init__(self, function: FunctionType, *, percent: bool, minimum: float | None) -> None:
+        self.function = function
+        self.percent = percent
+        self.minimum = minimum
+        self.name = function.__name__
+        self.__doc__ = function.__doc__
+
+    def __set_name__(self, _owner: type, name: str) -> None:
+        self.name = name
+
+    def __get__(self, instance: object, owner: type) -> Self:
+        """Be absent for actions, and for a subclass's field, which would take it as its default."""
+        if instance is not None or _has_field(owner, self.name):
+            raise AttributeError(
+                f"{self.name} is a metric, which actions and view methods cannot use. "
+                "Move the computation to a private method, and call that from both"
+            )
+        return self
+
+
+def _has_field(app: type, name: str) -> bool:
+    return any(name in get_own_annotations(base) for base in app.__mro__)
+
+
+@overload
+def metric(method: Callable[..., ResultT], /) -> Callable[..., ResultT]: ...
+
+
+@overload
+def metric(
+    *, percent: bool = False, minimum: float | None = None
+) -> Callable[[Callable[..., ResultT]], Callable[..., ResultT]]: ...
+
+
+def metric(method: object = None, /, *, percent: bool = False, minimum: float | None = None) -> Any:
+    """Mark a method of an app as a number to display. Like an invariant, it is ordinary Python.
+
+    It may take one of the app's coins, a `Token`, an `Owner`, a wallet's shares, and prices that
+    have a `PriceOf`. An `AmountOf` or a `PriceOf` in its return type gives it a unit. With
+    `percent`, 0.04 is shown as 4.00 %. Displays flag a result below `minimum`.
+
+    Example:
+        @grail.metric(minimum=1)
+        def health_factor(self, loan: Loan, price: Quote) -> float:
+            return 0.8 * price.of(loan.holds(self.collateral)) / self.owed(loan)
+    """
+    if minimum is not None and not (isinstance(minimum, int | float) and math.isfinite(minimum)):
+        message = f"metric: got minimum={minimum!r:.40}, expected an int or a finite float"
+        raise InvalidInput(message, hint="give the lowest result that is safe, such as minimum=1")
+    if method is None:
+        return partial(metric, percent=percent, minimum=minimum)
+    if not isinstance(method, FunctionType) or vars(method).keys() & {"is_action", "is_invariant"}:
+        raise InvalidInput(
+            f"metric: got {method!r:.60}, expected a plain method",
+            hint="write @grail.metric or @grail.metric(minimum=1) as the method's only decorator",
+        )
+    return MetricMethod(method, percent=percent, minimum=minimum)
+
+
+def collect_metrics(app: type) -> dict[str, MetricMethod]:
+    """Return a class's metrics in the order of their definition, those of its bases first."""
+    metrics: dict[str, MetricMethod] = {}
+    for base in reversed(app.__mro__):
+        own = {name: each for name, each in vars(base).items() if isinstance(each, MetricMethod)}
+        metrics = {
+            name: each for name, each in metrics.items() if name in own or name not in vars(base)
+        }
+        # cloudpickle sorts a class's members by name
+        metrics.update(
+            sorted(own.items(), key=lambda item: item[1].function.__code__.co_firstlineno)
+        )
+    fields = {name for base in app.__mro__ if metrics for name in get_own_annotations(base)}
+    return {
+        name: each
+        for name, each in metrics.items()
+        if name not in fields and not list_overridden_premises(app, name, each.function)
+    }
