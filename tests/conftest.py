@@ -20,6 +20,7 @@ from harness.own_folders import outer_folders, own_state, same_permissions  # no
 from harness.sample_size import sample_size
 from harness.scale import read_scale
 from harness.skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)
+from harness.strict_displays import strict_displays  # noqa: F401  (a fixture)
 from harness.tiers import pytest_itemcollected  # noqa: F401  (a hook)
 from harness.vectors import EXTERNAL_VECTORS, NO_EXTERNAL_VECTORS
 from httpx._transports import default

@@ -33,14 +33,16 @@ class GrailError(Exception):
 
     def _repr_html_(self) -> str:
         # imported here because only notebooks need it
-        from grail.markup import html_table, page, tag
+        from grail.markup import card, page, tag
 
         said = {name: getattr(self, name, "") for name in ("operator", "got", "expected", "hint")}
         rows = [(name, str(value)) for name, value in said.items() if value]
         rows += getattr(self, "replies", {}).items()
-        table = [html_table(("", ""), rows)] if rows else []
-        text, kind = str(self), type(self).__name__
-        return page(tag("p", text if text.startswith(kind) else f"{kind}: {text}"), *table)
+        kind = type(self).__name__
+        message = tag("span", str(self).removeprefix(f"{kind}: "))
+        return page(
+            card.heading(kind, card.badge("error", "bad"), message), card.pad(card.pairs(rows))
+        )
 
 
 def _made_again(kind: type[GrailError], args: tuple[Any, ...]) -> GrailError:

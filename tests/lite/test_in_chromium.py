@@ -99,9 +99,9 @@ def test_the_tutorial_runs_and_apps_have_the_same_ids_as_in_a_file(tab, tmp_path
     sources = book.sources()
     for at in range(len(sources)):
         book.run(at)
-    expect(tab.locator(".jp-OutputArea .grail table").first).to_be_visible()
+    expect(tab.locator(".jp-OutputArea [class^=grail-] table").first).to_be_visible()
     receipt = tab.locator(".jp-CodeCell").last.locator(".jp-OutputArea-output").last
-    expect(receipt.locator(".grail svg").first).to_be_visible()
+    expect(receipt.locator("[class^=grail-] svg").first).to_be_visible()
     assert book.printed("test_a_round_trip_gains_nothing(grail.simulate())") == ""
     classes = [source for source in sources if "\nclass " in f"\n{source}"]
     asking = f"from grail.apps.shipped import shipped\n{IDS}"
@@ -182,7 +182,7 @@ def test_results_show_themselves_and_what_cannot_work_says_so(tab):
     assert book.printed("print(first.portal.alive)") == "False", "a cell's earlier network ends"
     book.printed("gold, usd = (alice.issue(10**9, name).token for name in ('GOLD', 'USD'))")
     book.run(0, "alice.create_pool(gold, 10**6, usd, 10**6, name='P')\nalice.swap('P', gold, 99)")
-    expect(tab.locator(".jp-OutputArea .grail svg").first).to_be_visible()
+    expect(tab.locator(".jp-OutputArea [class^=grail-] svg").first).to_be_visible()
     assert "GOLD" in book.run(0, "await grail.aio(alice).swap('P', gold, 99)")
     assert "check" in book.run(0, "net.trace()")
     assert "built without" in book.run(0, "alice.balance().to_frame()", fails=True)

@@ -57,10 +57,10 @@ def test_pictures_are_right_in_each_theme_and_width(lab, new_tab):
     lab.write("pictures.ipynb", START, "alice.pay(30_000_000, bob)", SWAP, DOLLARS)
     lab.run(tab, "pictures.ipynb")
     expect(tab.locator("u mjx-container")).to_have_count(1)  # MathJax has run
-    expect(tab.locator(".grail td", has_text="$5 to $9")).to_have_count(1)
-    swap = tab.locator(".grail", has_text="swap:")
+    expect(tab.locator("[class^=grail-] td", has_text="$5 to $9")).to_have_count(1)
+    swap = tab.locator("[class^=grail-]", has_text="Swap")
     expect(swap.locator(".flow")).to_be_hidden()
-    swap.get_by_text("and outputs").click()
+    swap.get_by_text("Coins", exact=True).click()
     for dark, width in product((False, True), (1280, 400)):
         lab.theme(tab, dark=dark)
         tab.set_viewport_size({"width": width, "height": 800})
@@ -82,7 +82,7 @@ def test_the_page_works_in_a_cell_with_only_jupyters_port(lab, new_tab):
     tab.route(lambda url: not url.startswith(lab.url), lambda route: route.abort())
     lab.write("page.ipynb", START, "net.page()", "alice.pay(12_345, bob);")
     lab.run(tab, "page.ipynb")
-    page = tab.frame_locator(".grail iframe")
+    page = tab.frame_locator("[class^=grail-] iframe")
     expect(page.get_by_role("cell", name="alice paid bob 12,345 sats")).to_be_visible()
     for dark, paper in ((True, "rgb(15, 16, 18)"), (False, "rgb(246, 245, 242)")):
         lab.theme(tab, dark=dark)

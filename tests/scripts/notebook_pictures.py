@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     import nbformat
 
 INLINE_PICTURE = re.compile(
-    r'<i class="unseen">a picture[^<]*</i><div hidden="hidden">(<svg.*?</svg>)</div>', re.DOTALL
+    r'<i class="unseen">a picture[^<]*</i><div hidden="hidden"[^>]*>(<svg.*?</svg>)</div>',
+    re.DOTALL,
 )
 FINGERPRINT = "picture"
 """The key in an image's metadata that identifies the SVG from which it was rendered."""
@@ -77,7 +78,9 @@ def render_png(style: str, svg: str) -> tuple[bytes, int]:
     height = int(view_box[2]) + 2 * MARGIN
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         page = Path(folder, "picture.html")
-        body = f'<body class="grail" style="margin:{MARGIN}px">{style}{svg}'
+        root_class = re.search(r"grail-\w+", style)[0]
+        unframed = f"margin:{MARGIN}px;border:0;max-width:none"
+        body = f'<body class="{root_class}" style="{unframed}">{style}{svg}'
         page.write_text(f'<!doctype html><meta charset="utf-8">{body}', "utf-8")
         screenshot = Path(folder, "picture.png")
         options = [f"--user-data-dir={folder}", f"--screenshot={screenshot}"]

@@ -37,6 +37,8 @@ class Checked:
 class RequestTrace(Trace):
     """What the apps did in one transaction (`calls`), and the operators' checks in order."""
 
+    _may_omit_rows = False
+
     txid: Txid
     steps: Sequence[Checked]
 

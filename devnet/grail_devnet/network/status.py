@@ -130,6 +130,8 @@ class Status(Table):
       to make links to other enclaves.
     """
 
+    _may_omit_rows = False
+
     name: str
     folder: str
     network_id: str

@@ -52,6 +52,7 @@ from grail.draft.draft import CARRIER
 from grail.draft.escrow import OpenEscrow
 from grail.errors import InvalidInput, escaped
 from grail.markup import is_enum_member
+from grail.markup.long_tables import select_ends
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, script_fe
 from grail.types import OutPoint, TxOut
@@ -107,6 +108,8 @@ class CoinView(Renderable):
     attribute, such as `what`, is only in `fields`. `holds` has the units by token or by its name.
     An owner or a token is a name that also equals the thing itself: `loan.owner == alice`.
     """
+
+    _may_omit_rows = False
 
     what: str
     fields: Mapping[str, Any]
@@ -228,7 +231,7 @@ class Positions(Table, list[CoinView]):
     def to_frame(self) -> Any:
         """A pandas DataFrame with a row for each coin. Raises `Unavailable` without pandas."""
         return frame(
-            self._head(), self._format_rows(attrgetter("fields")), build_record_columns(self)
+            self._head(), self._format_rows(self, attrgetter("fields")), build_record_columns(self)
         )
 
     def _title(self) -> str:
@@ -238,13 +241,21 @@ class Positions(Table, list[CoinView]):
         return ("what", *dict.fromkeys(name for coin in self for name in coin.fields), "holds")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
+        return self._format_displayed_rows(self)
+
+    def _select_rows(self) -> tuple[Sequence[Sequence[Cell]], int]:
+        coins, omitted = select_ends(self)
+        return self._format_displayed_rows(coins), omitted
+
+    def _format_displayed_rows(self, coins: Sequence[CoinView]) -> Sequence[Sequence[Cell]]:
         tokens = Denominations(
-            {token.name: token.decimals for token in list_displayed_tokens(self)}
+            {token.name: token.decimals for token in list_displayed_tokens(coins)}
         )
-        return self._format_rows(get_displayed_fields, tokens)
+        return self._format_rows(coins, get_displayed_fields, tokens)
 
     def _format_rows(
         self,
+        coins: Sequence[CoinView],
         get_fields: Callable[[CoinView], Mapping[str, Any]],
         tokens: Denominations | None = None,
     ) -> Sequence[Sequence[Cell]]:
@@ -255,7 +266,7 @@ class Positions(Table, list[CoinView]):
                 *map(_to_table_cell, map(get_fields(coin).get, names)),
                 units_told(coin.holds, tokens),
             )
-            for coin in self
+            for coin in coins
         ]
 
 

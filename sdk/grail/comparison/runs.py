@@ -30,6 +30,8 @@ class Comparisons(Table):
     - `tokens`, `about`, `refused`, `notes`: as those of a `Comparison`.
     """
 
+    _may_omit_rows = False
+
     measured: Mapping[str, Sequence[Columns]]
     steps: Sequence[int]
     tokens: tuple[str, str]

@@ -129,9 +129,9 @@ class Result(Renderable):
 
 def _render_check_step(step: Tried) -> Html:
     if not step.wrong:
-        return tag("div", tag("b", PASS_MARK, style="color:var(--green)"), " ", step.what)
+        return tag("div", tag("b", PASS_MARK, style="color:var(--good)"), " ", step.what)
     problem = tag("div", step.wrong, style="margin-left:20px")
-    return tag("div", tag("b", FAIL_MARK, style="color:var(--red)"), " ", step.what, problem)
+    return tag("div", tag("b", FAIL_MARK, style="color:var(--bad)"), " ", step.what, problem)
 
 
 @dataclass

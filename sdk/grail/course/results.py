@@ -172,6 +172,8 @@ def hand_in(name: str) -> HandedIn:
 class ClassResults(Table):
     """The results of a course, with a row for each student and a column for each exercise."""
 
+    _may_omit_rows = False
+
     students: dict[str, dict[str, Any]]
     unread: dict[str, str]
     without_results: Sequence[str] = ()

@@ -5,9 +5,11 @@ from __future__ import annotations
 from array import array
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from importlib import import_module
+from itertools import cycle, islice
 from typing import Any
 
 from grail import browser
+from grail.display.palette import SERIES_COLOURS, style_axes
 from grail.errors import InvalidInput, Unavailable
 
 Columns = Mapping[str, Sequence[Any]]
@@ -99,7 +101,7 @@ def plot_columns(table: Any, names: Iterable[str], *, x: str | None = None, **st
     `DataFrame.plot`. Raises `InvalidInput` for a column that has no numbers, and `Unavailable`
     without matplotlib.
     """
-    import_optional("matplotlib", "a plot")
+    matplotlib = import_optional("matplotlib", "a plot")
     names = list(names)
     numeric_names = list_numeric_columns(table)
     invalid_names = [name for name in [*names, *[x] * (x is not None)] if name not in numeric_names]
@@ -120,7 +122,18 @@ def plot_columns(table: Any, names: Iterable[str], *, x: str | None = None, **st
         defaults |= {"title": titles, "legend": False}
     if "ax" not in style:
         defaults["figsize"] = (PANEL[0], PANEL[1] * (len(names) if "title" in defaults else 1) + 1)
+    # The user's own axes, colours and matplotlib style take precedence over our palette.
+    uses_palette = (
+        not style.keys() & {"ax", "c", "cmap", "color", "colormap", "colors", "style"}
+        and style.get("kind", "line") in ("line", "area", "bar", "barh")
+        and matplotlib.rcParams["axes.prop_cycle"] == matplotlib.rcParamsDefault["axes.prop_cycle"]
+    )
+    if uses_palette:
+        defaults["color"] = list(islice(cycle(SERIES_COLOURS), len(names)))
     axes = data.plot(**defaults | style)
+    if uses_palette:
+        for panel in getattr(axes, "flat", [axes]):
+            style_axes(panel)
     if "ax" not in style and "title" in defaults and len(names) > 1:
         axes.flat[0].figure.subplots_adjust(hspace=0.4)  # room for each panel's title
     return axes

@@ -6,7 +6,6 @@ route through several pools then appears as its hops.
 
 from __future__ import annotations
 
-import zlib
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -204,12 +203,8 @@ def _is_route(transfers: Sequence[Transfer]) -> bool:
 
 
 def _assign_token_colours(tokens: Iterable[str]) -> dict[str, str]:
-    """The style class of each token. It depends on the name, unless two would share a colour."""
+    """The style class of each token. The first one by name is green, as a token's avatar is."""
     colours = {SATS: "sats", "zkBTC": "zkbtc"}
-    for token in sorted(set(tokens) - colours.keys()):
-        start = zlib.crc32(token.encode())
-        classes = [f"token{(start + step) % COLOURS}" for step in range(COLOURS)]
-        colours[token] = next(
-            (css_class for css_class in classes if css_class not in colours.values()), classes[0]
-        )
+    for index, token in enumerate(sorted(set(tokens) - colours.keys())):
+        colours[token] = f"token{index % COLOURS}"
     return colours

@@ -87,9 +87,12 @@ def verdict(text: str, tone: str) -> Html:
     return tag("strong", mark, text, class_=f"verdict {tone}" if mark else "verdict")
 
 
-def quorum(states: Iterable[bool]) -> Html:
+def quorum(states: Iterable[bool], tooltips: Sequence[str] = ()) -> Html:
     """A square for each operator, which is full for True. Say the same in words beside it."""
-    squares = (tag("b" if is_full else "i") for is_full in states)
+    squares = (
+        tag("b" if is_full else "i", **({"title": tooltips[index]} if tooltips else {}))
+        for index, is_full in enumerate(states)
+    )
     return tag("span", *squares, class_="quorum", aria_hidden="true")
 
 

@@ -302,8 +302,7 @@ class Flow:
     def rows(self) -> list[Sequence[Cell]]:
         """Return the transaction as text: a line for each coin, and a line for the signers."""
         rows: list[Sequence[Cell]] = []
-        coins = [part for part in self.made if part.whose != NOBODY]
-        for label, parts in (("input", self.spent), ("output", coins)):
+        for label, parts in (("input", self.spent), ("output", self.visible_outputs)):
             rows += [
                 (label, f"{part.whose}{_format_marker(part, self.change)}: {part.held}")
                 for part in parts[:MOST]
@@ -332,26 +331,9 @@ class Flow:
         signed. It is crossed out if the operator is `absent`, which means that it was asked and did
         not help. `to` returns the URL that a coin and its owner link to.
         """
-        fee = sum(part.sats for part in self.spent) - sum(part.sats for part in self.made)
-        fee_strands = [CoinBand("fee", [amount(fee)], fee, "fee")] if fee > 0 else []
-        outputs = [part for part in self.made if part.whose != NOBODY]
-        change = self.change
-        coins = tag(
-            "details",
-            tag("summary", f"inputs ({len(self.spent):,}) and outputs ({len(outputs):,})"),
-            draw_coin_bands(
-                _build_strands(self.spent, (), to),
-                [*_build_strands(outputs, change, to), *fee_strands],
-            ),
-            _render_legend([*self.spent, *outputs]),
-            **({"open": ""} if unfolded else {}),
-        )
-        parts = {part.whose: part for part in (*self.spent, *outputs)}
-        diagram = transfers.draw_transfers(
-            self.transfers,
-            self.denominations,
-            lambda owner: to(parts[owner]) if owner in parts else "",
-        )
+        counts = f"inputs ({len(self.spent):,}) and outputs ({len(self.visible_outputs):,})"
+        attributes = {"open": ""} if unfolded else {}
+        coins = tag("details", tag("summary", counts), self.draw_coins(to), **attributes)
         unsigned = {name for name, signed in self.operators.items() if not signed}
         legend = ["hollow: not needed"] if unsigned - {*absent} else []
         legend += ["crossed out: failed to sign"] if unsigned & {*absent} else []
@@ -361,7 +343,32 @@ class Flow:
             tag("div", "signed by ", self.signed, " ", *quorum, class_="by") if self.signed else ""
         )
         warning = tag("div", f"tokens not shown: {self.doubt}", class_="bad") if self.doubt else ""
-        return tag("div", diagram, coins, signed_by, warning, class_="drawn")
+        return tag("div", self.draw_transfers(to), coins, signed_by, warning, class_="drawn")
+
+    @property
+    def visible_outputs(self) -> list[Part]:
+        """The outputs that somebody can spend."""
+        return [part for part in self.made if part.whose != NOBODY]
+
+    def draw_transfers(self, to: Callable[[Part], str] = lambda _: "") -> Html:
+        """Return only the arrows of `draw`."""
+        parts = {part.whose: part for part in (*self.spent, *self.visible_outputs)}
+        return transfers.draw_transfers(
+            self.transfers,
+            self.denominations,
+            lambda owner: to(parts[owner]) if owner in parts else "",
+        )
+
+    def draw_coins(self, to: Callable[[Part], str] = lambda _: "") -> Html:
+        """Return only the bands of `draw`, with their legend."""
+        fee = sum(part.sats for part in self.spent) - sum(part.sats for part in self.made)
+        fee_strands = [CoinBand("fee", [amount(fee)], fee, "fee")] if fee > 0 else []
+        outputs = self.visible_outputs
+        bands = draw_coin_bands(
+            _build_strands(self.spent, (), to),
+            [*_build_strands(outputs, self.change, to), *fee_strands],
+        )
+        return Html(bands + _render_legend([*self.spent, *outputs]))
 
 
 def _render_legend(parts: Sequence[Part]) -> Html:

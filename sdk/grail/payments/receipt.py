@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from grail.display import Cell, Html, Id, Renderable, Table, amount, frame_of
 from grail.display.user_input import txid
 from grail.errors import InvalidInput
+from grail.markup import card, tag
+from grail.markup.long_tables import select_ends
+from grail.payments import receipt_card
 from grail.payments.flow import Flow
 from grail.payments.status import REPLACED, WAITING, LiveStatus, format_finality
 from grail.protocol.charms.app import App, Contract
@@ -84,6 +87,47 @@ class Receipt(Renderable, Immutable):
     def _title(self) -> str:
         summary = self.flow.for_display().happened if self.flow else self.told
         return f"{self.what}: {summary}" if summary else self.what
+
+    def _format_card_title(self) -> str:
+        return self.what[:1].upper() + self.what[1:]
+
+    def _render_card(self) -> Iterator[Html]:
+        title = self._format_card_title()
+        is_simulated = not hasattr(self, "txid")
+        flow = None if is_simulated or not self.flow else self.flow.for_display()
+        arrows = card.attempt(flow.draw_transfers if flow else self._picture)
+        if is_simulated:
+            yield card.heading(title, "" if arrows else tag("span", self.told), where="simulation")
+        else:
+            status = self.outlook.now if self.outlook else None
+            yield from receipt_card.render_heading(title, status, flow)
+        rows = self._rows()
+        yield from receipt_card.render_warnings(rows)
+        if flow and flow.doubt:
+            yield card.notice("Tokens not shown:", flow.doubt)
+        yield card.pad(arrows)
+        rows = [row for row in rows if row[0] not in receipt_card.WARNING_LABELS]
+        detail_labels = {"swap fee", *(label for label, _ in self._format_transaction_rows())}
+        details = [row for row in rows if row[0] in detail_labels]
+        effects = [row for row in rows if row[0] not in detail_labels]
+        yield receipt_card.render_rows("Effects", effects)
+        if flow:
+            yield receipt_card.render_coins(flow)
+        if is_simulated:
+            yield receipt_card.render_rows("Payments", details, is_open=False)
+        else:
+            yield self._render_transaction(details)
+
+    def _render_transaction(self, rows: Sequence[Sequence[Cell]]) -> Html:
+        facts = [f"{self.vsize:,} vB"]
+        if self.constraints:
+            facts.append(f"proved in {_format_duration(self.proving_seconds)}")
+        if self.signers:
+            facts.append(f"signed in {_format_duration(self.signing_seconds)}")
+            operators = self.flow.operators if self.flow else {}
+            names = ", ".join(name for name, has_signed in operators.items() if has_signed)
+            rows = [*rows, ("signers", names or f"{self.signers} operators")]
+        return receipt_card.render_transaction(str(self.txid), rows, facts)
 
     def _picture(self) -> Html:
         if self.flow is None:
@@ -214,6 +258,13 @@ class Receipts(Table, list[Receipt]):
         return all(hasattr(receipt, "txid") for receipt in self)
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
+        return self._format_rows(self)
+
+    def _select_rows(self) -> tuple[Sequence[Sequence[Cell]], int]:
+        receipts, omitted = select_ends(self)
+        return self._format_rows(receipts), omitted
+
+    def _format_rows(self, receipts: Sequence[Receipt]) -> Sequence[Sequence[Cell]]:
         def format_tx_cells(receipt: Receipt) -> Sequence[Cell]:
             return (
                 Id(receipt.txid),
@@ -224,5 +275,5 @@ class Receipts(Table, list[Receipt]):
         has_txids = self._has_txids
         return [
             (*(format_tx_cells(receipt) if has_txids else ()), receipt._title())  # noqa: SLF001 -- a class of this module
-            for receipt in self
+            for receipt in receipts
         ]

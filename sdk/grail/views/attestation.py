@@ -69,7 +69,7 @@ class OperatorAttestation(Renderable):
             *_draw_box(225, 1, "security module", "measures the enclave"),
             *_draw_arrow(375, 449, "signs"),
             *_draw_box(449, 1, "document", "attests to three facts"),
-            path("M524,45 V89 M524,67 H76 V89 M300,67 V89", "var(--grey)", width=1),
+            path("M524,45 V89 M524,67 H76 V89 M300,67 V89", "var(--soft)", width=1),
         ]
         facts = [
             ("✓ accepted code", f"PCR0 {self.content.pcrs[0].hex()[:12]}"),
@@ -77,11 +77,11 @@ class OperatorAttestation(Renderable):
             ("✓ not a replay", "has our random nonce"),
         ]
         for index, (title, detail) in enumerate(facts):
-            parts += _draw_box(1 + 224 * index, 89, title, detail, "var(--green)")
+            parts += _draw_box(1 + 224 * index, 89, title, detail, "var(--good)")
         return picture(600, 140, "the chain of trust from the root to the document", *parts)
 
 
-def _draw_box(x: int, y: int, title: str, detail: str, colour: str = "var(--grey)") -> list[Html]:
+def _draw_box(x: int, y: int, title: str, detail: str, colour: str = "var(--soft)") -> list[Html]:
     style: dict[str, str | float] = {"stroke": colour, "fill": colour, "fill_opacity": 0.12}
     centre = x + BOX_WIDTH / 2
     return [

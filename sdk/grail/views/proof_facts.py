@@ -42,6 +42,8 @@ class ProofView(Table):
     state.
     """
 
+    _may_omit_rows = False
+
     txid: Txid
     what: str
     facts: Mapping[str, tuple[Cell, Cell]]

@@ -22,10 +22,10 @@ SIGNATURE = "signature"
 
 COLOURS = {
     FORM: "transparent",
-    COIN: "#3987cf55",
-    AMOUNT: "#c8741f55",
-    OWNER: "#2f8f5755",
-    SIGNATURE: "#7d828b55",
+    COIN: "#6a8cf055",
+    AMOUNT: "#ffab3d55",
+    OWNER: "#1a9c6855",
+    SIGNATURE: "#88888855",
 }
 """The background colour for each kind of bytes. The colours suit both light and dark pages."""
 
@@ -109,6 +109,8 @@ def script_in_words(script: bytes, chain: Chain) -> str:
 @dataclass(frozen=True, repr=False)
 class RawTransaction(Renderable):
     """A transaction in the form that every node stores."""
+
+    _may_omit_rows = False
 
     tx: Tx
     parts: Sequence[Part]

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from itertools import combinations
 
 from grail.display import Html, page, picture, tag
+from grail.markup import card
 from grail.views.roster_view import Member, RosterView, Standing, format_standing, said_of, standing
 
 WIDTH = 640
@@ -19,14 +20,14 @@ HEIGHT = 440
 RADIUS = 155
 LINE = 14
 LOOKS = {
-    Standing.IN_STEP: ("var(--green)", ""),
-    Standing.LEAVING: ("var(--green)", ">"),
-    Standing.CUT_OFF: ("var(--orange)", "/"),
-    Standing.BEHIND: ("var(--orange)", "?"),
-    Standing.BEHIND_LEAVING: ("var(--orange)", "?>"),
-    Standing.NO_ANSWER: ("var(--grey)", "x"),
-    Standing.SILENT: ("var(--grey)", "-"),
-    Standing.EXPELLED: ("var(--red)", "!"),
+    Standing.IN_STEP: ("var(--good)", ""),
+    Standing.LEAVING: ("var(--good)", ">"),
+    Standing.CUT_OFF: ("var(--plot)", "/"),
+    Standing.BEHIND: ("var(--plot)", "?"),
+    Standing.BEHIND_LEAVING: ("var(--plot)", "?>"),
+    Standing.NO_ANSWER: ("var(--soft)", "x"),
+    Standing.SILENT: ("var(--soft)", "-"),
+    Standing.EXPELLED: ("var(--bad)", "!"),
 }
 """The colour and the symbol of each standing."""
 
@@ -77,7 +78,8 @@ class NetworkGraph:
         return str(self)
 
     def _repr_html_(self) -> str:
-        return page(tag("p", "operators, and a line for each open link"), self.picture())
+        heading = card.heading("Operators", note="a line for each open link")
+        return page(heading, card.pad(card.attempt(self.picture)))
 
     def picture(self) -> Html:
         """The members in a circle, grouped by zone, and a line for each link."""
@@ -95,7 +97,7 @@ class NetworkGraph:
                 x1, y1 = positions[name]
                 x2, y2 = positions[peer]
                 ends = {"x1": f"{x1:.1f}", "y1": f"{y1:.1f}", "x2": f"{x2:.1f}", "y2": f"{y2:.1f}"}
-                parts.append(tag("line", **ends, stroke="var(--blue)", opacity=0.4))
+                parts.append(tag("line", **ends, stroke="var(--info)", opacity=0.4))
         for member in seats:
             parts += _draw_member(member, *positions[member.name])
         return picture(WIDTH, HEIGHT, str(self), *parts)

@@ -31,6 +31,8 @@ class SignatureShares(Table):
     first signature, and `others` is the number of further signatures.
     """
 
+    _may_omit_rows = False
+
     txid: Txid
     shares: Mapping[str, int]
     signature: bytes

@@ -22,14 +22,14 @@ ZONES_TOP = 48
 HEADER_HEIGHT = 30
 MAX_LABEL = 14
 
-GREEN = "var(--green)"
-RED = "var(--red)"
-GREY = "var(--grey)"
-ORANGE = "var(--orange)"
+GREEN = "var(--good)"
+RED = "var(--bad)"
+GREY = "var(--soft)"
+ORANGE = "var(--plot)"
 
 REPLICA_STYLES: dict[ReplicaState, dict[str, str | float]] = {
     ReplicaState.ACTIVE: {"stroke": GREEN, "fill": GREEN, "fill_opacity": 0.35},
-    ReplicaState.STANDBY: {"stroke": "var(--blue)", "fill": "none"},
+    ReplicaState.STANDBY: {"stroke": "var(--info)", "fill": "none"},
     ReplicaState.DOWN: {"stroke": RED, "fill": RED, "fill_opacity": 0.2, "stroke_dasharray": "4 3"},
     ReplicaState.UNKNOWN: {"stroke": GREY, "fill": "none", "stroke_dasharray": "2 3"},
 }

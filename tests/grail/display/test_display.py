@@ -63,12 +63,7 @@ class Tags(HTMLParser):
 
 
 ALLOWED = {
-    "small",
-    "dl",
-    "dt",
-    "dd",
-    "line",
-    "g",
+    *("small", "dl", "dt", "dd", "line", "g"),
     *("p", "table", "thead", "tbody", "tr", "th", "td"),
     *("div", "style", "b", "i", "code", "span", "details", "summary"),
     *("svg", "path", "rect"),
@@ -124,7 +119,7 @@ def test_a_transaction_is_drawn_with_its_coins_and_signers() -> None:
     receipt = replace(RECEIPT, flow=flow("TOK"))
     page = receipt._repr_html_()
     assert page.count('class="coin own"') == 3
-    assert '<b title="TOK signed">TOK</b>' in page
+    assert '<b title="TOK signed"></b>' in page
     assert '<i title="other did not sign">other</i>' in page
     assert f'title="{RECEIPT.txid}:1"' in page
     text = " ".join(str(receipt).split())
@@ -226,7 +221,7 @@ def test_a_quote_shows_the_trade_on_the_curve() -> None:
 @pytest.mark.parametrize("units", [1, 10_000, 10_000_000, 10**15])
 def test_all_of_a_curve_lies_in_its_picture(units: int) -> None:
     found = pool("zkBTC", "TOK")
-    page = found.quote(found.port.asset_a, units)._repr_html_()
+    page = found.quote(found.port.asset_a, units)._picture()
     spots = [(float(x), float(y)) for x, y in re.findall(r'cx="([^"]*)" cy="([^"]*)"', page)]
     assert len(spots) == 2
     assert all(0 <= x <= pool_curve.WIDTH and 0 <= y <= pool_curve.HEIGHT for x, y in spots)
@@ -320,7 +315,7 @@ def test_absent_operators_share_a_row_for_each_reason() -> None:
 
 def test_an_operator_that_did_not_help_is_crossed_out() -> None:
     flow = Flow((), (), ("alice",), {"op-1": True, "op-2": False, "op-3": False})
-    drawn = replace(RECEIPT, flow=flow, absent={"op-3": "silent"})._repr_html_()
+    drawn = replace(RECEIPT, flow=flow, absent={"op-3": "silent"})._picture()
     assert re.findall(r'title="(op-\d)[^>]*line-through', drawn) == ["op-3"]
     assert "(hollow: not needed; crossed out: failed to sign)" in drawn
 

@@ -43,6 +43,8 @@ class ProvingKeys(Table):
       The actions of its children and minters follow, with names such as `Safe.empty`.
     """
 
+    _may_omit_rows = False
+
     app: str
     single_party: bool
     public_seed: bool

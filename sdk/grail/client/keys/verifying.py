@@ -56,6 +56,8 @@ class VerifiedMember:
 class VerifiedApp(Table):
     """An app that has passed `net.verify_app`. `members` has the app, and then its family."""
 
+    _may_omit_rows = False
+
     members: tuple[VerifiedMember, ...]
 
     @property

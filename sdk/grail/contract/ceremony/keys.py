@@ -112,6 +112,8 @@ class Keys(Table):
     - `hermez`: whether these are a published file of the Hermez ceremony.
     """
 
+    _may_omit_rows = False
+
     folder: Path
     ptau_hash: bytes
     ptau_sha256: bytes

@@ -19,10 +19,11 @@ from grail.contract.measure.traces import PathTracer
 from grail.contract.other_apps.links import Child, Invoke
 from grail.contract.pooled_compiler import describe
 from grail.contract.reflection.source_text import read_line
-from grail.display import Cell, Html, Table, frame, html_table, tag, text_table
+from grail.display import Cell, Html, Table, frame, html_table, text_table
 from grail.display.progress import showing
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.markup import card
 from grail.zk import location
 
 SHOWN_LINES = 3
@@ -71,6 +72,8 @@ class ActionCost:
 @dataclass(frozen=True, repr=False)
 class Costs(Table):
     """The costs of an app's actions, by their names."""
+
+    _may_omit_rows = False
 
     app: str
     actions: Mapping[str, ActionCost]
@@ -135,11 +138,8 @@ class Costs(Table):
         return f"{super().__str__()}\n\n{text_table(LINE_TABLE_HEADER, self._build_line_rows())}"
 
     def _render_parts(self) -> list[Html]:
-        lines = (
-            tag("p", "most expensive lines"),
-            html_table(LINE_TABLE_HEADER, self._build_line_rows()),
-        )
-        return [*super()._render_parts(), *lines]
+        table = html_table(LINE_TABLE_HEADER, self._build_line_rows())
+        return [*super()._render_parts(), card.section("Most expensive lines", table, is_open=True)]
 
 
 def span(values: Sequence[int]) -> int | str:

@@ -1,0 +1,116 @@
+"""The card of an app's history in a notebook."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from grail.client.app_coins import CoinView, diff_main_utxo, list_displayed_tokens
+from grail.contract.call import DEPLOY
+from grail.display.amounts import Denomination, Denominations, get_denominations
+from grail.display.key_figures import abbreviate_id
+from grail.markup import Cell, Html, NumberHtml, NumberText, card, join, tag
+from grail.wallet.named_values import Gets, label_owner
+
+
+class HistoryRow(NamedTuple):
+    """A call, with the app's states around it. `journal` has its map writes and events as text."""
+
+    height: int | None
+    action: str
+    sender: str | None
+    gets: Gets
+    before: CoinView | None
+    after: CoinView
+    journal: str
+
+
+def render_history(rows: Sequence[HistoryRow], omitted: int, units_note: str) -> Iterator[Html]:
+    """Yield the parts of the card. `rows` is not empty."""
+    count = len(rows) + omitted
+    yield card.heading(
+        "History",
+        card.badge(abbreviate_id(rows[-1].after.what)),
+        note=f"{count:,} call{'s' * (count != 1)}",
+        where=_describe_blocks(rows),
+    )
+    held_tokens = list_displayed_tokens(row.after for row in rows)
+    tokens = _collect_denominations(rows, held_tokens)
+    columns: dict[str, Sequence[Cell]] = {
+        "Block": [tag("small", f"{row.height:,}" if row.height else "unconfirmed") for row in rows],
+        "Action": [tag("code", row.action) for row in rows],
+        "Wallet": [label_owner(row.sender) for row in rows],
+        "Paid": [_render_payments(row.gets, -1, tokens) for row in rows],
+        "Received": [_render_payments(row.gets, 1, tokens) for row in rows],
+    }
+    for token in (tokens.of(token.name) for token in held_tokens):
+        name = abbreviate_id(token.name if token.decimals else token.symbol)
+        # Two ids can have the same abbreviation.
+        name = token.name if f"{name} held" in columns else name
+        columns[f"{name} held"] = [_format_holding(row.after, token) for row in rows]
+    changes = list(map(_render_changes, rows))
+    columns["Changes"] = changes
+    gap = card.prose(f"{omitted:,} more calls: `.to_frame()` has all") if omitted else ""
+    yield card.pad(card.table(list(columns), list(zip(*columns.values(), strict=True)), gap))
+    if units_note and any(changes):
+        yield card.pad(tag("small", f"In the changes, {units_note}."))
+    if rows[0].before is None:
+        yield _render_first_state(rows[0], units_note)
+
+
+def _describe_blocks(rows: Sequence[HistoryRow]) -> str:
+    heights = [row.height for row in rows if row.height]
+    if not heights:
+        return ""
+    if rows[-1].height is None:
+        return f"since block {heights[0]:,}"
+    if heights[0] == heights[-1]:
+        return f"block {heights[0]:,}"
+    return f"blocks {heights[0]:,} to {heights[-1]:,}"
+
+
+def _collect_denominations(rows: Sequence[HistoryRow], held: list[Denomination]) -> Denominations:
+    """Return one denomination for each token, so that all rows count zkBTC in the same unit."""
+    tokens = Denominations({token.name: token.decimals for token in held if token.decimals})
+    for row in rows:
+        tokens |= get_denominations(row.gets).select(row.gets)
+    return tokens.for_display(tokens.decimals)
+
+
+def _render_payments(gets: Gets, sign: int, tokens: Denominations) -> NumberHtml:
+    lines = []
+    for name, units in gets.items():
+        if units * sign > 0:
+            token = tokens.of(name)
+            unit = abbreviate_id(token.name if token.decimals else token.symbol)
+            lines.append(tag("div", card.quantity(token.format_number(abs(units)), unit)))
+    return NumberHtml(join(*lines, separator=" "))
+
+
+def _format_holding(state: CoinView, token: Denomination) -> NumberText:
+    """Format with all decimals, so that the points of a column line up."""
+    integer, point, fraction = token.format_number(state.holds.get(token.name, 0)).partition(".")
+    return NumberText(integer + point + fraction.ljust(token.decimals, "0"))
+
+
+def _diff_fields(row: HistoryRow) -> dict[str, str]:
+    changes = diff_main_utxo(row.before, row.after)
+    return {name: new for name, (_, new) in changes.items() if not name.startswith("holds ")}
+
+
+def _render_changes(row: HistoryRow) -> Html:
+    fields = {} if row.before is None else _diff_fields(row)
+    text = join(*(f"{name}={value}" for name, value in fields.items()), row.journal, separator=", ")
+    return tag("code", text, class_="changes") if text else Html("")
+
+
+def _render_first_state(row: HistoryRow, units_note: str) -> Html:
+    """Render the fields after the first call. All of them would make the table too wide."""
+    fields = _diff_fields(row)
+    table = card.pairs((tag("code", name), value) for name, value in fields.items())
+    return card.section(
+        "Initial state" if row.action == DEPLOY else "State after the first call",
+        table,
+        table and units_note and tag("small", units_note),
+        preview=tag("code", ", ".join(f"{name}={value}" for name, value in fields.items())),
+    )
