@@ -34,9 +34,9 @@ def run(page: str) -> dict[str, Any]:
 def test_python_of_the_readme_runs(capsys: pytest.CaptureFixture[str]) -> None:
     names = readme_picture.run()
     with names["net"]:
-        drawn = readme_picture.description(names["receipt"])
+        drawn = readme_picture.description(names["receipt"]._repr_html_())
     assert "signed by     alice and 12 of 16 operators" in capsys.readouterr().out
-    assert drawn in readme_picture.PICTURE.read_bytes(), "run tests/scripts/readme_picture.py"
+    assert drawn in readme_picture.PICTURE.read_bytes(), "run tests/scripts/notebook_screenshots.py"
 
 
 def test_the_first_page_of_the_site_has_the_example_of_the_readme():

@@ -120,7 +120,7 @@ def test_a_transaction_is_drawn_with_its_coins_and_signers() -> None:
     page = receipt._repr_html_()
     assert page.count('class="coin own"') == 3
     assert '<b title="TOK signed"></b>' in page
-    assert '<i title="other did not sign">other</i>' in page
+    assert '<i title="other did not sign"></i>' in page
     assert f'title="{RECEIPT.txid}:1"' in page
     text = " ".join(str(receipt).split())
     assert "output TOK: 1,000 sats, 7 TOK, state of TOK" in text

@@ -172,4 +172,4 @@ def test_no_picture_grows_with_its_width_in_jupyterlab():
 
 
 def test_D5_mathjax_leaves_results_alone():
-    assert "mathjax_ignore" in ET.fromstring(page()).get("class").split()
+    assert "mathjax_ignore" in re.match('<div class="(.*?)"', page())[1].split()

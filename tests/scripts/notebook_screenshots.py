@@ -1,0 +1,123 @@
+"""Takes the screenshots of the README and the manual in a real JupyterLab.
+
+    .ci/setup browser && .venv/bin/python tests/scripts/notebook_screenshots.py [--all FOLDER]
+
+With --all, it also saves each result of screenshot_cells.txt for a review: light, dark and
+untrusted, side by side. Cards use the font Inter if it is installed (Debian: fonts-inter).
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import re
+import shutil
+import sys
+import tempfile
+from io import BytesIO
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
+
+import readme_picture
+from browsers import jupyter_lab
+from browsers.tabs import FLAGS, PATIENCE
+from PIL import Image
+
+PUBLISHED = {"receipt": "light", "app": "light", "quote": "dark", "history": "light"}
+"""The cells that the README and the manual show, and the theme of each."""
+
+NOTEBOOK = "jupyterapp.shell.currentWidget"
+
+
+def read_cells(*, wants_all):
+    """Return the name and the code of each cell. A cell without a screenshot has no name."""
+    text = Path(__file__).with_name("screenshot_cells.txt").read_text("utf-8")
+    parts = [part.strip() for part in re.split(r"^# %%(.*)", text, flags=re.MULTILINE)]
+    names = parts[1::2]
+    cells = list(zip(names, parts[2::2], strict=True))
+    if not wants_all:
+        cells = cells[: max(map(names.index, PUBLISHED)) + 1]
+    return [("", readme_picture.read_code()), *cells, ("", "net.close()")]
+
+
+def run_notebook(lab, tab, cells):
+    """Run the cells, and return the notebook's JSON. Exits if a cell or a display fails."""
+    lab.write("results.ipynb", *(code for _, code in cells))
+    lab.run(tab, "results.ipynb")
+    book = tab.evaluate(f"{NOTEBOOK}.model.toJSON()")
+    for cell in book["cells"]:
+        for output in cell["outputs"]:
+            if output["output_type"] == "error" or "cannot be shown" in str(output):
+                raise SystemExit(f"this cell failed:\n{cell['source']}\n{output}")
+    return book
+
+
+def open_untrusted(lab, tab, book):
+    """Open a copy that Jupyter has not signed, as if somebody had sent it."""
+    for cell in book["cells"]:
+        cell["metadata"] = {}
+    book["metadata"]["title"] = "a copy"
+    (lab.folder / "copy.ipynb").write_text(json.dumps(book), "utf-8")
+    tab.goto(f"{lab.url}lab/workspaces/copy/tree/copy.ipynb")
+    tab.wait_for_selector(".jp-RenderedHTML")
+    tab.evaluate("jupyterapp.shell.collapseLeft()")
+
+
+def capture_cells(tab, cells):
+    """Return an image of each cell that has a name."""
+    elements = tab.locator(".jp-CodeCell")
+    return {
+        name: Image.open(BytesIO(elements.nth(index).screenshot()))
+        for index, (name, _) in enumerate(cells)
+        if name
+    }
+
+
+def save_published(images, receipt_html):
+    for name, theme in PUBLISHED.items():
+        images[theme][name].save(readme_picture.PICTURE.with_stem(name), optimize=True)
+    readme_picture.add_description(receipt_html)
+
+
+def save_side_by_side(images, folder):
+    folder.mkdir(parents=True, exist_ok=True)
+    for name in images["light"]:
+        row = [by_name[name] for by_name in images.values()]
+        width = max(image.width for image in row)
+        sheet = Image.new("RGB", (width * len(row), max(image.height for image in row)), "grey")
+        for index, image in enumerate(row):
+            sheet.paste(image, (index * width, 0))
+        sheet.save(folder / f"{name}.png")
+
+
+def main(folder):
+    from playwright.sync_api import sync_playwright
+
+    cells = read_cells(wants_all=folder is not None)
+    with (
+        tempfile.TemporaryDirectory() as home,
+        jupyter_lab.running(Path(home), hub=False) as lab,
+        sync_playwright() as playwright,
+    ):
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS)
+        tab = browser.new_page(viewport={"width": 880, "height": 1300}, device_scale_factor=1.5)
+        tab.set_default_timeout(PATIENCE)
+        book = run_notebook(lab, tab, cells)
+        images = {"light": capture_cells(tab, cells)}
+        lab.theme(tab, dark=True)
+        images["dark"] = capture_cells(tab, cells)
+        [receipt] = book["cells"][[name for name, _ in cells].index("receipt")]["outputs"]
+        save_published(images, "".join(receipt["data"]["text/html"]))
+        if folder:
+            open_untrusted(lab, tab, book)
+            lab.theme(tab, dark=False)
+            images["untrusted"] = capture_cells(tab, cells)
+            save_side_by_side(images, folder)
+            shutil.copy(lab.folder / "copy.ipynb", folder / "results.ipynb")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--all", type=Path, metavar="FOLDER")
+    main(parser.parse_args().all)
