@@ -10,8 +10,9 @@ from typing import Any
 
 import anyio
 
-from grail.display import Cell, Html, Table, tag
+from grail.display import Cell, Html, Table
 from grail.errors import GrailError, Unavailable
+from grail.markup import card
 from grail.payments.session import Session
 from grail.protocol.requests.frames import ROSTER_VIEW, Frame
 from grail.views.replicas import (
@@ -30,6 +31,8 @@ from grail.views.zones_picture import UNKNOWN_ZONE, draw_zones
 @dataclass(frozen=True, repr=False)
 class OperatorsView(Table):
     """The operators of the current roster at one moment. A notebook shows it as a picture."""
+
+    _may_omit_rows = False
 
     clusters: tuple[OperatorCluster, ...]
     quorum: int
@@ -120,7 +123,7 @@ class OperatorsView(Table):
     def _render_parts(self) -> list[Html]:
         *parts, table = super()._render_parts()
         # The table repeats the picture, for screen readers and untrusted notebooks.
-        return [*parts, tag("details", tag("summary", "as a table"), table)]
+        return [*parts, card.section("As a table", table)]
 
 
 def format_quorum_status(view: OperatorsView) -> str:
