@@ -131,6 +131,37 @@ class Governor(grail.PooledApp):
                 setattr(self, name, new)
         tx.close(proposal)
 
+    @grail.metric
+    def votes_for(self, proposal: Proposal) -> Votes:
+        """The stakes that have voted for the proposal."""
+        return proposal.votes[FOR]
+
+    @grail.metric
+    def votes_against(self, proposal: Proposal) -> Votes:
+        """The stakes that have voted against it."""
+        return proposal.votes[AGAINST]
+
+    @grail.metric
+    def abstentions(self, proposal: Proposal) -> Votes:
+        """The stakes that have abstained."""
+        return proposal.votes[ABSTAIN]
+
+    @grail.metric
+    def short_of_quorum(self, proposal: Proposal) -> Votes:
+        """How many more votes for it, or abstentions, it needs."""
+        return max(0, proposal.quorum - self.votes_for(proposal) - self.abstentions(proposal))
+
+    @grail.metric
+    def status(self, proposal: Proposal) -> str:
+        """Voting, defeated, queued, ready or expired. Only a ready proposal can be executed."""
+        if self.height < proposal.ends_at:
+            return "voting"
+        if not self.has_won(proposal):
+            return "defeated"
+        if self.height < proposal.ready_at:
+            return "queued"
+        return "ready" if self.height < proposal.ready_at + GRACE else "expired"
+
     @grail.invariant
     def times_are_sane(self, step: Step) -> bool:
         """The period and the delay, and proposals for them, are between 6 blocks and a month."""
