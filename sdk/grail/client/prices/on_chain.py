@@ -11,8 +11,13 @@ from grail.client.prices.records import (
     make_file_name,
 )
 from grail.client.prices.signing import load_oracle_secret, sign_standing_price
+from grail.errors import InvalidInput, Unavailable, escaped
 from grail.payments.session import Session
+from grail.payments.teacher_apps import SharedPrice
 from grail.protocol.charms.app import Contract, fe
+
+TEACHER = "@teacher"
+"""Stands for the wallet of a price that `grail devnet share` signs. No wallet has such a name."""
 
 
 class StoredPrices:
@@ -36,7 +41,28 @@ class StoredPrices:
     def read_standing(self) -> Sequence[StandingPrice]:
         """See `FeedBackend`."""
         changes = self.list_changes()
-        return changes[-1].prices if changes else ()
+        own_prices = changes[-1].prices if changes else ()
+        try:
+            shared = self._list_shared_prices()
+        except Unavailable:
+            if own_prices:
+                return own_prices
+            raise
+        teacher_prices = (
+            StandingPrice(price.base, price.quote, price.value, price.token, TEACHER, price.key)
+            for price in shared
+        )
+        return *teacher_prices, *own_prices
+
+    def _list_shared_prices(self) -> Sequence[SharedPrice]:
+        apps = self._session.teacher_apps
+        app = bytes(self._get_contract()).hex()
+        if problem := apps.problems.get(app) or apps.problems.get(""):
+            raise Unavailable(
+                f"the teacher's prices are unknown: {escaped(problem):.200}",
+                hint="try again, or tell the teacher",
+            )
+        return apps.prices.get(app, ())
 
     def derive_secret(self, wallet: str) -> bytes:
         """See `FeedBackend`."""
@@ -44,6 +70,14 @@ class StoredPrices:
 
     def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
         """See `FeedBackend`."""
+        if price.wallet == TEACHER:
+            for shared in self._list_shared_prices():
+                if (shared.base, shared.quote) == price.pair and shared.names_token == names_token:
+                    return shared.parts
+            raise InvalidInput(
+                "your class and the teacher's differ in the names_token of a PriceOf",
+                hint="use the teacher's class",
+            )
         session = self._session
         scope = self._get_contract().fe, fe(session.network.id)
         secret = self.derive_secret(price.wallet)

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
 from grail.client.app_history import iter_main_outpoints
 from grail.client.apps.wallet_messages import require_deployed_app
-from grail.client.async_app import AsyncDeployedApp
-from grail.client.prices.records import PriceChange, StandingPrice, encode_changes, make_file_name
+from grail.client.prices.on_chain import TEACHER
+from grail.client.prices.records import PriceChange, encode_changes, make_file_name
 from grail.payments.send import Payer
 
 
@@ -24,23 +23,18 @@ async def set_price(self: Payer, app: Any, *prices: str) -> None:
     """
     deployed = require_deployed_app(self, app).for_wallet(self)
     feed = deployed.reader.prices
-    await store_change(deployed, lambda: feed.plan_change(self.account.name, prices))
-
-
-async def store_change(
-    app: AsyncDeployedApp, plan_prices: Callable[[], tuple[StandingPrice, ...]]
-) -> None:
-    """Append a change to an app's file. `plan_prices` runs while no other program can write."""
-    session = app.session
+    session = self.session
     await session.refresh()
-    actions = sum(1 for _ in iter_main_outpoints(app))
+    actions = sum(1 for _ in iter_main_outpoints(deployed))
     height = session.ledger.height
     with session.store.locked():
-        change = PriceChange(actions, height, plan_prices())
+        standing = feed.plan_change(self.account.name, prices)
+        own_prices = tuple(price for price in standing if price.wallet != TEACHER)
+        change = PriceChange(actions, height, own_prices)
         # A reorganisation may have removed actions and blocks, and the changes must stay sorted.
         earlier = [
             PriceChange(min(old.actions, actions), min(old.height, height), old.prices)
-            for old in app.reader.prices.list_changes()
+            for old in feed.list_changes()
         ]
         raw = encode_changes([*earlier, change])
-        session.store.write(make_file_name(app.contract), raw, lasting=True)
+        session.store.write(make_file_name(deployed.contract), raw, lasting=True)
