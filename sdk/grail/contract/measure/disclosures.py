@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
 
 from grail.contract.checks.privacy.dataflow import (
     HIDES,
@@ -47,7 +47,19 @@ class Disclosure(NamedTuple):
     where: str
 
 
-def disclosures(app: type[PooledApp]) -> Listed[Disclosure]:
+class Disclosures(Listed[Disclosure]):
+    """A list of `Disclosure` rows. It prints as a table, with what it cannot judge."""
+
+    _may_omit_rows = False
+
+    def __init__(self, title: str, rows: Iterable[Disclosure]) -> None:
+        super().__init__(title, Disclosure._fields, tuple, rows)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Disclosures, (self._said[0], [*self])
+
+
+def disclosures(app: type[PooledApp]) -> Disclosures:
     """Return what a transaction shows of each argument of each action. No network is needed.
 
     Each row has `action`, `argument`, `visibility` and `where`. The visibility is "shows",
@@ -72,7 +84,7 @@ def disclosures(app: type[PooledApp]) -> Listed[Disclosure]:
     ]
     if signed_actions:
         lines.append(f"tx.sender shows the caller of: {', '.join(signed_actions)}.")
-    return Listed("\n".join([*lines, _LIMITS]), Disclosure._fields, tuple, rows)
+    return Disclosures("\n".join([*lines, _LIMITS]), rows)
 
 
 def _iter_rows(app: type[PooledApp], calls: Sequence[TracedCall]) -> Iterator[Disclosure]:

@@ -34,7 +34,8 @@ class Source(NamedTuple):
     visibility: Visibility = SHOWS
     via: Hashable = None
     """For `HASHES`, the register of the outermost hash. For `SHOWS`, the key of the last lookup or
-    `_COMPARISON`, unless the value is computed from the input by arithmetic alone."""
+    `_COMPARISON`, unless the value is computed from the input by arithmetic alone. `REVEALS` keeps
+    what the revealed value had."""
 
 
 Sources = frozenset[Source]
@@ -145,7 +146,7 @@ class Dataflow:
                 if register in implied_guards:
                     sources = self.find_sources(implied_guards[register])
                 elif register in revealed:
-                    sources = frozenset(Source(source.input, REVEALS) for source in sources)
+                    sources = frozenset(source._replace(visibility=REVEALS) for source in sources)
                 elif register in digests:
                     self.preimages[register] = sources
                     sources = frozenset(_mark_hashed(source, register) for source in sources)

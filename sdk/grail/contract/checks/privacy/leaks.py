@@ -104,11 +104,11 @@ def _iter_writing_lines(layout: Layout, flow: Dataflow, output: Output) -> Itera
     """Yield the lines that may have put a private value into an output, for its error."""
     if output.line:
         yield output.line
-    elif output.field:
+    elif output.field or output.operations:
         for function in layout.code.find_called_functions(flow.call.method.__name__):
             tree = source.parse_function(function)
             for node in ast.walk(tree) if tree else ():
-                if isinstance(node, ast.expr) and _is_store(node, output.field):
+                if isinstance(node, ast.expr) and _may_write(node, output):
                     yield function.__code__.co_filename, node.lineno
     else:
         for move in flow.call.moves:
@@ -116,12 +116,14 @@ def _iter_writing_lines(layout: Layout, flow: Dataflow, output: Output) -> Itera
                 yield move.line
 
 
-def _is_store(target: ast.expr, field: str) -> bool:
-    """Return whether an expression is assigned to, and is this field or a part of it."""
+def _may_write(target: ast.expr, output: Output) -> bool:
+    """Return whether an expression is an operation of the output, or a store into its field."""
+    if isinstance(target, ast.Call):
+        return isinstance(target.func, ast.Attribute) and target.func.attr in output.operations
     if not isinstance(getattr(target, "ctx", None), ast.Store):
         return False
     while isinstance(target, ast.Attribute | ast.Subscript):
-        if isinstance(target, ast.Attribute) and target.attr == field:
+        if isinstance(target, ast.Attribute) and target.attr == output.field:
             return True
         target = target.value
     return False

@@ -37,6 +37,8 @@ class Output(NamedTuple):
     """The line that makes it, if the trace has one."""
     field: str = ""
     """For a field, the name by which methods assign it."""
+    operations: tuple[str, ...] = ()
+    """The methods of `tx` that set it, if the trace lacks their lines."""
     key: Hashable = None
     """For a map's entry, its `identify_key`. The values are public only together with that key."""
 
@@ -48,19 +50,20 @@ def identify_key(map_name: str, key: Iterable[Terms]) -> Hashable:
 
 def iter_outputs(call: TracedCall) -> Iterator[Output]:
     """Yield all that a transaction shows of a run. An action's result stays with its caller."""
-    if call.others:
-        yield from _iter_calls(call.others.build_links())
+    supply = [call.minted.element, call.burned.element]
+    yield Output("the supply of the app's token", supply, operations=("mint", "burn"))
     yield from _iter_entries(call)
     for (owner, units), line in zip(call.paid, call.payment_lines, strict=True):
         sats = [units[SATS].element] if SATS in units else []
         yield Output("a payment", [owner.field, *sats, *_list_token_values(units)], line)
     for coin in call.live:
-        yield from _iter_fields(coin)
+        yield from _iter_fields(coin, () if coin is call.pool else ("open", "give"))
+    if call.others:
+        yield from _iter_calls(call.others.build_links())
     for coin in (*call.live, *call.answered):
         units = units_of(coin)
         yield Output(f"the sats balance of {type(coin).__name__}", [units[SATS].element])
         yield Output(f"a token balance of {type(coin).__name__}", _list_token_values(units))
-    yield Output("the supply of the app's token", [call.minted.element, call.burned.element])
 
 
 def _iter_calls(links: Links) -> Iterator[Output]:
@@ -70,7 +73,8 @@ def _iter_calls(links: Links) -> Iterator[Output]:
         sums += [terms for _, terms in request.arguments]
         if isinstance(request, Invoke):
             sums += [request.app, *request.tokens]
-    yield Output("a call of another app", [Field(dict(terms)) for terms in sums])
+    values = [Field(dict(terms)) for terms in sums]
+    yield Output("a call of another app", values, operations=("call", "deploy"))
 
 
 def _iter_entries(call: TracedCall) -> Iterator[Output]:
@@ -86,7 +90,7 @@ def _iter_entries(call: TracedCall) -> Iterator[Output]:
             yield Output(label, [condition], line)
 
 
-def _iter_fields(coin: Held) -> Iterator[Output]:
+def _iter_fields(coin: Held, operations: tuple[str, ...]) -> Iterator[Output]:
     """Yield a coin's fields. A map's root and size follow from its entries."""
     coin_class = type(coin)
     derived = {name for app_map in maps_of(coin_class).values() for name in app_map.fields}
@@ -94,7 +98,9 @@ def _iter_fields(coin: Held) -> Iterator[Output]:
     for stored_name, value in zip(get_stored_types(coin_class), elements_of(coin), strict=True):
         if stored_name not in derived:
             name = declared_names.get(stored_name, stored_name)
-            yield Output(f"{coin_class.__name__}.{name}", [value], field=name)
+            yield Output(
+                f"{coin_class.__name__}.{name}", [value], field=name, operations=operations
+            )
 
 
 def _map_to_declared_names(coin_class: type[Held]) -> dict[str, str]:

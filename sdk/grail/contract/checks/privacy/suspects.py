@@ -132,10 +132,11 @@ def _find_unsalted_hashes(
     flow: Dataflow, types: Mapping[str, Any], private_names: Collection[str]
 ) -> Iterator[Finding]:
     salts = {salt for name, type_ in types.items() for salt in _list_salt_inputs(name, type_)}
-    salts -= flow.published_inputs
+    public_inputs = {source.input for source in flow.published if source.via is None}
+    salts -= public_inputs
     # A secret's number can be the salt of other values, but not its own.
     secret_numbers = {f"{name}.number" for name, type_ in types.items() if type_ is Secret}
-    secret_numbers -= flow.published_inputs
+    secret_numbers -= public_inputs
     unknowns = _find_unknown_preimages(flow)
     for output, sources in flow.outputs:
         for digest in {source.via for source in sources if source.visibility == HASHES}:
@@ -154,7 +155,7 @@ def _find_unsalted_hashes(
 
 def _find_unknown_preimages(flow: Dataflow) -> dict[Hashable, set[Source]]:
     """Return what an observer must guess to compute each hash. A published hash needs no guess."""
-    published = {source.via for source in flow.published if source.visibility == HASHES}
+    published = {source.via for source in flow.published}
     unknowns: dict[Hashable, set[Source]] = {}
     for digest, sources in flow.preimages.items():
         inner_digests = {source.via for source in sources if source.visibility == HASHES}
