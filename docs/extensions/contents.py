@@ -86,6 +86,7 @@ TREES = {
             "reference/python/README",
             "reference/app-language",
             "reference/maps",
+            "reference/private-arguments",
             "reference/app-calls",
             "reference/simulation",
             "reference/audit",
