@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from fractions import Fraction
+from typing import NamedTuple
 
 from grail.display.amounts import Denomination, amount
-from grail.markup import Html, tag
+from grail.markup import Html, card, join, tag
 
 ID = re.compile(r"(?:[tn]/)?([0-9a-f]{64})[/:][0-9a-f]{64}")
 
@@ -38,8 +40,27 @@ def format_figure(number: int | Fraction) -> str:
     return f"{float(number):,.{decimals}f}".rstrip("0").rstrip(".")
 
 
+class Figure(NamedTuple):
+    """A key figure. Its tooltip has the `exact` value, and its `note` follows the unit."""
+
+    label: str
+    number: str
+    unit: str = ""
+    exact: str = ""
+    note: str = ""
+
+
+def render_card_figures(figures: Iterable[Figure], chart: str = "") -> Html:
+    """Render key figures for a notebook. The first one is large."""
+    items = []
+    for figure in figures:
+        value = join(card.quantity(figure.number, figure.unit), figure.note, separator=" ")
+        items.append(card.figure(figure.label, value, exact=figure.exact))
+    return card.figures(*items, kind="lead", chart=chart)
+
+
 def render_figure(label: str, number: str, unit: str = "", exact: str = "", note: str = "") -> Html:
-    """Render a key figure. Its tooltip has the `exact` value."""
+    """Render a `Figure` for the web UI."""
     value = tag("dd", number, " ", tag("small", unit), note, title=exact)
     return tag("div", tag("dt", label), value)
 
@@ -70,8 +91,16 @@ class Unit:
         number = self.denomination.format_number(units)
         return tag("div", number, " ", tag("span", self.label, class_="soft"))
 
+    def render_quantity(self, units: int) -> Html:
+        """Render an exact amount for a notebook."""
+        return card.quantity(self.denomination.format_number(units), self.label)
+
     def render_figure(self, label: str, units: int) -> Html:
-        """Render a rounded amount as a key figure."""
+        """Render a rounded amount as a key figure of the web UI."""
+        return render_figure(*self.to_figure(label, units))
+
+    def to_figure(self, label: str, units: int) -> Figure:
+        """Round an amount for a key figure."""
         rounded = format_figure(Fraction(units, self.denomination.scale))
         exact = amount(units, abbreviate_token(self.denomination))
-        return render_figure(label, rounded, self.label, exact)
+        return Figure(label, rounded, self.label, exact)

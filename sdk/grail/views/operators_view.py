@@ -146,9 +146,16 @@ def _map_states(cluster: OperatorCluster) -> dict[str, str]:
 
 async def probe_operators(session: Session) -> dict[str, bool]:
     """For each operator of the present roster, by name, whether its enclave answers."""
+    reachable: dict[str, bool] = {}
+    await record_operator_answers(session, reachable)
+    return reachable
+
+
+async def record_operator_answers(session: Session, reachable: dict[str, bool]) -> None:
+    """Fill in the result of `probe_operators`. A caller who cancels keeps the answers so far."""
     keys = session.context().roster.keys
     transport = session.ranked(keys)
-    reachable = dict.fromkeys(sorted(map(session.file.name_of, keys)), False)
+    reachable.update(dict.fromkeys(sorted(map(session.file.name_of, keys)), False))
 
     async def probe_operator(rank: int) -> None:
         try:
@@ -161,7 +168,6 @@ async def probe_operators(session: Session) -> dict[str, bool]:
     async with anyio.create_task_group() as group:
         for rank in range(len(keys)):
             group.start_soon(probe_operator, rank)
-    return reachable
 
 
 async def fetch_operators(

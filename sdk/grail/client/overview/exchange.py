@@ -10,7 +10,7 @@ from grail.client.exchanges.market import Market
 from grail.client.exchanges.trade_fees import describe_fee_rate
 from grail.display import Html, tag
 from grail.display.chart import ChartPoint, render_curve_chart
-from grail.display.key_figures import Unit, abbreviate_id, format_figure, render_figure
+from grail.display.key_figures import Figure, Unit, abbreviate_id, format_figure, render_figure
 from grail.errors import InvalidInput
 
 CURVE_POINTS = 60
@@ -26,7 +26,7 @@ class ExchangeSummary:
 
     units: tuple[Unit, ...]
     price: Fraction | None
-    figures: tuple[Html, ...]
+    figures: tuple[Figure, ...]
     rows: tuple[tuple[str, str], ...]
     curve: Html | None
 
@@ -61,11 +61,11 @@ def summarize_market(
             reserves.update(zip(pair.names, pair.provider_reserves, strict=True))
         for unit in units:
             label = f"{abbreviate_id(unit.name)} reserve"
-            figures.append(unit.render_figure(label, reserves[unit.name]))
+            figures.append(unit.to_figure(label, reserves[unit.name]))
         if fee := describe_fee_rate(market):
             rows.append(("swap fee", fee))
             percent = fee.partition(" for ")[0].replace(" %", "").replace("about", "≈")
-            figures.append(render_figure("Swap fee", percent, "%", fee))
+            figures.append(Figure("Swap fee", percent, "%", fee))
         if market.declared_reserves:
             amounts = (unit.render_amount(reserves[unit.name]) for unit in units)
             rows.append(("reserves", Html("".join(amounts))))
@@ -103,12 +103,12 @@ def _render_curve(market: Market, base: Unit, quote: Unit) -> Html:
     return render_curve_chart(f"{quote.label} in reserve, by {base.label} in reserve", points, now)
 
 
-def render_exchange_figures(exchange: ExchangeSummary, points: Sequence[ChartPoint]) -> list[Html]:
-    """Render the price with its change since the first of these past prices, and the others."""
+def list_exchange_figures(exchange: ExchangeSummary, points: Sequence[ChartPoint]) -> list[Figure]:
+    """Return the price with its change since the first of these past prices, and the others."""
     base, quote = exchange.units[:2]
     label = f"Price of 1\N{NO-BREAK SPACE}{format_singular(base)}"
     if (price := exchange.price) is None:
-        return [render_figure(label, "None", "It accepts no swaps now."), *exchange.figures]
+        return [Figure(label, "None", "It accepts no swaps now."), *exchange.figures]
     trend = ""
     has_history = len(points) > 1 or any(past != price for _, past in points)
     if has_history and (height := points[0][0]) is not None:
@@ -116,5 +116,10 @@ def render_exchange_figures(exchange: ExchangeSummary, points: Sequence[ChartPoi
         text = f"{percent:+z,.2f} % since block {height:,}"
         trend = tag("small", text, class_="bad" if round(percent, 2) < 0 else "good")
     precise = f"{float(price):,.10g} {quote.label}"
-    figure = render_figure(label, format_figure(price), quote.label, precise, trend)
+    figure = Figure(label, format_figure(price), quote.label, precise, trend)
     return [figure, *exchange.figures]
+
+
+def render_exchange_figures(exchange: ExchangeSummary, points: Sequence[ChartPoint]) -> list[Html]:
+    """Render `list_exchange_figures` for the web UI."""
+    return [render_figure(*figure) for figure in list_exchange_figures(exchange, points)]

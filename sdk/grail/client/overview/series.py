@@ -21,8 +21,8 @@ from grail.client.maps.views import Record
 from grail.client.overview.units import ViewUnits
 from grail.contract.abi.types import join_path
 from grail.display import Html
-from grail.display.chart import render_history_chart
-from grail.display.key_figures import Unit, abbreviate_id, format_label, render_figure
+from grail.display.chart import ChartPoint, render_history_chart
+from grail.display.key_figures import Figure, Unit, abbreviate_id, format_label, render_figure
 from grail.types import OutPoint
 from grail.wallet.amount_formatter import FormattedAmount
 
@@ -43,18 +43,23 @@ class Series(NamedTuple):
         """The number of distinct values."""
         return len({self.now, *(number for _, number in self.history)} - {None})
 
-    def render_figure(self) -> Html:
-        """Render the present value."""
+    def to_figure(self) -> Figure:
+        """Return the present value."""
         assert self.now is not None
         if self.unit:
-            return self.unit.render_figure(self.label, self.now)
-        return render_figure(self.label, f"{self.now:,}")
+            return self.unit.to_figure(self.label, self.now)
+        return Figure(self.label, f"{self.now:,}")
 
-    def render_chart(self) -> Html:
-        """Render the history up to the present value."""
+    def to_points(self) -> tuple[Sequence[ChartPoint], Fraction | None]:
+        """Return the history and the present value in the unit that is shown."""
         scale = self.unit.denomination.scale if self.unit else 1
         points = [(height, Fraction(number, scale)) for height, number in self.history]
         now = None if self.now is None else Fraction(self.now, scale)
+        return points, now
+
+    def render_chart(self) -> Html:
+        """Render the history up to the present value."""
+        points, now = self.to_points()
         return render_history_chart(self.label, self.unit.label if self.unit else "", points, now)
 
 
@@ -89,15 +94,22 @@ def _label_numeric_fields(state: CoinView) -> dict[str, str]:
 def render_app_figures(
     series: Mapping[str, Series], positions: Sequence[CoinView], units: ViewUnits
 ) -> list[Html]:
-    """Render what the app holds in all of its coins, what waits for it, and its numeric fields."""
+    """Render `list_app_figures` for the web UI."""
+    return [render_figure(*figure) for figure in list_app_figures(series, positions, units)]
+
+
+def list_app_figures(
+    series: Mapping[str, Series], positions: Sequence[CoinView], units: ViewUnits
+) -> list[Figure]:
+    """Return what the app holds in all of its coins, what waits for it, and its numeric fields."""
     shown = {key: each for key, each in series.items() if each.has_figure}
     holdings = [each for key, each in shown.items() if key.startswith("holds ")]
     fields = [each for key, each in shown.items() if not key.startswith("holds ")]
     # The first figure stands above the chart, which begins with the liveliest number.
-    figures = [each.render_figure() for each in sorted(holdings, key=lambda each: -each.variety)]
+    figures = [each.to_figure() for each in sorted(holdings, key=lambda each: -each.variety)]
     for token, held in _sum_holdings(filter(_is_escrow, positions)).items():
-        figures.append(units.of(token).render_figure(f"{_label_token(token)} in escrow", held))
-    figures += [each.render_figure() for each in fields]
+        figures.append(units.of(token).to_figure(f"{_label_token(token)} in escrow", held))
+    figures += [each.to_figure() for each in fields]
     return figures[:MAX_FIGURES]
 
 
@@ -114,6 +126,11 @@ def _sum_holdings(coins: Iterable[CoinView]) -> Counter[str]:
     for coin in coins:
         holdings.update(coin.holds)
     return holdings
+
+
+def sum_app_holdings(state: CoinView, positions: Iterable[CoinView]) -> Counter[str]:
+    """Return what an app's main UTXO and its guarded coins hold. Escrows are not yet the app's."""
+    return _sum_holdings([state, *filterfalse(_is_escrow, positions)])
 
 
 def trace_holdings(

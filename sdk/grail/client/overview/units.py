@@ -15,8 +15,11 @@ from grail.wallet.names import Labels
 class ViewUnits:
     """The units of a view about some tokens. zkBTC counts in BTC if one of them has decimals."""
 
-    def __init__(self, labels: Labels, names: Sequence[str] = ()) -> None:
-        self.denominations: Denominations = labels.denominations.for_display(names)
+    def __init__(
+        self, labels: Labels, names: Sequence[str] = (), known: Denominations | None = None
+    ) -> None:
+        """`known` replaces the decimals that `labels` has now."""
+        self.denominations: Denominations = (known or labels.denominations).for_display(names)
         self.names = names
         self._labels = labels
 

@@ -26,20 +26,23 @@ class FieldSignature:
         if instance is not None or has_own_constructor or is_dataclass(app):
             return None
         try:
-            parameters = [*self._iter_fields(app), *_iter_start_parameters(app)]
+            fields = iter_field_parameters(app, self._hidden_names)
+            parameters = [*fields, *_iter_start_parameters(app)]
         except (ValueError, NameError):  # a keyword as a name, or a lazy annotation of `start`
             return None
         return _build_signature(parameters) if parameters else None
 
-    def _iter_fields(self, app: type) -> Iterator[Parameter]:
-        for base in reversed(app.__mro__):
-            for name, hint in get_own_annotations(base).items():
-                if name in self._hidden_names or has_qualifier(hint, "ClassVar"):
-                    continue
-                default = getattr_static(app, name, Parameter.empty)
-                if isinstance(default, Several):
-                    default = list(default.start)
-                yield Parameter(name, Parameter.KEYWORD_ONLY, default=default, annotation=hint)
+
+def iter_field_parameters(app: type, hidden_names: Collection[str]) -> Iterator[Parameter]:
+    """Yield the fields of a class with their defaults and their unevaluated annotations."""
+    for base in reversed(app.__mro__):
+        for name, hint in get_own_annotations(base).items():
+            if name in hidden_names or has_qualifier(hint, "ClassVar"):
+                continue
+            default = getattr_static(app, name, Parameter.empty)
+            if isinstance(default, Several):
+                default = list(default.start)
+            yield Parameter(name, Parameter.KEYWORD_ONLY, default=default, annotation=hint)
 
 
 class _GivenLater:

@@ -12,6 +12,7 @@ from contextvars import Context
 from typing import Any
 
 from grail.contract import branches
+from grail.contract.circuits.work import PER_RUN, charge_cost
 from grail.contract.description import Description
 from grail.contract.held import get_app_fields
 from grail.contract.layout import Layout
@@ -41,6 +42,7 @@ class Divisions:
         Raises `InvalidInput` if the line has divisions of both kinds.
         """
         if method not in self._lines:
+            charge_cost(PER_RUN)  # a simulated app's card has no allowance, so it never traces
             # outside the running call
             self._lines[method] = Context().run(self._find_division_lines, method)
         narrow, wide = self._lines[method]

@@ -94,7 +94,7 @@ class Contract:
         return f"{_format_name_prefix(self.name)}Contract.from_text({str(self)!r})"
 
     def _repr_html_(self) -> str:
-        return _render_html(f"contract {self.name}", str(self))
+        return _render_card("contract", self.name, str(self))
 
     @classmethod
     def parse(cls, raw: bytes) -> Contract:
@@ -138,8 +138,14 @@ class Contract:
         return _compute_guard_id(network, bytes(self))
 
 
+class _DisplayedDecimals:
+    """Holds a token's decimals for its card. As a field, pickles and frames would have them."""
+
+    __slots__ = ("_decimals",)
+
+
 @dataclass(frozen=True, order=True, slots=True)
-class App:
+class App(_DisplayedDecimals):
     """An app, written as `tag/identity/vk`.
 
     `name` is the app's name on this machine. It is only displayed: comparisons ignore it.
@@ -163,7 +169,8 @@ class App:
         return f"{_format_name_prefix(self.name)}App.from_text({str(self)!r})"
 
     def _repr_html_(self) -> str:
-        return _render_html(f"{'token' if self.tag == TOKEN else 'app'} {self.name}", str(self))
+        kind = "token" if self.tag == TOKEN else "app"
+        return _render_card(kind, self.name, str(self), getattr(self, "_decimals", None))
 
     @classmethod
     def from_text(cls, text: str) -> App:
@@ -200,11 +207,17 @@ def _format_name_prefix(name: str) -> str:
     return f"{name} = " if name else ""
 
 
-def _render_html(title: str, text: str) -> str:
-    """HTML for a notebook: a title, and the full text for copying."""
-    from grail.display import page, tag  # imported here, since enclaves never need it
+def _render_card(kind: str, name: str, full_id: str, decimals: int | None = None) -> str:
+    from grail.display.token_card import render_id_card  # enclaves never need it
 
-    return page(tag("p", title), tag("div", text, class_="long"))
+    return render_id_card(kind, name, full_id, decimals)
+
+
+def attach_decimals(token: App, decimals: int) -> App:
+    """Return an equal token whose card states these decimals. Nothing else reads them."""
+    copy = App(token.tag, token.identity, token.vk, token.name)
+    object.__setattr__(copy, "_decimals", decimals)
+    return copy
 
 
 def units(charms: Mapping[App, Data], app: App) -> int:

@@ -1,0 +1,79 @@
+"""The folded sections that several cards have: lists of methods, and lists of names."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from inspect import cleandoc
+from textwrap import shorten
+from typing import NamedTuple
+
+from grail.display.key_figures import abbreviate_id
+from grail.markup import Html, card, tag
+from grail.markup.long_tables import select_ends
+
+MAX_PREVIEW_LENGTH = 100
+"""Number of characters in the preview of a section. A card's line holds fewer."""
+
+MAX_SUMMARY_LENGTH = 200
+"""Number of characters of a docstring in a heading."""
+
+
+class MethodHelp(NamedTuple):
+    """A method of an app. `parameters` has each type as text, which may be empty."""
+
+    name: str
+    parameters: Mapping[str, str]
+    docstring: str
+
+    def render_row(self) -> tuple[Html, Html]:
+        """Render the signature and the docstring, for `card.pairs`."""
+        parameters = ", ".join(
+            f"{name}: {type_}" if type_ else name for name, type_ in self.parameters.items()
+        )
+        signature = tag("code", tag("b", self.name), f"({parameters})")
+        return signature, card.prose(" ".join(self.docstring.split()))
+
+
+def render_methods(title: str, methods: Sequence[MethodHelp]) -> Html:
+    """Render a section with all of these methods, however many they are."""
+    calls = (f"{method.name}({', '.join(method.parameters)})" for method in methods)
+    table = card.pairs(method.render_row() for method in methods)
+    return card.section(
+        title, table, count=len(methods), preview=tag("code", format_preview(calls))
+    )
+
+
+def render_listing(
+    title: str,
+    names: Sequence[str],
+    describe: Callable[[str], tuple[str, str]],
+    full_list: str = "",
+) -> Html:
+    """Render a section with a row for each name. `full_list` is the code that shows all rows."""
+    shown, omitted = select_ends(names)
+    table = card.pairs(map(describe, shown), describe_gap(omitted, full_list))
+    preview = format_preview(map(abbreviate_id, names))
+    return card.section(title, table, count=len(names), preview=preview)
+
+
+def describe_gap(omitted: int, full_list: str) -> str:
+    """Say how many rows a table omits, if any, and which code shows them."""
+    if not omitted:
+        return ""
+    return card.prose(f"{omitted:,} more" + (f": `{full_list}` has all" if full_list else ""))
+
+
+def format_preview(items: Iterable[str]) -> str:
+    """Join as many items as fit on a line. It reads no further ones."""
+    text = ""
+    for item in items:
+        text += f", {item}" if text else item
+        if len(text) > MAX_PREVIEW_LENGTH:
+            return text[:MAX_PREVIEW_LENGTH] + "\N{HORIZONTAL ELLIPSIS}"
+    return text
+
+
+def render_summary(docstring: str) -> Html:
+    """Render the first paragraph of a docstring."""
+    paragraph = cleandoc(docstring).partition("\n\n")[0]
+    return card.prose(shorten(paragraph, MAX_SUMMARY_LENGTH, placeholder="\N{HORIZONTAL ELLIPSIS}"))
