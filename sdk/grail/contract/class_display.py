@@ -41,6 +41,10 @@ class ClassCard:
 class _ValueFormatter(reprlib.Repr):
     """Formats a field's value briefly, without memory addresses, secrets or I/O."""
 
+    def __init__(self) -> None:
+        super().__init__()
+        self.maxstring = self.maxlong = self.maxother = 80  # an address or a hash fits
+
     def repr_instance(self, x: Any, level: int) -> str:
         if isinstance(x, Enum):
             return f"{type(x).__name__}.{x.name}"
@@ -62,7 +66,7 @@ class _ValueFormatter(reprlib.Repr):
         return f"{type(x).__name__}(...)"
 
 
-_format_value = _ValueFormatter(maxstring=80, maxlong=80, maxother=80).repr
+_format_value = _ValueFormatter().repr
 
 
 def format_undeployed_app(app: Pooled) -> str:

@@ -9,10 +9,13 @@ from typing import NamedTuple
 
 from grail.display.key_figures import abbreviate_id
 from grail.markup import Html, card, tag
-from grail.markup.long_tables import select_ends
+from grail.markup.long_tables import FIRST_ROWS, select_ends
 
 MAX_PREVIEW_LENGTH = 100
 """Number of characters in the preview of a section. A card's line holds fewer."""
+
+MAX_GAP_LENGTH = 2_000
+"""Number of characters for the names that a long table omits."""
 
 MAX_SUMMARY_LENGTH = 200
 """Number of characters of a docstring in a heading."""
@@ -49,27 +52,32 @@ def render_listing(
     describe: Callable[[str], tuple[str, str]],
     full_list: str = "",
 ) -> Html:
-    """Render a section with a row for each name. `full_list` is the code that shows all rows."""
+    """Render a section with a row for each name.
+
+    `full_list` is the code that shows all rows. Without it, a long table names the omitted ones.
+    """
     shown, omitted = select_ends(names)
-    table = card.pairs(map(describe, shown), describe_gap(omitted, full_list))
+    gap = describe_gap(omitted, full_list)
+    if omitted and not full_list:
+        others = map(abbreviate_id, names[FIRST_ROWS : FIRST_ROWS + omitted])
+        gap = f"{omitted:,} more: {format_preview(others, MAX_GAP_LENGTH)}"
+    table = card.pairs(map(describe, shown), gap)
     preview = format_preview(map(abbreviate_id, names))
     return card.section(title, table, count=len(names), preview=preview)
 
 
 def describe_gap(omitted: int, full_list: str) -> str:
     """Say how many rows a table omits, if any, and which code shows them."""
-    if not omitted:
-        return ""
-    return card.prose(f"{omitted:,} more" + (f": `{full_list}` has all" if full_list else ""))
+    return card.prose(f"{omitted:,} more: `{full_list}` has all") if omitted else ""
 
 
-def format_preview(items: Iterable[str]) -> str:
-    """Join as many items as fit on a line. It reads no further ones."""
+def format_preview(items: Iterable[str], max_length: int = MAX_PREVIEW_LENGTH) -> str:
+    """Join as many items as fit. It reads no further ones."""
     text = ""
     for item in items:
         text += f", {item}" if text else item
-        if len(text) > MAX_PREVIEW_LENGTH:
-            return text[:MAX_PREVIEW_LENGTH] + "\N{HORIZONTAL ELLIPSIS}"
+        if len(text) > max_length:
+            return text[:max_length] + "\N{HORIZONTAL ELLIPSIS}"
     return text
 
 
