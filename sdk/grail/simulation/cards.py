@@ -11,11 +11,13 @@ from grail.client.cards import network_card
 from grail.client.cards.app_card import CHART_CALLS
 from grail.client.cards.chain_reading import Freshness
 from grail.client.exchanges.market import Market
+from grail.client.metrics.source import MetricSource
 from grail.display.card_sections import format_preview
 from grail.display.key_figures import abbreviate_id
 from grail.markup import Html, card
-from grail.simulation import exchanges
+from grail.simulation import markets
 from grail.simulation.history import LoggedRows
+from grail.simulation.metrics import SimulatedSource
 from grail.simulation.old_handles import explain_outdated
 from grail.simulation.views import Views
 from grail.simulation.world import SATS_NUMBER, AppState, Deployed, World
@@ -65,13 +67,17 @@ class SimulatedAppSource:
         rows = LoggedRows(self._world, self._state)
         return [rows[index] for index in range(len(rows))[-CHART_CALLS:]]
 
+    def open_metrics(self) -> MetricSource:
+        """See `AppSource`."""
+        return SimulatedSource(self._world, self._state)
+
     def build_market(self) -> Market:
         """See `AppSource`."""
-        return exchanges.build_market(self._world, self._state)
+        return markets.build_market(self._world, self._state)
 
     def iter_recent_prices(self) -> Iterator[tuple[int | None, float | None]]:
         """See `AppSource`."""
-        return exchanges.iter_recent_prices(self._world, self._state, CHART_CALLS)
+        return markets.iter_recent_prices(self._world, self._state, CHART_CALLS)
 
 
 def render_simulation_card(world: World) -> Iterator[Html]:

@@ -25,5 +25,5 @@ def test_a_quote_loses_its_surplus():
 
 def test_a_curve_is_drawn_from_states():
     drawn = str(pool_curve.draw(("A", "B"), STATE, PoolState(2_000_000, 5, 3_000)))
-    assert ">1,000,000<" in drawn
-    assert ">2,000,000<" in drawn
+    assert "now 10 and 1,000,000" in drawn
+    assert "after the trade 5 and 2,000,000" in drawn

@@ -10,7 +10,7 @@ import grail
 from grail import U64, Call, Map, PooledApp, Token, action
 from grail.client.cards import app_card
 from grail.contract import branches
-from grail.simulation import exchanges
+from grail.simulation import markets
 from grail.simulation.log import Log
 
 pytestmark = pytest.mark.filterwarnings("error")
@@ -45,12 +45,11 @@ class Lockers(PooledApp):
         owner: grail.Owner
 
     def before(self, tx: Call):
-        grail.require(tx.height < 5_000, "too late")
+        tx.require(tx.height < 5_000, "too late")
 
     @action
     def lock(self, tx: Call, sats: U64):
-        locker = tx.open(self.Locker(owner=tx.sender))
-        tx.pay_in(grail.SATS, sats, to=locker)
+        tx.open(self.Locker(owner=tx.sender), {grail.SATS: sats})
 
 
 def test_an_exchange_shows_its_price_reserves_state_and_actions(sim):
@@ -142,9 +141,9 @@ def test_recent_prices_equal_the_full_history_or_end_early(sim, monkeypatch):
     expected = [(point.height, point.price) for point in reversed(sim.prices(pool))]
     assert len({price for _, price in expected}) == 7
     state = sim.world.find_app(pool.contract)
-    assert list(exchanges.iter_recent_prices(sim.world, state, 60)) == expected
-    monkeypatch.setattr(exchanges, "MAX_LOOKBACK", 4)
-    assert list(exchanges.iter_recent_prices(sim.world, state, 60)) == expected[:1]
+    assert list(markets.iter_recent_prices(sim.world, state, 60)) == expected
+    monkeypatch.setattr(markets, "MAX_LOOKBACK", 4)
+    assert list(markets.iter_recent_prices(sim.world, state, 60)) == expected[:1]
 
 
 @pytest.mark.parametrize("app_class", [Exchange, Rebates])

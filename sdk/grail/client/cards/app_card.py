@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import Protocol
 
@@ -20,6 +20,8 @@ from grail.client.app_history import AppEvent
 from grail.client.cards.chain_reading import Freshness
 from grail.client.exchanges.market import Market
 from grail.client.maps.views import MapView, SetView
+from grail.client.metrics.handles import render_overview as render_metrics
+from grail.client.metrics.source import MetricSource
 from grail.client.overview.exchange import (
     ExchangeSummary,
     format_singular,
@@ -89,6 +91,9 @@ class AppSource(Protocol):
     def list_recent_calls(self) -> Sequence[AppEvent]:
         """Return up to `CHART_CALLS` calls, the oldest first."""
 
+    def open_metrics(self) -> MetricSource:
+        """Return the source of the app's metrics."""
+
     def build_market(self) -> Market:
         """Return the exchange as it is now."""
 
@@ -96,8 +101,8 @@ class AppSource(Protocol):
         """Yield the heights of recent calls and the known prices after them, the newest first."""
 
 
-def render_app_card(app: AppSource, *sections: Callable[[], Html]) -> list[Html]:
-    """Return the parts of an app's card. `sections` build further parts below the key figures."""
+def render_app_card(app: AppSource) -> list[Html]:
+    """Return the parts of an app's card."""
     notices = [app.freshness.render_notice()]
     if app.outdated:
         notices.append(card.notice("This app is outdated:", f"{app.outdated}."))
@@ -119,12 +124,12 @@ def render_app_card(app: AppSource, *sections: Callable[[], Html]) -> list[Html]
                 notices.append(
                     card.notice("Its price is not shown.", _describe_error(error, "net.pool(app)"))
                 )
+            metrics, has_own_figures = _render_metrics(app)
             if exchange:
-                overview = partial(_render_exchange_overview, app, exchange)
-            else:
-                overview = partial(_render_overview, app, state, units)
-            builders = [overview, *sections, partial(_render_state, app, state, units)]
-            body = [card.attempt(build) for build in builders]
+                body.append(card.attempt(partial(_render_exchange_overview, app, exchange)))
+            elif not has_own_figures:
+                body.append(card.attempt(partial(_render_overview, app, state, units)))
+            body += [metrics, card.attempt(partial(_render_state, app, state, units))]
     return [
         _render_heading(app, exchange),
         *dict.fromkeys(notices),
@@ -138,6 +143,19 @@ def _describe_error(error: Exception, full_call: str) -> str:
     if isinstance(error, OverBudget):
         return card.prose(f"It takes too long for a display. `{full_call}` computes it.")
     return str(error) if isinstance(error, GrailError) else card.describe_failure(error)
+
+
+def _render_metrics(app: AppSource) -> tuple[Html, bool]:
+    """Return the metrics, and whether the author has chosen some for the app as a whole."""
+    try:
+        with charge_runs_to(Allowance(app.max_work)):
+            source = app.open_metrics()
+            specs = source.evaluator.specs.values()
+            has_own_figures = any(not spec.kind and not spec.is_view for spec in specs)
+            return render_metrics(source), has_own_figures
+    except Exception as error:  # noqa: BLE001 -- the app's own code may raise anything
+        reason = _describe_error(error, "app.metrics()")
+        return card.notice("Its metrics cannot be shown.", reason), False
 
 
 def _choose_units(app: AppSource, state: CoinView) -> ViewUnits:

@@ -14,6 +14,8 @@ from grail.client.cards.chain_reading import Freshness
 from grail.client.exchanges.market import Market
 from grail.client.exchanges.on_chain import build_current_market
 from grail.client.exchanges.prices import find_price_after
+from grail.client.metrics.chain_source import ChainSource
+from grail.client.metrics.source import MetricSource
 from grail.protocol.charms.state import kind_of
 
 CHART_PRICES = 12
@@ -52,6 +54,10 @@ class ChainApp:
         """See `AppSource`."""
         outpoints = islice(iter_main_outpoints(self._app), CHART_CALLS)
         return list(iter_actions_at(self._app, outpoints))[::-1]
+
+    def open_metrics(self) -> MetricSource:
+        """See `AppSource`."""
+        return ChainSource(self._app)
 
     def build_market(self) -> Market:
         """See `AppSource`."""

@@ -11,7 +11,7 @@ from grail.errors import Unavailable
 
 @pytest.fixture(scope="module")
 def market():
-    with grail.local(3, 2, proofs=False, automine=True) as net:
+    with grail.local(4, 3, proofs=False, automine=True) as net:
         alice, pool = deploy_exchange(net)
         for _ in range(4):
             alice.use(pool.sell("USD", "1_500 USD"))
@@ -97,14 +97,14 @@ def test_a_display_rebroadcasts_nothing(net, results, monkeypatch):
 
 
 def test_a_network_names_a_silent_operator(net, monkeypatch):
-    assert "3 of 3 online, 2 required" in read_card(net)
+    assert "4 of 4 online, 3 required" in read_card(net)
     monkeypatch.setattr(chain_reading, "TIMEOUT", 1)
     net.network.pause("operator-03")
     try:
         text = read_card(net)
     finally:
         net.network.resume("operator-03")
-    assert "2 of 3 online" in text
+    assert "3 of 4 online" in text
     assert "operator-03" in text
     assert "Apps (1) EX" in text
     assert "Tokens (3) zkBTC, GOLD, USD" in text
