@@ -91,7 +91,11 @@ def _format_given_values(app: Pooled) -> dict[str, str]:
 
 def _list_fields(app: type[Pooled]) -> dict[str, inspect.Parameter]:
     hidden_names = {*KEPT, *source.APP_HOOKS}
-    return {field.name: field for field in iter_field_parameters(app, hidden_names)}
+    fields = {field.name: field for field in iter_field_parameters(app, hidden_names)}
+    with suppress(Exception):  # an annotation with a mistake can raise anything
+        hints = resolve_type_hints(app)  # they lack the class's constants
+        return {name: field for name, field in fields.items() if name in hints}
+    return fields
 
 
 def _format_type(hint: Any) -> str:

@@ -78,6 +78,8 @@ def _shorten(caption: str) -> str:
 
 
 def _render_captions(start: str, end: str) -> list[Html]:
+    if len(start) < len(end) and len(start + end) > MAX_CAPTION_LENGTH:  # they would overlap
+        start = ""
     return [
         tag("text", _shorten(start), y="100%", dy=15),
         tag("text", _shorten(end), x="100%", y="100%", dy=15, text_anchor="end"),

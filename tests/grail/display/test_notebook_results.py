@@ -4,6 +4,7 @@ import pickle
 import re
 
 import pytest
+from scenarios.card_apps import read_card, read_chart
 
 import grail
 from grail.client.app_history import MAX_ROWS, ROWS_AT_EACH_END, AppHistory
@@ -41,7 +42,8 @@ def test_a_simulated_action_draws_who_gave_what_to_whom(sim):
 
 
 def test_a_pool_shows_its_price_with_its_curve(sim):
-    assert "GOLD in USD: 1.234" in read_picture(sim.pool("EX"))
+    assert "Price of 1 GOLD 1.234 USD" in read_card(sim.pool("EX"))
+    assert read_chart(sim.pool("EX"))
 
 
 def test_a_slice_of_a_history_has_the_same_rows_as_the_whole(sim):
@@ -66,4 +68,5 @@ def test_long_tables_mark_their_gap(sim):
     gap, next_row, *_ = sim.app("EX").history()._rows()[ROWS_AT_EACH_END:]
     assert "..." in gap
     assert "fee" not in next_row[-1]
-    assert "..." in sim.prices("EX")._rows()[ROWS_AT_EACH_END]
+    prices = sim.prices("EX")
+    assert f"{len(prices) - 8} more" in read_card(prices)

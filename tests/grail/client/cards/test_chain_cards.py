@@ -1,5 +1,7 @@
 """Cards on a chain show the newest block. They never wait long, raise or send a transaction."""
 
+from types import SimpleNamespace
+
 import anyio
 import pytest
 from scenarios.card_apps import deploy_exchange, read_card, read_chart
@@ -53,7 +55,7 @@ def test_a_silent_node_is_waited_for_once(net, results, monkeypatch):
         await anyio.sleep_forever()
 
     with monkeypatch.context() as patch:
-        patch.setattr(net.session.node, "getbestblockhash", stay_silent)
+        patch.setattr(net.session.ledger, "node", SimpleNamespace(getbestblockhash=stay_silent))
         patch.setattr(chain_reading, "TIMEOUT", 0.2)
         patch.setattr(chain_reading, "RETRY_DELAY", 600)
         texts = [*map(read_card, results), repr(results[1])]
@@ -70,7 +72,7 @@ def test_a_nodes_error_is_named(net, results, monkeypatch):
     async def refuse():
         raise Unavailable("<connection refused>")
 
-    monkeypatch.setattr(net.session.node, "getbestblockhash", refuse)
+    monkeypatch.setattr(net.session.ledger, "node", SimpleNamespace(getbestblockhash=refuse))
     assert all("<connection refused>" in read_card(result) for result in results)
 
 
