@@ -110,13 +110,16 @@ class Receipt(Renderable, Immutable):
         detail_labels = {"swap fee", *(label for label, _ in self._format_transaction_rows())}
         details = [row for row in rows if row[0] in detail_labels]
         effects = [row for row in rows if row[0] not in detail_labels]
-        yield receipt_card.render_rows("Effects", effects)
+        yield self._render_effects(effects)
         if flow:
             yield receipt_card.render_coins(flow)
         if is_simulated:
             yield receipt_card.render_rows("Payments", details, is_open=False)
         else:
             yield self._render_transaction(details)
+
+    def _render_effects(self, rows: Sequence[Sequence[Cell]]) -> Html:
+        return receipt_card.render_rows("Effects", rows)
 
     def _render_transaction(self, rows: Sequence[Sequence[Cell]]) -> Html:
         facts = [f"{self.vsize:,} vB"]

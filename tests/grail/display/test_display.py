@@ -26,7 +26,6 @@ from grail.protocol.charms.roster_record import Record
 from grail.protocol.charms.spell import Spell
 from grail.storage.store import MemoryStore
 from grail.types import OutPoint, Txid, TxOut
-from grail.views import pool_curve
 from grail.views.views import Balances, PoolView, SpellView
 from grail.wallet.account import Account
 from grail.wallet.coins import Balance, Coin
@@ -195,7 +194,7 @@ def test_a_pool_shows_its_amounts_and_its_whole_id() -> None:
     found = pool("zkBTC", "TOK")
     assert str(found).splitlines()[:2] == ["pool POOL, fee 0.30 %", str(found.contract)]
     page = found._repr_html_()
-    assert f'title="{found.contract}"' in page
+    assert str(found.contract) in Tags(page).text
     assert "400,000,000" in page
     unnamed = replace(found, labels={app: str(app) for app in found.labels})
     assert str(unnamed).startswith(f"pool {found.contract}, fee 0.30 %\n")
@@ -212,7 +211,7 @@ def test_a_quote_shows_the_trade_on_the_curve() -> None:
     page = quote._repr_html_()
     assert page.count("<circle") == 2
     for reserve in ("100,000", "110,000", "400,000,000", "363,735,565"):
-        assert f">{reserve}<" in page
+        assert reserve in re.search('aria-label="(.*?)"', page)[1]
     back = found.quote(found.port.asset_b, 900_000)
     assert str(back).startswith("900,000 TOK would buy 223 sats of zkBTC\n")
     assert "at most 1 sats of zkBTC" in str(found.quote(found.port.asset_a, 1))
@@ -222,9 +221,9 @@ def test_a_quote_shows_the_trade_on_the_curve() -> None:
 def test_all_of_a_curve_lies_in_its_picture(units: int) -> None:
     found = pool("zkBTC", "TOK")
     page = found.quote(found.port.asset_a, units)._picture()
-    spots = [(float(x), float(y)) for x, y in re.findall(r'cx="([^"]*)" cy="([^"]*)"', page)]
+    spots = [(float(x), float(y)) for x, y in re.findall(r'cx="([^"]*)%" cy="([^"]*)%"', page)]
     assert len(spots) == 2
-    assert all(0 <= x <= pool_curve.WIDTH and 0 <= y <= pool_curve.HEIGHT for x, y in spots)
+    assert all(0 <= x <= 100 and 0 <= y <= 100 for x, y in spots)
 
 
 def coin(index: int, whose: str, sats: int, **charms: int) -> Part:
