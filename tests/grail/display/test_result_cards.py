@@ -41,6 +41,7 @@ class Exchange(PooledApp):
 
     @action
     def record(self, tx: Call, size: U64):
+        tx.require(size > 0, "no size")
         self.count += 1
         self.sizes[self.count] = size
 
@@ -63,7 +64,7 @@ def sim():
     ],
 )
 def test_a_quote_prices_the_same_token_in_both_directions(
-    sim, token, payment, rate, minimum, change
+    sim, token, payment, *, rate, minimum, change
 ):
     text = read(sim.pool("EX").quote(token, payment))
     assert f"Rate {rate} USD per BTC" in text
