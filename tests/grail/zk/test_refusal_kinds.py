@@ -159,6 +159,7 @@ ALLOWED = {
     "zk/location.py": "removes the place that it has added, for display",
     "calls/open_payments.py": "does not add a sentence to a hint twice",
     "web/api.py": "does not add a sentence to a hint twice",
+    "wallet/rejected_amounts.py": "does not repeat the message in its hint",
     "simulation/compiling.py": "does not add a hint to a warning twice",
     "contract/watching/duck_typing.py": "Python's own TypeError has only a text",
     "contract/watching/type_errors.py": "Python's own TypeError has only a text",
