@@ -46,6 +46,7 @@ TREES = {
             "how-to/exchanges",
             "how-to/batch-auctions",
             "how-to/forks",
+            "how-to/oracles",
             "how-to/keepers",
             "how-to/privacy",
             "how-to/circuits",
