@@ -27,6 +27,10 @@ from PIL import Image
 PUBLISHED = {"receipt": "light", "app": "light", "quote": "dark", "history": "light"}
 """The cells that the README and the manual show, and the theme of each."""
 
+WINDOW = {"width": 880, "height": 2400}
+SCALE = 1.5
+STATUS_BAR_HEIGHT = 50
+
 NOTEBOOK = "jupyterapp.shell.currentWidget"
 
 
@@ -44,6 +48,7 @@ def read_cells(*, wants_all):
 def run_notebook(lab, tab, cells):
     """Run the cells, and return the notebook's JSON. Exits if a cell or a display fails."""
     lab.write("results.ipynb", *(code for _, code in cells))
+    print(f"running {len(cells)} cells", flush=True)
     lab.run(tab, "results.ipynb")
     book = tab.evaluate(f"{NOTEBOOK}.model.toJSON()")
     for cell in book["cells"]:
@@ -65,13 +70,23 @@ def open_untrusted(lab, tab, book):
 
 
 def capture_cells(tab, cells):
-    """Return an image of each cell that has a name."""
-    elements = tab.locator(".jp-CodeCell")
-    return {
-        name: Image.open(BytesIO(elements.nth(index).screenshot()))
-        for index, (name, _) in enumerate(cells)
-        if name
-    }
+    """Return an image of each cell that has a name. Screenshots are slow, so cells share them."""
+    images = {}
+    screen = None
+    for index, (name, _) in enumerate(cells):
+        if not name:
+            continue
+        cell = f"{NOTEBOOK}.content.widgets[{index}].node"
+        get_box = f"{cell}.getBoundingClientRect().toJSON()"
+        if screen is None or tab.evaluate(get_box)["bottom"] > WINDOW["height"] - STATUS_BAR_HEIGHT:
+            print(f"taking a screenshot from {name} on", flush=True)
+            tab.evaluate(f"{cell}.scrollIntoView()")
+            screen = Image.open(BytesIO(tab.screenshot()))
+        box = tab.evaluate(get_box)
+        images[name] = screen.crop(
+            [SCALE * box[side] for side in ("left", "top", "right", "bottom")]
+        )
+    return images
 
 
 def save_published(images, receipt_html):
@@ -101,9 +116,12 @@ def main(folder):
         sync_playwright() as playwright,
     ):
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS)
-        tab = browser.new_page(viewport={"width": 880, "height": 1300}, device_scale_factor=1.5)
+        tab = browser.new_page(
+            viewport={"width": WINDOW["width"], "height": 300}, device_scale_factor=SCALE
+        )
         tab.set_default_timeout(PATIENCE)
         book = run_notebook(lab, tab, cells)
+        tab.set_viewport_size(WINDOW)  # only now, since a large window slows the cells down
         images = {"light": capture_cells(tab, cells)}
         lab.theme(tab, dark=True)
         images["dark"] = capture_cells(tab, cells)
