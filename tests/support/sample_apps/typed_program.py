@@ -224,3 +224,13 @@ def borrows(alice: grail.Wallet) -> None:
     credit = alice.deploy(Credit())
     alice.use(credit.borrow(Loan(credit.room)))
     assert_type(credit.state.loans[1][alice].debt, int)
+
+
+class Bids(PooledApp):
+    best: U64 = 0
+
+    @action
+    def lead(self, _tx: Call, bid: grail.Private[U64]) -> None:
+        assert_type(bid, int)
+        assert_type(grail.reveal(bid > self.best), bool)
+        self.best = grail.reveal(bid)

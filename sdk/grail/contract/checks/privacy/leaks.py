@@ -51,12 +51,14 @@ def _check_declarations(layout: Layout, calls: Sequence[TracedCall], names: Sequ
 def _check_forks(flows: Sequence[Dataflow]) -> None:
     for fork in iter_forks(flows):
         if shown := list_shown_parameters(fork.sources):
-            cause = fork.cause or "whether a value is None"
+            cause = fork.cause or "a branch of another app"
             hint = "do the same in both cases, or publish the choice: `if grail.reveal(..):`"
-            if not fork.cause:
+            position = location.place(*fork.line)
+            if position == place(flows[0].call.method):  # it forks while it reads its arguments
+                cause = "whether a value is None"
                 hint = "instead of `X | None`, take an X and a bool"
             raise PrivacyError(
-                f"{location.place(*fork.line)}: {_format_subject(shown)}, but decides on {cause}. "
+                f"{position}: {_format_subject(shown)}, but decides on {cause}. "
                 "That takes two circuits, and the chain shows which one a call uses",
                 hint=hint,
             )

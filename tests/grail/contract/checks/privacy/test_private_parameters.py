@@ -176,6 +176,15 @@ def test_a_part_of_an_argument_cannot_be_private(type_):
         trace_trials(make_app("pass", f"row: {type_}", record))
 
 
+@pytest.mark.parametrize(
+    ("type_", "advice"), [("Private", "Private[U64]"), ("Private[U64] | None", "bool")]
+)
+def test_a_wrong_declaration_has_a_hint_for_it(type_, advice):
+    with pytest.raises(InvalidInput) as error:
+        trace_trials(make_app("assert n != 5", f"n: {type_}"))
+    assert advice in error.value.hint
+
+
 def test_one_error_has_the_leaks_of_all_actions():
     app = make_app("tx.mint(n)", N, "@action\ndef pay(self, tx, m: Private[U64]):\n    tx.burn(m)")
     for deploy in (describe, simulate_deploy):
