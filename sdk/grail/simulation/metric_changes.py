@@ -25,7 +25,7 @@ def make_evaluator(reader: SimulatedReader, state: AppState) -> Evaluator:
     """Return the metrics of the class that `deploy` or `sim.app` got last."""
     program = state.app.metric_program
     specs = program.read_specs(state.app.outline)
-    return Evaluator.from_reader(reader, state.tokens[0], specs, program.run)
+    return Evaluator(reader, state.tokens[0], specs, program.run)
 
 
 def freeze_context(context: CallContext) -> CallContext:

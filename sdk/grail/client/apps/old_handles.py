@@ -33,6 +33,10 @@ class DeployedClass:
         module = sys.modules.get(self._app.__module__)
         return getattr(module, "__dict__", {}).get(self._app.__name__)
 
+    def is_redefined_as(self, app: type) -> bool:
+        """Whether this other class now has the name of the deployed one."""
+        return app is not self._app and app is self._look_up_by_name()
+
     def change(self) -> str:
         """Describe how the class is known to have changed since its deploy, or return ""."""
         current_class = self._look_up_by_name()
@@ -86,7 +90,13 @@ def explain_outdated(app: AppReader) -> str:
     if name is not None and app.name != name:
         return format_lost_name(name)
     deployed_class = registry.classes.get(app.contract)
-    return "" if deployed_class is None else deployed_class.change()
+    opened_with = app.description.python
+    # A new definition that opens the app has the same rules, as after an edit of its metrics.
+    if deployed_class is None or (
+        opened_with and deployed_class.is_redefined_as(opened_with.layout.app)
+    ):
+        return ""
+    return deployed_class.change()
 
 
 def notify_if_outdated(app: AppReader) -> None:

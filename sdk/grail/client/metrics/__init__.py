@@ -6,5 +6,6 @@
 - `source` is what displays ask. `chain_source` implements it with `chain_state`;
   `grail.simulation.metrics` implements it for simulations.
 - `holdings` adds a wallet's coins and map entries, and `changes` compares two moments.
-- `handles` gives users `calls` of one metric, and `results` and `history`, with their `tables`.
+- `handles` gives users `calls` of one metric, and `results` and `history`.
+- `tables` and `charts` lay them out for a notebook.
 """

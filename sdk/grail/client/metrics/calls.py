@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from inspect import Parameter, Signature
 from numbers import Integral
 from typing import Any
 
@@ -28,7 +27,7 @@ def call_metric(
 ) -> Value:
     """Return a metric's present value. Raises `InvalidInput`, and whatever the metric raises."""
     evaluator = source.evaluator
-    if (spec := evaluator.specs.get(name)) is None:
+    if (spec := evaluator.metrics.get(name)) is None:
         raise InvalidInput(f"{name} needs the app's class", hint=explain_missing(source))
     values = _bind_arguments(spec, args, kwargs)
     moment = source.read_now()
@@ -45,15 +44,15 @@ def call_metric(
 def _bind_arguments(
     spec: MetricSpec, args: Sequence[object], kwargs: Mapping[str, object]
 ) -> Mapping[str, object]:
-    signature = Signature([Parameter(name, Parameter.POSITIONAL_OR_KEYWORD) for name in spec.roles])
-    hint = f"call {spec.name}{signature}; only a standing price may be left out"
-    try:
-        values = signature.bind_partial(*args, **kwargs).arguments
-    except TypeError as error:
-        raise WrongArguments(f"{spec.name}: {error}", hint=hint) from None
-    for name, role in spec.roles.items():
-        if name not in values and not isinstance(role, Pair):
-            raise WrongArguments(f"{spec.name}: {name} is missing", hint=hint)
+    values = dict(zip(spec.roles, args, strict=False)) | dict(kwargs)
+    required = (name for name, role in spec.roles.items() if not isinstance(role, Pair))
+    problems = [f"{name} is missing" for name in required if name not in values]
+    problems += [f"{name} is unknown" for name in kwargs if name not in spec.roles]
+    if len(values) < len(args) + len(kwargs):
+        problems.append("got too many arguments")
+    if problems:
+        hint = f"call {spec.name}({', '.join(spec.roles)}); only a standing price may be left out"
+        raise WrongArguments(f"{spec.name}: {', '.join(problems)}", hint=hint)
     return values
 
 

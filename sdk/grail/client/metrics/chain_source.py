@@ -26,6 +26,7 @@ from grail.client.metrics.source import MetricSource
 from grail.client.metrics.specs import MetricSpec
 from grail.client.metrics.values import Value, to_value
 from grail.contract.debug.chain_context import to_plain_coin
+from grail.contract.declarations.metrics import collect_metrics
 from grail.contract.plain.coins import Coin
 from grail.draft.app_call import Asked
 from grail.errors import InvalidInput
@@ -50,7 +51,7 @@ class ChainSource(MetricSource):
         if program is not None:
             specs = program.read_specs(app.description)
             run = program.run_cached if cached else program.run
-        evaluator = Evaluator.from_reader(app.reader, app.contract.token.fe, specs, run)
+        evaluator = Evaluator(app.reader, app.contract.token.fe, specs, run)
         super().__init__(app.name, app.reader, evaluator)
 
     @cached_property
@@ -139,6 +140,6 @@ def open_handle_metrics(app: AsyncDeployedApp, portal: Portal) -> HandleMetrics:
         return function(ChainSource(app))
 
     plain = find_metric_class(app) or app.description.python
-    app_class = None if plain is None else plain.layout.app
+    members = None if plain is None else collect_metrics(plain.layout.app)
     declarations = app.reader.amounts.get_declarations()
-    return HandleMetrics(app.description, declarations, app_class, lambda f: portal.call(read, f))
+    return HandleMetrics(app.description, declarations, members, lambda f: portal.call(read, f))

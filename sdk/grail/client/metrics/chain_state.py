@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import partial
+from importlib import import_module
 from typing import TYPE_CHECKING, cast
 
 from grail.client.app_arguments import CoinHandle
@@ -54,13 +55,13 @@ def _find_shipped_class(app: AppReader) -> PlainApp | None:
     """Return the SDK's `Bank` if the app has exactly its rules. Users need not import it."""
     if app.description.name != "Bank" or app.description.python is not None:
         return None
-    from grail.apps.lending.bank import Bank
     from grail.contract.shipped_cache import load_or_compile
 
-    has_same_fields = list(fields_of(Bank)) == list(dict(app.description.coins[0].fields))
-    if not has_same_fields or load_or_compile(Bank)[0].vk != app.contract.vk:
+    bank = import_module("grail.apps.lending.bank").Bank  # it imports `grail`, as users' apps do
+    has_same_fields = list(fields_of(bank)) == list(dict(app.description.coins[0].fields))
+    if not has_same_fields or load_or_compile(bank)[0].vk != app.contract.vk:
         return None
-    return cast("PlainApp | None", app.with_class(Bank).python)
+    return cast("PlainApp | None", app.with_class(bank).python)
 
 
 def read_moment(app: AppReader, chain: AppOnChain, program: MetricProgram | None) -> Moment:
@@ -100,11 +101,13 @@ def capture_changes(
     before.prices = read_call_prices(app.reader.prices, planned.asked.method, get_parts)
     if any(Subject.SHARES in spec.roles.values() for spec in specs.values()):
         shares = count_shares(app, sender)
+        gained_shares = planned.flows.get(app.contract.token, 0)
         if txid is not None and app.session.ledger.ever_seen(txid) is not None:
-            shares -= planned.flows.get(app.contract.token, 0)
-        before.shares = {sender: shares}
+            shares -= gained_shares
+        if min(shares, shares + gained_shares) >= 0:  # else another step of `together` moves them
+            before.shares = {sender: shares}
     after = _apply_call(app, planned, before)
-    evaluator = Evaluator.from_reader(app.reader, app.contract.token.fe, specs, program.run)
+    evaluator = Evaluator(app.reader, app.contract.token.fe, specs, program.run)
     # Naming the tokens reads the ledger, which only this thread may do.
     values = [evaluator.list_values(moment, sender) for moment in (before, after)]
     return LazyChanges(partial(iter_changes, *values))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail.client.metrics.moments import Moment
@@ -36,27 +36,10 @@ class MetricHistory(Table):
     def __len__(self) -> int:
         return len(self._steps)
 
-    def _select_keys(self, names: Sequence[str]) -> list[str]:
-        keys = []
-        for name in names:
-            matches = [
-                key
-                for key, value in self._latest.items()
-                if name in (key, value.name, f"{value.name} {value.token}")
-            ]
-            if not matches:
-                known = ", ".join(dict.fromkeys(value.name for value in self._latest.values()))
-                raise InvalidInput(
-                    f"got {as_given(name)}, expected one of these metrics: {known or 'none'}",
-                    hint="the metrics of a position need its owner: app.metrics(wallet).history()",
-                )
-            keys += matches
-        return list(dict.fromkeys(keys or self._latest))
-
     def to_frame(self, *names: str) -> Any:
         """A pandas DataFrame of these metrics, or of all, in whole tokens and in percent."""
         columns: dict[str, list[Any]] = {"height": self._heights, "event": self._events}
-        for key in self._select_keys(names):
+        for key in select_keys(self._latest, names):
             columns[key] = [step[key].cell if key in step else math.nan for step in self._steps]
         return columns_to_frame(columns, labels=["height"])
 
@@ -97,6 +80,25 @@ class MetricHistory(Table):
             now = self._steps[-1][key].flagged_text if key in self._steps[-1] else "closed"
             rows.append((key, *map(NumberText, (*extremes, now))))
         return rows
+
+
+def select_keys(columns: Mapping[str, MetricValue], names: Sequence[str]) -> list[str]:
+    """Return the columns of these metrics, or all. Raises `InvalidInput` for an unknown name."""
+    keys = []
+    for name in names:
+        matches = [
+            key
+            for key, value in columns.items()
+            if name in (key, value.name, f"{value.name} {value.token}")
+        ]
+        if not matches:
+            known = ", ".join(dict.fromkeys(value.name for value in columns.values()))
+            raise InvalidInput(
+                f"got {as_given(name)}, expected one of these metrics: {known or 'none'}",
+                hint="a coin's metrics are in app.metrics(owner), and in app.metrics().positions",
+            )
+        keys += matches
+    return list(dict.fromkeys(keys or columns))
 
 
 def name_column(key: str, *reserved: str) -> str:

@@ -71,6 +71,14 @@ class Moment:
     visible: Any = field(default=None, init=False, repr=False)
     """The runner's cache of the state after `before`."""
 
+    @property
+    def state_key(self) -> tuple[object, ...] | None:
+        """Identifies all that a metric's `self` can read; None if that is too much to compare."""
+        context = self.context
+        if self.maps or (context is not None and (context.apps or context.waiting)):
+            return None
+        return self.height, self.main_utxo, context is None
+
 
 @dataclass(frozen=True)
 class PastAction:

@@ -7,13 +7,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Protocol, TypeVar
 
 from grail.client.metrics import tables
-from grail.client.metrics.history import MetricHistory, name_column
+from grail.client.metrics.charts import Steps
+from grail.client.metrics.history import MetricHistory, name_column, select_keys
 from grail.client.metrics.source import MetricSource, PositionRow
 from grail.client.metrics.values import MetricValue
 from grail.display import Cell, Table
-from grail.display.frames import columns_to_frame, frame, rows_to_columns
+from grail.display.frames import columns_to_frame, frame
 from grail.display.user_input import whole
-from grail.errors import InvalidInput
+from grail.errors import GrailError, InvalidInput
 from grail.markup import Html, NumberText, card
 from grail.wallet.named_values import label_owner
 
@@ -134,15 +135,26 @@ class Metrics(Table, Mapping[str, Any]):
             for name, cells in rows.items()
         ]
 
+    def _read_chart_steps(self) -> Steps:
+        """Return the recent history, unless it no longer ends at these values."""
+        try:
+            steps = self._read_source(lambda source: source.list_recent_steps(self._owner))
+        except GrailError:  # the network is closed, or this is a copy
+            return ()
+        now = (value for _, values in steps[-1:] for value in values)
+        return steps if all(self.get(value.key) == value.value for value in now) else ()
+
     def _render_card(self) -> Iterable[Html]:
         yield card.heading(self._app_name, card.badge("metrics"), icon=card.avatar(self._app_name))
-        yield from tables.render_values(list(self._values.values()), self._wallet)
+        yield from tables.render_values(
+            list(self._values.values()), self._wallet, self._read_chart_steps()
+        )
         if note := self._explain_gaps():
             yield card.notice("", note)
 
 
 class PositionMetrics(Table):
-    """The metrics of each of an app's coins. Displays begin with those below a minimum."""
+    """The metrics of each coin. Displays begin with the lowest, if a metric has a minimum."""
 
     def __init__(self, source: MetricSource) -> None:
         self._app_name = source.name
@@ -153,14 +165,19 @@ class PositionMetrics(Table):
     def __len__(self) -> int:
         return len(self._positions)
 
-    def to_frame(self) -> Any:
-        """A pandas DataFrame with a row for each coin, in whole tokens and in percent."""
-        labels = {
+    def to_frame(self, *names: str) -> Any:
+        """A pandas DataFrame of these metrics, or of all, in whole tokens and in percent."""
+        columns: dict[str, list[Any]] = {
             "coin": [row.coin for row in self._positions],
             "owner": [row.owner or None for row in self._positions],
         }
-        cells = [{_name_column(v): v.cell for v in row.values} for row in self._positions]
-        return columns_to_frame(labels | rows_to_columns(cells, math.nan))
+        rows = [{_name_column(value): value for value in row.values} for row in self._positions]
+        samples = {key: value for row in rows for key, value in row.items()}
+        if names and self._note and not samples.keys() >= set(names):
+            raise InvalidInput(self._note)
+        for key in select_keys(samples, names) if rows else names:
+            columns[key] = [row[key].cell if key in row else math.nan for row in rows]
+        return columns_to_frame(columns)
 
     def _iter_shown(self) -> Iterator[MetricValue]:
         return (value for row in self._positions for value in tables.select_columns(row))

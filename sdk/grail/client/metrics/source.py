@@ -11,12 +11,14 @@ from typing import Any, NamedTuple
 from grail.client.app_arguments import ArgumentReader, CoinHandle
 from grail.client.app_coins import CoinView
 from grail.client.metrics.changes import MetricChange, iter_changes
+from grail.client.metrics.charts import MAX_CHART_STEPS, Steps
 from grail.client.metrics.evaluator import Evaluator
 from grail.client.metrics.holdings import iter_coin_holdings, iter_own_entries
 from grail.client.metrics.moments import CoinKey, Moment, PastAction, get_coin_key, iter_with_prices
 from grail.client.metrics.specs import Subject, list_declared_metrics
 from grail.client.metrics.values import MetricValue
 from grail.contract.plain.coins import Coin
+from grail.errors import GrailError
 from grail.wallet.named_values import label_owner
 
 
@@ -131,6 +133,13 @@ class MetricSource(ABC):
         past = islice(iter_with_prices(self._iter_past_states(now, owner), changes), limit - 1)
         moments = reversed([now, *past])
         return [(moment, self.evaluator.list_values(moment, owner)) for moment in moments]
+
+    def list_recent_steps(self, owner: int) -> Steps:
+        """Return the history for a card's chart, or nothing if the past is unknown."""
+        try:
+            return self.list_history(owner, MAX_CHART_STEPS) if self.has_class else ()
+        except GrailError:  # the prices cannot be read, which the card's dashes explain
+            return ()
 
     def _iter_past_states(self, now: Moment, owner: int) -> Iterator[tuple[int, Moment]]:
         coins = {get_coin_key(coin): coin for coin in now.coins}

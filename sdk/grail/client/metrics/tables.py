@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 
+from grail.client.metrics.charts import Steps, render_chart
 from grail.client.metrics.source import PositionRow
 from grail.client.metrics.values import MetricValue
 from grail.display.key_figures import abbreviate_id, format_label
@@ -27,7 +29,9 @@ def group_by_coin(values: Iterable[MetricValue]) -> dict[str, list[MetricValue]]
     return groups
 
 
-def render_values(values: Sequence[MetricValue], wallet: str = "") -> Iterator[Html]:
+def render_values(
+    values: Sequence[MetricValue], wallet: str = "", steps: Steps = ()
+) -> Iterator[Html]:
     """Render a wallet's position, the app's own metrics, and those of coins without owners."""
     own = group_by_coin(value for value in values if value.is_personal)
     public = group_by_coin(value for value in values if not value.is_personal)
@@ -40,10 +44,10 @@ def render_values(values: Sequence[MetricValue], wallet: str = "") -> Iterator[H
         groups = [group for group in groups if not group[0]]
     for coin, group in groups:
         yield _render_caption(f"{coin or 'Position'} of {wallet}")
-        yield from _render_group(group, "lead" if group is groups[0][1] else "")
+        yield from _render_group(group, steps, is_first=group is groups[0][1])
     if own and shared:
         yield _render_caption("All users")
-    yield from _render_group(shared, "" if own else "lead")
+    yield from _render_group(shared, steps, is_first=not own)
     yield card.pad(
         render_positions([PositionRow(coin, "", group) for coin, group in public.items()])
     )
@@ -58,13 +62,11 @@ def _render_problems(values: Iterable[MetricValue]) -> Html:
     return join(*(tag("div", tag("small", f"Unknown: {text}")) for text in list_problems(values)))
 
 
-def _render_group(values: Sequence[MetricValue], kind: str) -> Iterator[Html]:
-    figures = [
-        card.figure(_format_title(value), render_value(value))
-        for value in values
-        if value.is_price or not value.token
-    ]
-    yield card.figures(*figures, kind=kind)
+def _render_group(values: Sequence[MetricValue], steps: Steps, *, is_first: bool) -> Iterator[Html]:
+    shown = [value for value in values if value.is_price or not value.token]
+    figures = [card.figure(_format_title(value), render_value(value)) for value in shown]
+    chart = render_chart(steps, shown[0]) if is_first and shown else ""
+    yield card.figures(*figures, kind="lead" if is_first else "", chart=chart)
     by_token: dict[str, list[MetricValue]] = {}
     for value in values:
         if value.token and not value.is_price:
@@ -95,8 +97,14 @@ def select_columns(row: PositionRow) -> Sequence[MetricValue]:
 
 
 def sort_low_first(rows: Iterable[PositionRow]) -> list[PositionRow]:
-    """Move the coins with a value below its minimum to the top."""
-    return sorted(rows, key=lambda row: not any(value.is_low for value in row.values))
+    """Sort coins by how far they are above their minimum. Those without one keep their order."""
+    return sorted(rows, key=lambda row: min(map(_measure_margin, row.values), default=math.inf))
+
+
+def _measure_margin(value: MetricValue) -> float:
+    if value.minimum is None or not isinstance(value.value, int | float):
+        return math.inf
+    return value.value - value.minimum
 
 
 def render_positions(rows: Sequence[PositionRow]) -> Html:

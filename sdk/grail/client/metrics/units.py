@@ -37,6 +37,7 @@ class TokenUnits:
         self._amounts = amounts
         self._labels = amounts.labels
         self.own_token = own_token
+        self._amount_units: dict[int, MetricUnit] = {}
 
     @cached_property
     def _names(self) -> dict[int, str]:
@@ -66,7 +67,9 @@ class TokenUnits:
     def find_unit(self, declared: str | Pair, tokens: Mapping[str, int]) -> MetricUnit:
         """Return the unit of an `AmountOf` or a `PriceOf`, whose names are keys of `tokens`."""
         if isinstance(declared, str):
-            return self.make_amount_unit(self.get_denomination(tokens[declared]))
+            if (number := tokens[declared]) not in self._amount_units:
+                self._amount_units[number] = self.make_amount_unit(self.get_denomination(number))
+            return self._amount_units[number]
         base = self.find_unit(declared.base, tokens)
         quote = self.find_unit(declared.quote, tokens)
         return MetricUnit(f"{quote.label} per {base.label}", quote.factor / base.factor / UNIT)

@@ -5,14 +5,18 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from functools import partial
+from inspect import getattr_static
 from types import FunctionType
 from typing import Any, Self, TypeVar, overload
 
 from grail.contract.declarations.invariants import list_overridden_premises
+from grail.contract.declarations.methods import is_action, is_invariant
 from grail.contract.list_fields import get_own_annotations
 from grail.errors import InvalidInput
 
 ResultT = TypeVar("ResultT")
+
+ONE_DECORATOR_HINT = "write @grail.metric or @grail.metric(minimum=1) as its only decorator"
 
 
 class MetricMethod:
@@ -31,11 +35,14 @@ class MetricMethod:
     def __get__(self, instance: object, owner: type) -> Self:
         """Be absent for actions, and for a subclass's field, which would take it as its default."""
         if instance is not None or _has_field(owner, self.name):
-            raise AttributeError(
-                f"{self.name} is a metric, which actions and view methods cannot use. "
-                "Move the computation to a private method, and call that from both"
-            )
+            raise AttributeError(": ".join(explain_use_in_rules(self.name)))
         return self
+
+
+def explain_use_in_rules(name: str) -> tuple[str, str]:
+    """Return the message and the hint for an action or a view method that uses a metric."""
+    message = f"{name} is a metric, which actions and view methods cannot use"
+    return message, "move the computation to a private method, and call that from both"
 
 
 def _has_field(app: type, name: str) -> bool:
@@ -69,12 +76,30 @@ def metric(method: object = None, /, *, percent: bool = False, minimum: float | 
         raise InvalidInput(message, hint="give the lowest result that is safe, such as minimum=1")
     if method is None:
         return partial(metric, percent=percent, minimum=minimum)
-    if not isinstance(method, FunctionType) or vars(method).keys() & {"is_action", "is_invariant"}:
+    if not isinstance(method, FunctionType) or is_action(method) or is_invariant(method):
         raise InvalidInput(
-            f"metric: got {method!r:.60}, expected a plain method",
-            hint="write @grail.metric or @grail.metric(minimum=1) as the method's only decorator",
+            f"metric: got {method!r:.60}, expected a plain method", hint=ONE_DECORATOR_HINT
         )
     return MetricMethod(method, percent=percent, minimum=minimum)
+
+
+def check_metric_decorators(app: type) -> None:
+    """Raise `InvalidInput` for a metric below `@action`, `@invariant` or `@property`."""
+    for name, member in vars(app).items():
+        is_marked = isinstance(member, MetricMethod) and (is_action(member) or is_invariant(member))
+        if is_marked or (isinstance(member, property) and isinstance(member.fget, MetricMethod)):
+            raise InvalidInput(f"the metric {name} has a second decorator", hint=ONE_DECORATOR_HINT)
+
+
+def reveal_hidden_members(app: type) -> None:
+    """Let a mixin's member win over another base's metric, which else would change the rules."""
+    for index, base in enumerate(app.__mro__[1:], 1):
+        for name in [name for name, each in vars(base).items() if isinstance(each, MetricMethod)]:
+            mixins = (other for other in app.__mro__[index:] if other not in base.__mro__)
+            members = (vars(mixin)[name] for mixin in mixins if name in vars(mixin))
+            hidden = [member for member in members if not isinstance(member, MetricMethod)]
+            if hidden and getattr_static(app, name) is vars(base)[name]:
+                type.__setattr__(app, name, hidden[0])
 
 
 def collect_metrics(app: type) -> dict[str, MetricMethod]:

@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from grail.contract import source
 from grail.contract.debug import printing
 from grail.contract.declarations.methods import is_action, is_invariant
+from grail.contract.declarations.metrics import MetricMethod
 from grail.contract.held import Held
 from grail.contract.list_fields import get_own_annotations
 from grail.contract.plain.frozen import is_python_class, is_reserved
@@ -163,7 +164,9 @@ class _Walk:
         return bases, order, self._add_variables(members)
 
     def _is_covered(self, name: str, member: object) -> bool:
-        """Return False for the records that Python and the SDK keep in a class."""
+        """Return False for metrics, and for the records that Python and the SDK keep in a class."""
+        if isinstance(member, MetricMethod):
+            return False
         if name.startswith(("_grail_", "_abc_")):
             return type(member) is bool  # an option of the class
         if not is_reserved(name):

@@ -11,6 +11,7 @@ import re
 from contextlib import suppress
 
 from grail.contract.call import Call
+from grail.contract.declarations.metrics import collect_metrics, explain_use_in_rules
 from grail.contract.held import Held
 from grail.contract.language import int_hints
 from grail.contract.language.public_names import format_python_error, type_name
@@ -118,6 +119,8 @@ def _diagnose_missing_attribute(owner: object, name: str) -> tuple[str, str]:
         public_names = [attribute for attribute in dir(Call) if not attribute.startswith("_")]
         hint = _SOLIDITY_HINTS.get(name) or nearest(name, public_names) or "see help(grail.Call)"
         return f"tx has no {name}", hint
+    if name in collect_metrics(type(owner)):
+        return explain_use_in_rules(name)
     fields = (n for c in type(owner).__mro__ for n in dir(c) if not n.startswith("_"))
     is_coin = hasattr(type(owner), "holds")
     suggestion = nearest(name, [*fields, *vars(owner)]) if is_coin else ""
