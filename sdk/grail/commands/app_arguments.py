@@ -52,6 +52,7 @@ def parse_method_arguments(
 
     A number that matches `passthrough` stays a text, for the caller to replace.
     """
+    from grail.client.private_arguments import mask_errors
     from grail.contract.abi.types import prefix_errors  # not needed for `--help`
 
     values: list[object] = []
@@ -66,7 +67,7 @@ def parse_method_arguments(
         elif name in keywords:
             raise InvalidInput(f"{method.name}: {name} is given twice", hint="give it once")
         type_ = method.types.get(name)  # the app's own reader reports an unknown parameter
-        with prefix_errors(method.name, name):
+        with mask_errors(method, name), prefix_errors(method.name, name):
             is_passthrough = (
                 type_ and type_.kind == "number" and passthrough and passthrough.fullmatch(text)
             )

@@ -15,8 +15,6 @@ from grail.contract.circuits import work
 from grail.contract.circuits.circuit_bytes import CircuitBytes
 from grail.contract.circuits.sliced_bytes import SlicedBytes
 from grail.contract.claims import Claim, Terms, evaluate_terms
-from grail.contract.maps.hashes import NOTE_PART
-from grail.contract.maps.journal import MapShape
 from grail.contract.maps.tree import Tree
 from grail.contract.maps.witness import (
     Access,
@@ -190,19 +188,6 @@ class ExecutionPath:
             for _, side_name, terms in claim.sides
             if side_name == name and len(terms) == 1
         }
-
-    def is_private(self, outcome: Outcome, maps: Sequence[MapShape]) -> bool:
-        """Return whether a call proves map membership with a note, and hides its sender."""
-        has_note = any(isinstance(name, str) and name.endswith(NOTE_PART) for name in self.inputs)
-        write_flags = [
-            access.is_write
-            for access in self.accesses
-            if access.is_executed(maps[access.map], outcome.value)
-        ]
-        # Each write has its own read.
-        return (
-            has_note and Name.SIGNER not in self.reads and len(write_flags) > 2 * sum(write_flags)
-        )
 
     def run(
         self,

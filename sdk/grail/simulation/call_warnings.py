@@ -18,10 +18,12 @@ from grail.contract.escrow import escrows_of
 from grail.contract.maps.hashes import Note
 from grail.contract.plain.coins import Coin
 from grail.contract.plain.maps import get_map_reads, get_map_writes
+from grail.contract.private_calls import CallerPrivacy
 from grail.errors import Unsatisfied
 from grail.simulation.arguments import Coins
 from grail.simulation.log import Log
 from grail.simulation.plans import Plan, QuotePlan
+from grail.simulation.private_calls import classify_plain_call
 from grail.simulation.receipts import format_size_warning
 from grail.simulation.rows import JOURNAL, SENDER, read_journal
 from grail.simulation.views import Views
@@ -86,8 +88,9 @@ def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
 
 
 def can_leak_secret(app: Deployed, action: str) -> bool:
-    """Whether an action takes a note or a seal. No other action needs `warn_of_leaks`."""
-    return any(map(_has_secret, app.outline.method(action).types.values()))
+    """Whether an action takes a note, a seal or a private value, and so needs `warn_of_leaks`."""
+    method = app.outline.method(action)
+    return bool(method.private) or any(map(_has_secret, method.types.values()))
 
 
 def _has_secret(type_: AbiType) -> bool:
@@ -114,20 +117,25 @@ def warn_of_leaks(plan: Plan, *user_values: object) -> None:
                 kinds.add(coin.kind)
         for kind in sorted(kinds):
             privacy.warn_of_reused_seal(plan.what(), state.app.outline.coins[kind].name)
-    if plan.is_private:
-        privacy.warn_of_leak(plan.what(), _describe_leak(plan))
+    caller = classify_plain_call(state.app, plan.name, plan.tx)
+    if caller.is_private:
+        privacy.warn_of_leak(plan.what(), _describe_leak(plan, caller))
 
 
-def _describe_leak(plan: Plan) -> str:
+def _describe_leak(plan: Plan, caller: CallerPrivacy) -> str:
     pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < plan.carrier
-    if pays_in and not any(
+    reads_existing_key = any(
         value is not None and key not in get_map_writes(entries)
         for entries in plan.tx.maps
         for key, value in get_map_reads(entries).items()
-    ):
+    )
+    if pays_in and not (caller.has_private_path or reads_existing_key):
         return ""  # a deposit, which has no earlier call to hide
-    if not plan.pays_own_fee:
-        return privacy.format_coin_leak(pays_in=pays_in, pays_others=bool(plan.tx.paid))
+    has_coins = any(plan.world.balances.get(plan.sender, {}).values())
+    if not plan.pays_own_fee or (has_coins and not caller.avoids_coins):
+        return privacy.format_coin_leak(
+            pays_in=pays_in, pays_others=bool(plan.tx.paid), avoids_coins=caller.avoids_coins
+        )
     senders = _collect_senders(plan.state.log)
     return privacy.format_address_leak(
         pays_a_payer=plan.sender in senders.public, pays_a_payee=plan.sender in senders.hidden

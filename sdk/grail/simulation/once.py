@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextvars import copy_context
 from typing import Any, TypeVar
 
@@ -17,20 +17,25 @@ from grail.payments.operation import (
 from grail.simulation.arguments import Owned
 from grail.simulation.changes import DEFERRED_COMMITS, DeferredCommit, commit
 from grail.simulation.compiling import has_same_rules
+from grail.simulation.private_calls import wrap_private_values
 from grail.simulation.rows import find_first_entries
 from grail.simulation.world import Deployed, World
 
 T = TypeVar("T")
 
 
-def make_call_identity(app: Deployed, action: str, arguments: Sequence[object]) -> object:
-    """Return the identity of an app's call. Prices, notes and secrets are no part of it."""
-    stable_arguments = [
-        argument
-        for argument in arguments
-        if not isinstance(argument, Mapping) or SIGNATURE_INPUTS[-1] in argument
-    ]
-    return app.key, action, stable_arguments
+def make_call_identity(
+    app: Deployed, action: str, arguments: Sequence[object], omitted: Collection[str] = ()
+) -> object:
+    """Return the identity of an app's call, without prices, notes, secrets, and the `omitted`."""
+    stable_arguments = {
+        name: argument
+        for name, argument in zip(app.plain.methods[action].types, arguments, strict=False)
+        if name not in omitted
+        and (not isinstance(argument, Mapping) or SIGNATURE_INPUTS[-1] in argument)
+    }
+    values = wrap_private_values(app.outline.method(action), stable_arguments)
+    return app.key, action, list(values.values())
 
 
 def pay_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:

@@ -7,6 +7,7 @@ from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: 
 from grail.calls.user_warnings import warn
 from grail.client.leaf_values import flatten_inputs
 from grail.client.maps.reads import reads_existing_hash_key
+from grail.contract.private_calls import classify_outcome
 from grail.draft.app_call import Planned
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session
@@ -35,8 +36,14 @@ def warn_of_reused_seal(label: str, coin_class: str) -> None:
     )
 
 
-def format_coin_leak(*, pays_in: bool, pays_others: bool) -> str:
+def format_coin_leak(*, pays_in: bool, pays_others: bool, avoids_coins: bool = True) -> str:
     """Return why a private call spends a coin of its wallet, and what to do."""
+    if not (avoids_coins or pays_in or pays_others):
+        return (
+            "spends a coin of this wallet for its fee. Everybody can see whose coin that is. A "
+            "payout of sats pays the fee instead if the wallet has no coins, or if the app "
+            "declares its Merkle path as grail.Private[..]"
+        )
     reason = "pays out too few sats for its fee"
     if pays_others:
         reason = "cannot take its fee out of a payment with `to=`"
@@ -63,18 +70,24 @@ def format_address_leak(*, pays_a_payer: bool, pays_a_payee: bool) -> str:
     return ""
 
 
-def warn_of_leak(label: str, leak: str) -> None:
+def warn_of_leak(label: str, leak: str, *, needs_acceptance: bool = True) -> None:
     """Warn of the result of `format_coin_leak` or `format_address_leak`, unless it is empty."""
     if leak:
-        warn(PrivacyWarning(f"{label} is a private call, but it {leak}"))
+        warning = PrivacyWarning(f"{label} is a private call, but it {leak}")
+        warning.needs_acceptance = needs_acceptance
+        warn(warning)
 
 
 def warn_if_named(session: Session, planned: Planned, what: str) -> None:
     """Warn before a private call spends a user's coin, or pays somebody who has used the app."""
     pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
-    if not planned.outcome.way.is_private(planned.outcome, planned.app.description.maps):
+    description = planned.app.description
+    caller = classify_outcome(description, planned.asked.method, planned.outcome)
+    if not caller.is_private:
         return
-    if pays_in and not reads_existing_hash_key(planned.outcome, planned.app.description.maps):
+    if pays_in and not (
+        caller.has_private_path or reads_existing_hash_key(planned.outcome, description.maps)
+    ):
         return  # a deposit, which has no earlier call to hide
     spends_a_coin = any(spend.guarded is None for spend in planned.built.spends)
     if spends_a_coin and len(planned.built.acts) > 1:
@@ -83,14 +96,18 @@ def warn_if_named(session: Session, planned: Planned, what: str) -> None:
             "needs. Everybody can see whose coin that is: send the private call by itself"
         )
     elif spends_a_coin:
-        leak = format_coin_leak(pays_in=pays_in, pays_others=bool(planned.outcome.way.payments))
+        leak = format_coin_leak(
+            pays_in=pays_in,
+            pays_others=bool(planned.outcome.way.payments),
+            avoids_coins=caller.avoids_coins,
+        )
     else:
         payers, payees = _collect_past_participants(session, planned)
         leak = format_address_leak(
             pays_a_payer=any(out.script in payers for out in planned.built.tx.outputs),
             pays_a_payee=bool(payees & _find_caller_chosen_payees(planned)),
         )
-    warn_of_leak(what, leak)
+    warn_of_leak(what, leak, needs_acceptance=caller.avoids_coins)
 
 
 def _find_caller_chosen_payees(planned: Planned) -> set[bytes]:

@@ -16,6 +16,7 @@ from grail.bitcoin.tx import Tx
 from grail.client.app_reader import AppReader
 from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.private_arguments import blind_inputs
 from grail.client.together.linked import list_tokens, rename_tokens
 from grail.client.together.steps import Step
 from grail.draft.app_call import AppOnChain
@@ -39,6 +40,7 @@ def identify_steps(
     Up to version 0.7.0, a linked amount referred to its token by the local name. The retry of such
     a call gets the identity under which the call is stored.
     """
+    steps = [_blind_step(step, wallet) for step in steps]
     if any(step.links for step in steps):
         stored = recovery.list_retryable(wallet.session, wallet.account.script, once)
         for intent in (job.intent for job in stored if job.what == name and job.intent):
@@ -48,6 +50,11 @@ def identify_steps(
                 if is_prefix and _starts_with(intent, name, identity):
                     return identity
     return [step.identity for step in steps]
+
+
+def _blind_step(step: Step, wallet: Payer) -> Step:
+    inputs = blind_inputs(step.method, step.arguments.private, wallet.account)
+    return replace(step, arguments=replace(step.arguments, private=inputs))
 
 
 def _spell_identities(steps: Sequence[Step], labels: Labels) -> Iterator[Sequence[object]]:

@@ -122,9 +122,16 @@ class Recorded:
     """The app's steps in the traceback of a refusal, once the call has run as plain Python."""
 
     @property
+    def private(self) -> tuple[str, ...]:
+        """The names of the arguments that are declared `Private`."""
+        app = self.description or self.python
+        method = None if app is None else app.methods.get(self.name)
+        return () if method is None else method.private
+
+    @property
     def has_secrets(self) -> bool:
-        """Whether an argument is a secret or a note."""
-        return any(map(is_secret, self.arguments.values()))
+        """Whether an argument is a secret, a note, or private."""
+        return bool(self.private) or any(map(is_secret, self.arguments.values()))
 
     @cached_property
     def replay(self) -> Any:

@@ -116,7 +116,7 @@ class StatementRecorder:
     """The statements of one run. After an error, `failed` has those that were running."""
 
     def __init__(self, *, hides_all: bool = False) -> None:
-        """`hides_all` is for a call with a secret, if one of its functions has no probes."""
+        """`hides_all` is for a call with a secret that the probes cannot follow."""
         self.statements: list[ExecutedStatement] = []
         self.failed: list[ExecutedStatement] = []
         self._frames: list[_RecordedFrame] = []

@@ -127,7 +127,9 @@ class CallReplay:
     def run(self) -> ProbedRun:
         """The statements of the call, with their values."""
         with self._install_probes() as is_complete:
-            recorder = StatementRecorder(hides_all=self._call.has_secrets and not is_complete)
+            # A private branch can pass its condition on to any variable, without reading it.
+            hides_all = bool(self._call.private) or (self._call.has_secrets and not is_complete)
+            recorder = StatementRecorder(hides_all=hides_all)
             with recorder.activate():
                 rejection = self._execute_call(with_prints=False)
         failed_statements = recorder.failed

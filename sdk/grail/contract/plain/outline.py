@@ -46,7 +46,7 @@ from grail.contract.maps import key_removal
 from grail.contract.maps.declared import Map, Set
 from grail.contract.maps.journal import Journal
 from grail.contract.own_tokens import identity
-from grail.contract.parameters import parameters
+from grail.contract.parameters import find_private_parameters, parameters
 from grail.contract.traced.call import TracedCall
 
 
@@ -132,7 +132,14 @@ def describe_method(
     parameter_defaults = {} if name == STATE else given_defaults(method, parameter_types)
     docstring = read_docstring(layout.app, method, inherits=get_variant().inherits_docstrings)
     return Method(
-        name, is_action, docstring, type_names, amount_tokens, tuple(paths), parameter_defaults
+        name,
+        is_action,
+        docstring,
+        type_names,
+        amount_tokens,
+        tuple(paths),
+        parameter_defaults,
+        private=() if name == STATE else tuple(find_private_parameters(method, layout.app)),
     )
 
 

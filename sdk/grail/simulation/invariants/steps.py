@@ -106,6 +106,8 @@ class SimulatedStep(Step):
         super().__init__(chain, step_input, before, after, result)
         self.chain = chain
         self.has_secrets = any(isinstance(each, Secret | Note) for each in step_input.args.values())
+        if call is not None and chain.plain.methods[call.name].private:
+            self.has_secrets = True
         self.totals_read: dict[int, int] = {}
         """The shares in each result of `has_got`, by owner."""
 
