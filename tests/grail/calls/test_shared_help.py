@@ -8,6 +8,7 @@ from textwrap import dedent, indent
 from typing import NamedTuple
 
 import pytest
+from sample_apps.pawnshop import Pawnshop
 
 import grail
 from grail import U64, action
@@ -113,6 +114,8 @@ BEFORE = {
     "raise_fee": "receipt = alice.pay(5_000, bob)",
     "recover": "net.travel(300)",
     "place": ORDERS,
+    "set_price": 'olga = bob; alice.issue(10**9, "USD"); alice.issue(10**9, "ETH"); '
+    'market = alice.deploy(Pawnshop(gold="ETH", usd="USD", oracle=olga))',
     "take_back": ORDERS + 'alice.place(market, {"TOK": 9}, least=7, delay=300); net.travel(301)',
     "together": "cheap = alice.deploy(pool, a=10**5, b=10**6); net.mine()",
     "loans": 'alice.deploy(Bank, asset="TOK", collateral="zkBTC", oracle=grail.OracleGroup(), '
@@ -124,7 +127,7 @@ OPEN_A_BROWSER = {"backup", "page"}
 
 
 def run_examples(net, skipped=()):
-    names = {**globals(), "net": net, "sim": net, "Bank": Bank}
+    names = {**globals(), "net": net, "sim": net, "Bank": Bank, "Pawnshop": Pawnshop}
     run(STAGE, names)
     examples = calls(type(names["alice"])) | calls(type(net))
     # These two choose names that the stage then takes.

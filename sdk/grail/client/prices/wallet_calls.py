@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from grail.client.app_history import iter_main_outpoints
 from grail.client.apps.wallet_messages import require_deployed_app
 from grail.client.prices.on_chain import TEACHER
@@ -11,7 +9,7 @@ from grail.client.prices.records import PriceChange, encode_changes, make_file_n
 from grail.payments.send import Payer
 
 
-async def set_price(self: Payer, app: Any, *prices: str) -> None:
+async def set_price(self: Payer, app: object, *prices: str) -> None:
     """Set standing prices of an app whose oracle is this wallet (docs/how-to/oracles.md).
 
     From then on, a call that omits a parameter with a `PriceOf` gets the price, freshly signed.
