@@ -1,0 +1,72 @@
+"""Charts of an app's metrics and prices."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from fractions import Fraction
+
+from grail.client.metrics.tables import group_by_coin
+from grail.client.metrics.values import MetricValue
+from grail.display import Html
+from grail.display.chart import ChartPoint, render_history_chart
+from grail.display.key_figures import abbreviate_id, format_label
+from grail.page.metrics.cards import MAX_OWN_COINS, group_low_first
+from grail.page.metrics.reading import History
+
+MAX_CHARTS = 5
+
+
+def render_metric_charts(history: History) -> dict[str, tuple[str, Html]]:
+    """Return the charts of values that have changed, for `render_chart_section`."""
+    if not history:
+        return {}
+    steps = [(moment.height, {value.key: value for value in values}) for moment, values in history]
+    candidates = _rank_candidates(history[-1][1])
+    has_several_coins = sum(bool(value.coin) for value in candidates) > 1
+    charts = {}
+    for value in candidates:
+        points = _collect_points(steps, value.key)
+        if len({number for _, number in points}) < 2:
+            continue
+        coin = value.coin if has_several_coins or not value.is_personal else ""
+        prefix = f"{coin} {abbreviate_id(value.token)}".strip()
+        label = f"{prefix} {value.name.replace('_', ' ')}" if prefix else format_label(value.name)
+        minimum = None
+        if value.minimum is not None:
+            minimum = Fraction(str(value.minimum)) * value.scale.factor
+        *past, (_, now) = points
+        chart = render_history_chart(label, abbreviate_id(value.unit), past, now, minimum)
+        charts[f"metric {value.key}"] = label, chart
+        if len(charts) == MAX_CHARTS:
+            break
+    return charts
+
+
+def _rank_candidates(values: Sequence[MetricValue]) -> list[MetricValue]:
+    """Return each own coin's first metric, the prices, the app's rates, and then the others."""
+    own_groups = group_low_first([value for value in values if value.is_personal])
+    public_groups = group_by_coin(value for value in values if not value.is_personal)
+    shared = public_groups.pop("", [])
+    tokens = [value.token for value in shared]
+    shared.sort(key=lambda v: (not v.is_price, v.unit != "%", tokens.index(v.token)))
+    newest_groups = [*reversed(public_groups.values())][:MAX_CHARTS]
+    return [
+        *(group[0] for group in own_groups[:MAX_OWN_COINS]),
+        *shared,
+        *(group[0] for group in newest_groups),
+    ]
+
+
+def _collect_points(
+    steps: Sequence[tuple[int, Mapping[str, MetricValue]]], key: str
+) -> list[ChartPoint]:
+    """Return the points since the last gap. A line across a gap would show invented values."""
+    points = list[ChartPoint]()
+    for height, values in reversed(steps):
+        value = values.get(key)
+        if value is None or value.number is None or not math.isfinite(value.number):
+            break
+        # Rounded as its key figure is, so that 0.999999 does not reach a minimum of 1.
+        points.append((height, Fraction(value.digits.replace(",", ""))))
+    return points[::-1]

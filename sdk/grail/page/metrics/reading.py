@@ -1,0 +1,88 @@
+"""Reads what an app's view shows of its metrics."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.metrics.chain_source import ChainSource
+from grail.client.metrics.changes import MetricChange
+from grail.client.metrics.moments import Moment
+from grail.client.metrics.source import PositionRow
+from grail.client.metrics.values import MetricValue
+from grail.errors import GrailError
+from grail.types import Txid
+from grail.wallet.payee import wallet_names
+
+History = Sequence[tuple[Moment, Sequence[MetricValue]]]
+
+
+@dataclass
+class ViewMetrics:
+    """An app's metrics for one wallet. Each one runs when it is rendered.
+
+    - `has_declared`: whether the app has a `@metric` that can run here.
+    - `changes`: the first metric that each transaction has changed.
+    - `notes`: why metrics are missing.
+    """
+
+    has_declared: bool = False
+    values: Sequence[MetricValue] = ()
+    positions: Sequence[PositionRow] = ()
+    history: History = ()
+    changes: Mapping[Txid, MetricChange] = field(default_factory=dict)
+    notes: list[str] = field(default_factory=list)
+
+    @property
+    def personal(self) -> list[MetricValue]:
+        """The wallet's position."""
+        return [value for value in self.values if value.is_personal]
+
+    @property
+    def shared(self) -> list[MetricValue]:
+        """The values of the app and of its tokens, without prices."""
+        return [v for v in self.values if not (v.is_personal or v.coin or v.is_price)]
+
+
+def read_view_metrics(
+    app: AsyncDeployedApp, wallet: str, txids: Collection[Txid], max_steps: int
+) -> ViewMetrics:
+    """Read an app at the last refresh. An error becomes a note, so that its forms still work."""
+    metrics = ViewMetrics()
+    try:
+        source = ChainSource(app, cached=True)
+        if source.missing:
+            metrics.notes.append(_explain_missing(app.description.name, source.missing))
+        owner = app.reader.owner(wallet) if wallet in wallet_names(app.session.store) else 0
+        metrics.values = source.list_values(owner)
+        metrics.has_declared = any(not spec.is_view for spec in source.evaluator.specs.values())
+        if metrics.has_declared:
+            metrics.positions = source.list_positions()
+            metrics.changes = _find_first_changes(source, txids)
+        if metrics.has_declared or source.evaluator.pairs:
+            metrics.history = source.list_history(owner, max_steps)
+    except GrailError as error:
+        metrics.notes.append(f"Some metrics are unknown: {error}")
+    return metrics
+
+
+def _explain_missing(class_name: str, names: Sequence[str]) -> str:
+    labels = ", ".join(names).replace("_", " ")
+    return (
+        f"These metrics need your own copy of the app's class: {labels}. Start the web UI with "
+        f"`--class FILE:{class_name}`, or open the app with its class before `net.page()`."
+    )
+
+
+def _find_first_changes(source: ChainSource, txids: Collection[Txid]) -> dict[Txid, MetricChange]:
+    first_changes = {}
+    remaining = set(txids)
+    for moment, changes in source.iter_past_changes():
+        if not remaining:
+            break
+        if moment.txid is not None and moment.txid in remaining:
+            remaining.remove(moment.txid)
+            if change := next((each for each in changes if not each.after.problem), None):
+                first_changes[moment.txid] = change
+    return first_changes
