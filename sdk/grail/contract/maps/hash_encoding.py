@@ -85,7 +85,7 @@ def flatten(
 def read_record_fields(value: Any) -> dict[str, Any] | None:
     """Return the fields of an author's dataclass or `NamedTuple`, and None for any other value."""
     class_ = value.__class__  # `type` of a stored dataclass is the compiler's subclass
-    if isinstance(value, Enum):
+    if isinstance(value, Enum | int | str):
         return None
     if isinstance(value, tuple) and hasattr(class_, "_fields"):
         names = class_._fields
