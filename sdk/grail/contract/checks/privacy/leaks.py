@@ -6,10 +6,11 @@ import ast
 from collections.abc import Iterator, Sequence
 
 from grail.contract import source
+from grail.contract.call import DEPLOY
 from grail.contract.checks.privacy.dataflow import Dataflow, list_shown_parameters
 from grail.contract.checks.privacy.forks import find_varying_lists, iter_forks
 from grail.contract.checks.privacy.outputs import Output
-from grail.contract.held import place
+from grail.contract.held import Pooled, defaults_of, fields_of, maps_of, place, several_of
 from grail.contract.language.private import PrivacyError
 from grail.contract.layout import Layout
 from grail.contract.parameters import find_private_parameters
@@ -40,12 +41,26 @@ def _check_declarations(layout: Layout, calls: Sequence[TracedCall], names: Sequ
             "interface, and may publish its arguments and its result",
             hint="take the private value in an action that is part of no interface",
         )
+    if action == DEPLOY and (fields := _find_given_fields(layout.app).intersection(names)):
+        raise PrivacyError(
+            f"{position}: {min(fields)} is private, but a deploy also stores this argument in the "
+            "field of the same name, which is public",
+            hint="rename the parameter, or give the field a default",
+        )
     if lists := find_varying_lists(calls, names):
         raise PrivacyError(
             f"{position}: {lists[0]} is private, but each length has its own circuit, and the "
             "chain shows which one a call uses",
             hint="give it one length, as in Annotated[list[U64], Length(8)], and pad shorter lists",
         )
+
+
+def _find_given_fields(app: type[Pooled]) -> set[str]:
+    """Return the fields that take their first values from the arguments of a deploy."""
+    given = fields_of(app).keys() - defaults_of(app).keys()
+    lists = {name for name, field in several_of(app).items() if given.intersection(field.names)}
+    maps = {name for name, declared in maps_of(app).items() if declared.is_given}
+    return given | lists | maps
 
 
 def _check_forks(flows: Sequence[Dataflow]) -> None:

@@ -19,12 +19,19 @@ from grail.contract.checks.privacy.dataflow import (
     list_shown_parameters,
 )
 from grail.contract.checks.privacy.forks import iter_forks
+from grail.contract.declarations.list_parameters import ListType
 from grail.contract.forms.packed import Packed, list_leaf_classes
 from grail.contract.held import Pooled, actions_of, collect_app_code
 from grail.contract.list_fields import get_own_annotations
 from grail.contract.maps.hashes import NOTE_PART, Hash, Note
-from grail.contract.parameters import find_private_parameters, is_declared_private, parameters
+from grail.contract.parameters import (
+    find_private_parameters,
+    is_declared_private,
+    list_parameter_names,
+    parameters,
+)
 from grail.contract.secret import Secret
+from grail.contract.signed.parameter import MessageType
 from grail.contract.traced.call import TracedCall
 from grail.zk.r1cs import ONE
 
@@ -38,6 +45,8 @@ def find_likely_leaks(
 ) -> Iterator[Finding]:
     """Yield the line and the text of each `PrivacyWarning` about a class."""
     yield from _find_unchecked_annotations(app)
+    yield from _find_private_constructor_parameters(app)
+    yield from _find_dropped_annotations(app)
     for calls in filter(None, runs.values()):
         types = dict(parameters(calls[0].method, app))
         private_names = find_private_parameters(calls[0].method, app)
@@ -57,7 +66,7 @@ def _get_first_line(function: Callable[..., object]) -> SourceLine:
     return code.co_filename, code.co_firstlineno
 
 
-# ---- `Private` on a helper
+# ---- a `Private` that nothing checks
 
 
 def _find_unchecked_annotations(app: type[Pooled]) -> Iterator[Finding]:
@@ -80,6 +89,38 @@ def _find_unchecked_annotations(app: type[Pooled]) -> Iterator[Finding]:
                     f"in {action}"
                 )
                 yield _get_first_line(function), text
+
+
+def _find_private_constructor_parameters(app: type[Pooled]) -> Iterator[Finding]:
+    """`__init__` runs as plain Python before a deploy, so no trace shows what it stores."""
+    for function in _list_definitions(app, "__init__"):
+        for name in _list_private_annotations(function, app):
+            text = (
+                f"{name} is declared Private here, but nothing checks __init__, and the fields "
+                "that it assigns are public. Take the value as a parameter of start"
+            )
+            yield _get_first_line(function), text
+
+
+def _find_dropped_annotations(app: type[Pooled]) -> Iterator[Finding]:
+    """Find the parameters that are `Private` in a base or an interface, but not in the override."""
+    for action, method in {"start": app.start, **actions_of(app)}.items():
+        for overridden in _list_definitions(app, action)[1:]:
+            for name in _list_private_annotations(overridden, app):
+                is_kept = name in list_parameter_names(method, app)
+                if is_kept and not is_declared_private(method, app, name):
+                    text = (
+                        f"{name} is Private in {overridden.__qualname__}, but not in this "
+                        "override, so nothing checks it. Declare it as Private here too; to "
+                        "publish it, use grail.reveal(..)"
+                    )
+                    yield _get_first_line(method), text
+
+
+def _list_definitions(app: type[Pooled], name: str) -> list[Callable[..., object]]:
+    """Return a method, and then those that it overrides."""
+    members = (vars(base).get(name) for base in app.__mro__)
+    return [member for member in members if inspect.isfunction(member)]
 
 
 def _list_private_annotations(function: Callable[..., object], app: type[Pooled]) -> list[str]:
@@ -174,6 +215,13 @@ def _list_salt_inputs(name: str, type_: Any) -> list[str]:
         return [name]
     if type_ is Bytes32:
         return list_piece_input_names(name)
+    if isinstance(type_, ListType):
+        rows = type_.list_input_names(name, max(type_.lengths))
+        items = (item for row in rows for item in zip(row, type_.parts, strict=True))
+        return [salt for item in items for salt in _list_salt_inputs(*item)]
+    if isinstance(type_, MessageType):
+        fields = zip(type_.shape.names, type_.parts, strict=True)
+        return [f"{name}.{salt}" for field in fields for salt in _list_salt_inputs(*field)]
     if isinstance(type_, type) and issubclass(type_, Packed):
         leaves = [leaf for leaf in list_leaf_classes(type_) for _ in range(count_words(leaf.ABI))]
         pieces = zip(list_piece_input_names(name, type_.COUNT), leaves, strict=True)
