@@ -21,6 +21,7 @@ from grail.display.amounts import (
     SATS_DENOMINATION,
     Denomination,
     Denominations,
+    PriceScale,
     amount,
 )
 from grail.markup import NumberText
@@ -30,6 +31,9 @@ SHARES = "own_token"
 
 RESULT = "return"
 """The name of a method's result in a path. No parameter can have it."""
+
+PRICE_COLUMN = ".price_column."
+"""Begins the key of a price among a coin's view results. Its value is the base and the quote."""
 
 Declarations = Mapping[str, str | None]
 """`AmountOf.token` by a number's path, such as `grant.terms.amount`.
@@ -112,7 +116,9 @@ class AmountFormatter:
         """Return a value for a display: with formatted amounts, and with classmates' names."""
         if type(value) is int:
             token = self.find_token(path, scopes)
-            return value if token is None else FormattedAmount(value, token)
+            return (
+                self._format_price(path, value) if token is None else FormattedAmount(value, token)
+            )
         if isinstance(value, Record):
             record = Record.of(self.format_fields(path, vars(value), scopes[-1:]))
             record.__record_name__ = value.__record_name__
@@ -126,6 +132,16 @@ class AmountFormatter:
                 for item_path, item in zip(paths, value, strict=True)
             )
         return label_owner(value)
+
+    def _format_price(self, path: str, value: int) -> int | NumberText:
+        """Format a declared price exactly, if one of its tokens has decimals."""
+        names = (self.declarations.get(PRICE_COLUMN + path) or "").split()
+        tokens = [token for token in map(self.resolve_token, names) if token is not None]
+        if len(tokens) != 2 or not (scale := PriceScale.from_pair(*tokens)).has_decimals:
+            return value
+        # A price is the worth of 10^8 units.
+        number = Denomination("", scale.quote.decimals + 8).format_number(value * scale.base.scale)
+        return NumberText(f"{number} {scale.quote.symbol} per {scale.base.symbol}")
 
     def format_fields(
         self, path: str, values: Mapping[str, Any], scopes: Scopes = ()

@@ -6,10 +6,12 @@ import enum
 import importlib
 import math
 import pickle
+import re
 from decimal import Decimal
 from fractions import Fraction
 from typing import Annotated
 
+import cloudpickle
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -56,6 +58,7 @@ def test_a_metric_changes_no_id_and_can_be_added_later():
     assert sim.app("TALLY", edited).root() == app.root() == 3
     assert format_metric_rows(alice.use(app.add(7))) == [("root", "3.00 → 4.00")]
     assert list(app.metrics().history().to_frame().root) == [0, 3, 4, 4]
+    assert pickle.loads(cloudpickle.dumps(sim)).app("TALLY").root() == 4
 
 
 def test_a_metric_and_its_data_are_no_part_of_a_classs_summary():
@@ -247,6 +250,34 @@ def test_a_subclass_of_the_bank_inherits_no_metric_of_a_rule_that_it_overrides()
             self.index += 0
 
     assert collect_metrics(Bank).keys() - collect_metrics(Free) == {"borrow_APR", "supply_APR"}
+
+
+def test_a_unit_follows_an_alias_of_sats_and_a_views_wrong_unit_is_ignored():
+    class Jar(Counter):
+        asset = grail.SATS
+
+        def typo(self) -> Annotated[U64, grail.AmountOf("aset")]:
+            return self.total
+
+        @metric
+        def goal(self) -> Annotated[U64, grail.AmountOf("asset")]:
+            return 500
+
+    frame = deploy(Jar)[0].metrics().to_frame()
+    assert (list(frame.metric), list(frame.unit)) == (["goal"], ["sats"])
+
+
+def test_a_view_that_returns_a_price_has_its_unit_in_positions_and_in_metrics():
+    sim = grail.simulate()
+    _, alice, bob, olga = open_pawnshop(sim)
+    rules = Bank(asset=sim.token("USD"), collateral=sim.token("GOLD"), oracle=olga, least=1)
+    bank = alice.deploy(rules, price="2000 USD per GOLD")
+    olga.set_price(bank, "2000 USD per GOLD")
+    alice.use(bank.supply("5000 USD"))
+    bob.use(bank.borrow("1000 USD", "1 GOLD"))
+    for display in (bank.positions, bank.metrics(bob)):
+        assert re.search(r"1,250\.00\d* USD per GOLD", str(display))
+    assert bank.positions[0].liquidated_at == bank.liquidated_at(1)
 
 
 def test_a_coin_of_any_token_gives_its_metric_the_unit():
