@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from dataclasses import replace
 
 from msgspec import Struct
 
@@ -88,7 +87,7 @@ def _to_api_metric(metric: MetricValue) -> Metric:
 def list_price_values(app: AsyncDeployedApp) -> list[MetricValue]:
     """Return the price of each of `list_pairs`, even if the author has a metric called `price`."""
     source = ChainSource(app)
-    return replace(source.evaluator, specs={}).list_values(source.read_now())
+    return list(source.evaluator._iter_prices(source.read_now()))  # noqa: SLF001
 
 
 async def get_metrics(call: ApiCall, query: MetricsQuery) -> Metrics:
