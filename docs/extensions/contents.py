@@ -47,6 +47,7 @@ TREES = {
             "how-to/batch-auctions",
             "how-to/forks",
             "how-to/oracles",
+            "how-to/metrics",
             "how-to/keepers",
             "how-to/privacy",
             "how-to/circuits",
