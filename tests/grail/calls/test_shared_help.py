@@ -46,7 +46,13 @@ class Orders(grail.PooledApp):
 
 def calls(cls):
     functions = inspect.getmembers(cls, inspect.isfunction)
-    internal = {*HIDDEN, *INTERNAL} - {"fate", "words"}  # old names keep their help
+    internal = {*HIDDEN, *INTERNAL} - {
+        "add",
+        "fate",
+        "move",
+        "remove",
+        "words",
+    }  # old names keep their help
     return {n: each for n, each in functions if n[0] != "_" and n not in internal}
 
 

@@ -12,7 +12,8 @@ from grail.errors import InvalidInput
 
 def test_the_inherited_names_are_those_of_PooledApp() -> None:
     """The compiler would take a name that is missing there for a method of the app."""
-    assert {name for name in INHERITED ^ set(dir(PooledApp)) if not name.startswith("__")} == set()
+    missing = {name for name in INHERITED ^ set(dir(PooledApp)) if not name.startswith("__")}
+    assert missing == {"_repr_html_"}  # no function; an app's own one stays a part of its code
 
 
 def test_a_guarded_coin_may_have_a_field_named_start() -> None:

@@ -97,6 +97,17 @@ def test_holdings_include_guarded_coins_or_say_that_they_do_not(sim, monkeypatch
     assert "in the main UTXO 500 sats Positions 2" in read_card(app)
 
 
+def test_an_authors_metrics_replace_the_guessed_key_figures(sim):
+    class Measured(Bank):
+        @grail.metric
+        def score(self) -> U64:
+            return self.deposits + 41
+
+    text = read_card(sim.wallet("alice").deploy(Measured(token=sim.zkbtc)))
+    assert "Score 41" in text
+    assert "0 entries" not in text
+
+
 def test_a_failing_hook_and_an_undone_deploy_become_notices(sim):
     with sim.undo():
         app = sim.wallet("alice").deploy(Lockers())

@@ -141,7 +141,7 @@ class Contract:
 class _DisplayedDecimals:
     """Holds a token's decimals for its card. As a field, pickles and frames would have them."""
 
-    __slots__ = ("_decimals",)
+    __slots__: tuple[str, ...] = ("_decimals",)
 
 
 @dataclass(frozen=True, order=True, slots=True)

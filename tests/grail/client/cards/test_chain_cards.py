@@ -1,5 +1,6 @@
 """Cards on a chain show the newest block. They never wait long, raise or send a transaction."""
 
+from threading import Event, Thread
 from types import SimpleNamespace
 
 import anyio
@@ -66,6 +67,30 @@ def test_a_silent_node_is_waited_for_once(net, results, monkeypatch):
         assert known in text
     monkeypatch.setattr(chain_reading, "RETRY_DELAY", 0)
     assert "did not answer" not in read_card(results[1])
+
+
+def test_a_display_does_not_wait_for_an_interrupted_call(net):
+    started = Event()
+    may_end = Event()
+    ended = Event()
+
+    def prove():
+        started.set()
+        may_end.wait(20)
+        ended.set()
+
+    async def run_interrupted_proof():
+        [call] = net.portal._loop._calls
+        call._stopped = True  # as after Ctrl-C
+        await anyio.to_thread.run_sync(prove)
+
+    caller = Thread(target=net.portal.call, args=[run_interrupted_proof])
+    caller.start()
+    assert started.wait(20)
+    read_card(net)
+    assert not ended.is_set()
+    may_end.set()
+    caller.join()
 
 
 def test_a_nodes_error_is_named(net, results, monkeypatch):
