@@ -242,7 +242,8 @@ def test_D21_a_contributors_name_stays_text(be):
     PUT.write_bytes(native.zkey_contribute(PUT.read_bytes(), name.encode() + b"\xff"))
     found = folder.verify(KEYS, APPS)
     assert found.contributors[-1].name == "<b>?[2J?Your contribution is in.\ufffd"
-    assert "<b>" not in found._repr_html_()
+    assert "<b>?" not in found._repr_html_()
+    assert "&lt;b&gt;?" in found._repr_html_()
     assert "\x1b" not in str(found)
     assert not any(line.startswith("Your") for line in str(found).splitlines())
     PUT.write_bytes(
