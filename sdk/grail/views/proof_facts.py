@@ -39,7 +39,7 @@ class ProofView(Table):
 
     `left_out` counts the facts that are hidden because they tell nothing. A fact is hidden if its
     value is 0, or if it only says that a coin has the usual 1,000 sats that carry its tokens or
-    state.
+    state. `circuit` names the execution path that the call took, which is public too.
     """
 
     _may_omit_rows = False
@@ -51,6 +51,7 @@ class ProofView(Table):
     publics: tuple[int, ...]
     proof: bytes = field(repr=False)
     key: bytes = field(repr=False)
+    circuit: str = ""
 
     def verify(self, publics: Sequence[int] | None = None) -> None:
         """Check the proof as operators do, for its public inputs or for the given ones.
@@ -72,7 +73,8 @@ class ProofView(Table):
         return ("what everybody sees", "before", "after")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [(label, *values) for label, values in self.facts.items()]
+        rows = [(label, *values) for label, values in self.facts.items()]
+        return [*rows, ("circuit", None, self.circuit)] if self.circuit else rows
 
 
 async def proof_view(session: Session, txid: Txid, contract: Contract | None) -> ProofView:
@@ -100,26 +102,32 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
         for spell_proof in checked_tx.spell.proofs
         if checked_tx.spell.contracts[spell_proof.contract] == checked_app.contract
     ]
-    describer = Words(
-        session,
-        checked_tx,
-        checked_app,
-        await _fetch_coin_kind_names(session, checked_app.contract),
-    )
+    coin_names = await _fetch_coin_kind_names(session, checked_app.contract)
+    describer = Words(session, checked_tx, checked_app, coin_names)
     facts = {label: (before, after) for label, (before, after) in describer.facts().items()}
     visible_facts = {
         label: values for label, values in facts.items() if not _is_uninformative(label, values)
     }
+    app_name = session.labels.show(checked_app.contract.token)
+    if app_name == str(checked_app.contract.token) and coin_names:  # the app has no local name
+        app_name = coin_names[0]
     return ProofView(
         txid,
-        f"{session.labels.show(checked_app.contract.token)} "
-        f"{checked_app.action.name.partition('.')[0]}",
+        f"{app_name} {checked_app.action.name.partition('.')[0]}",
         visible_facts,
         len(facts) - len(visible_facts),
         checked_app.public_inputs,
         proof,
         checked_app.action.vk,
+        _describe_circuit(session.ledger.bundles[checked_app.contract.vk], checked_app.action.name),
     )
+
+
+def _describe_circuit(bundle: Bundle, name: str) -> str:
+    """Return a circuit's name, and how many circuits its action has."""
+    action = name.partition(".")[0]
+    count = sum(each.name.partition(".")[0] == action for each in bundle.actions.values())
+    return f"{name} (the only one)" if count == 1 else f"{name} (one of {count})"
 
 
 def _is_uninformative(label: str, values: tuple[Cell, Cell]) -> bool:
