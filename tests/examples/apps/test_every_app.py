@@ -2,6 +2,7 @@
 
 import pytest
 from gallery import NAMES, app_in, told
+from merkle_vote import build_path, compute_root
 
 import grail
 
@@ -11,10 +12,23 @@ NO_PROMISE_NEEDS = {
 }
 
 
+def get_audit_options(name):
+    """Random calls find no Merkle path, so the vote needs examples."""
+    if name != "merkle_vote":
+        return {}
+    notes = [grail.Note(1234), grail.Note(5678)]
+    leaves = [grail.hash(note) for note in notes]
+    ballots = [{"note": note, "path": build_path(leaves, i)} for i, note in enumerate(notes)]
+    return {
+        "deploy": {"root": compute_root(leaves[0], ballots[0]["path"])},
+        "examples": [("vote", ballot) for ballot in ballots],
+    }
+
+
 @pytest.mark.nightly
 @pytest.mark.parametrize("name", NAMES)
 def test_the_audit_is_clean(name):
-    audit = app_in(name).audit(progress=False)
+    audit = app_in(name).audit(progress=False, **get_audit_options(name))
     unnoticed = [finding.rule.text for finding in audit.unnoticed]
     expected = "", (), NO_PROMISE_NEEDS.get(name, [])
     assert (audit.broken, audit.unused, unnoticed) == expected, str(audit)

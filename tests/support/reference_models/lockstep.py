@@ -13,6 +13,7 @@ from random import Random
 from unittest import mock
 
 import grail
+from grail.contract.declarations.list_parameters import ListType
 from grail.contract.held import actions_of, coins_of, questions_of
 from grail.contract.parameters import parameters
 from grail.errors import GrailError, Unsatisfied
@@ -101,6 +102,9 @@ class Lockstep:
         if hint is grail.Note:
             owner, number = random.choice(self.people), random.randrange(3)
             return lambda net, app: net.wallet(owner).note(app, number)
+        if isinstance(hint, ListType):  # of tuples
+            rows = [[self._argument(name, part) for part in hint.parts] for _ in range(hint.most)]
+            return lambda net, app: [tuple(part(net, app) for part in row) for row in rows]
         if getattr(hint, "RECORD", None):
             parts = [self._argument(*each) for each in hint.PARTS.items()]
             return lambda net, app: [part(net, app) for part in parts]
