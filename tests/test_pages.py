@@ -39,7 +39,6 @@ ELSEWHERE = {
     "docs/explanation/from-solidity.md": "examples/apps/test_pages.py",
     "docs/how-to/passkey-recovery.md": "test_readme.py",
     "docs/how-to/maps-and-events.md": "grail/client/maps/test_pages.py",
-    "docs/how-to/privacy.md": "grail/client/maps/test_pages.py",
     "docs/tutorials/quickstart.md": "test_readme.py",
     "docs/explanation/app-vulnerabilities.md": "test_readme.py",
     "docs/how-to/testing.md": "grail/commands/test_init.py",

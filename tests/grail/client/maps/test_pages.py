@@ -1,4 +1,4 @@
-"""What the pages about maps and privacy show runs."""
+"""What the page about maps shows runs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[4]
 
 @pytest.mark.docs
 @pytest.mark.parametrize("quick", [True, pytest.param(False, marks=pytest.mark.nightly)])
-@pytest.mark.parametrize("page", ["docs/how-to/maps-and-events.md", "docs/how-to/privacy.md"])
+@pytest.mark.parametrize("page", ["docs/how-to/maps-and-events.md"])
 def test_python_of_the_page_runs(page, quick, monkeypatch):
     """The pages' own asserts check the results. Quick: small trees, one operator, no proofs."""
     code = "\n".join(re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(), re.DOTALL))
