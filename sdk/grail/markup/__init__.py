@@ -16,7 +16,7 @@ from enum import Enum
 from typing import TypeGuard
 
 from grail.markup.long_tables import FIRST_ROWS
-from grail.markup.styles import build_style_sheet, compute_root_class, read_embedded_rules
+from grail.markup.styles import build_style_sheet, read_embedded_rules
 
 
 class Id(str):
@@ -117,8 +117,9 @@ def page(*parts: Html) -> str:
     Two classes keep MathJax 3 and 2 from reading a text such as "$5 to $9" as a formula.
     """
     body = join(*parts)
-    style = tag("style", Html(build_style_sheet(body)))
-    html = tag("div", style, body, class_=f"{compute_root_class()} mathjax_ignore tex2jax_ignore")
+    root_class, rules = build_style_sheet(body)
+    style = tag("style", Html(rules))
+    html = tag("div", style, body, class_=f"{root_class} mathjax_ignore tex2jax_ignore")
     return str(html)  # marimo shows a subclass of `str` as `{}`
 
 

@@ -2,9 +2,6 @@
 
 Each output carries its own rules, since it may be the only one on its page. It includes `base.css`,
 and each file whose name it uses as an element or a class.
-
-The rules of all outputs apply to the whole notebook, in any order. So a rule that overrides one of
-another file needs a more specific selector.
 """
 
 from __future__ import annotations
@@ -18,26 +15,20 @@ from pathlib import Path
 _FOLDER = Path(__file__).parent
 
 
-def build_style_sheet(html: str) -> str:
-    """Return the minified rules that this markup uses."""
+def build_style_sheet(html: str) -> tuple[str, str]:
+    """Return a class for the root of this markup, and the minified rules that it uses."""
     # Text cannot match these patterns, since its brackets and quotes are escaped.
     names = set(re.findall(r"<(\w+)", html))
     for classes in re.findall(r' class="([^"]*)"', html):
         names.update(classes.split())
     groups = _read_groups()
     rules = "".join(groups[name] for name in ["base", *sorted(names & groups.keys())])
+    # Style sheets apply to the whole notebook. With a shared class, each card would match the rules
+    # of all others: a browser would take minutes for fifty cards, and saved outputs of another
+    # version would restyle new ones.
+    root_class = f"grail-{zlib.crc32((rules + html).encode()):08x}"
     # `:not(#_)` has the specificity of an id, so the rules outrank those of the editor.
-    return f".{compute_root_class()}:not(#_){{{rules}}}"
-
-
-@cache
-def compute_root_class() -> str:
-    """Return the class of an output's root element.
-
-    It depends on the rules, so outputs that another version saved cannot restyle new ones.
-    """
-    checksum = zlib.crc32("".join(_read_groups().values()).encode())
-    return f"grail-{checksum:08x}"
+    return root_class, f".{root_class}:not(#_){{{rules}}}"
 
 
 def read_embedded_rules() -> str:

@@ -19,10 +19,12 @@ def test_an_output_has_only_the_rules_that_it_uses():
     assert "summary{" not in page(card.notice('<details class="details">'))
 
 
-def test_saved_outputs_with_other_rules_have_another_root_class(monkeypatch):
-    root_class = styles.compute_root_class()
+def test_the_rules_of_one_output_match_no_other_output(monkeypatch):
+    outputs = [page(card.notice("Late.")), page(card.notice("Lost."))]
     monkeypatch.setattr(styles, "_read_groups", lambda: {"base": "b{color:red}"})
-    assert styles.compute_root_class.__wrapped__() != root_class
+    outputs.append(page(card.notice("Late.")))  # as another version has saved it
+    classes = {re.match(r'<div class="(\S+)[^>]*><style>\.\1:', html)[1] for html in outputs}
+    assert len(classes) == 3
 
 
 def test_the_wheel_includes_every_style_sheet():
