@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from grail.contract.abi.composites import ListOf
 from grail.contract.abi.scalars import BYTES32, HASH
 from grail.contract.abi.types import AbiType
 from grail.contract.description import Description, Method
@@ -41,7 +42,10 @@ def classify_call(
     types = method.types
     has_private_hash = _contains((types[name] for name in method.private), HASH, BYTES32)
     has_secret = has_note or has_private_hash
-    has_path = has_secret and writes_map and (has_private_hash or _contains(types.values(), HASH))
+    has_hash = has_private_hash or _contains(types.values(), HASH)
+    # A private list of hashes is a path even without a nullifier, as for an anonymous post.
+    private_lists = (types[name] for name in method.private if isinstance(types[name], ListOf))
+    has_path = (has_secret and has_hash and writes_map) or _contains(private_lists, HASH, BYTES32)
     proves_key = has_secret and reads_other_key
     # A private branch can decide which reads run, so the reads must not decide which coins pay.
     # A Merkle proof in a class without `Private` pays as in 0.10.0, and only gets a warning.
