@@ -112,9 +112,15 @@ class ChainSource(MetricSource):
             taken = self._select_own(find_spent_coins(session, tx).values())[1:]
             undo: dict[CoinKey, Coin | None] = dict.fromkeys(map(get_coin_key, coins))
             undo.update({get_coin_key(coin): coin for coin in taken})
-            last_block = main_utxo.fields[0]
-            moment = Moment(last_block, self._find_action(tx), main_utxo, coins, txid=outpoint.txid)
+            height = self._find_call_height(tx)
+            moment = Moment(height, self._find_action(tx), main_utxo, coins, txid=outpoint.txid)
             yield PastAction(len(outpoints) - age, moment, undo)
+
+    def _find_call_height(self, tx: Tx) -> int:
+        """Return `tx.height` of a past call; without a lock time, the block before its own."""
+        confirmed_at = self._app.session.ledger.confirmed_at(tx.txid)
+        tip = self._chain.height if confirmed_at is None else confirmed_at - 1
+        return min(tx.locktime or tip, tip)
 
     def _select_own(self, utxos: Iterable[Utxo]) -> list[Coin]:
         return sorted(

@@ -155,6 +155,13 @@ def test_past_maps_shares_and_other_apps_are_gaps(scene):
     assert list(frame.iloc[-1]) == [100, 30, 9_000]
 
 
+def test_a_past_call_has_its_height_even_if_the_app_never_stores_that(scene):
+    scene.net.mine(4)
+    height = scene.club.height
+    scene.alice.use(scene.club.visit(1))
+    assert scene.club.metrics().history(2).to_frame().height[0] == height
+
+
 def test_all_positions_make_a_frame(scene):
     frame = scene.shop.metrics().positions.to_frame()
     assert frame.to_dict("records") == [
