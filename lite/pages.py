@@ -26,6 +26,9 @@ NOT_IN_A_BROWSER = "This step does not work in a browser."
 LINK = re.compile(r"(?<!!)\[([^\]]+)\]\((?!\w+:)([^)#]+)(#[^)]*)?\)")
 """A link of the manual to another of its pages."""
 
+OUTPUT = re.compile(r"(?ms)(?<=^```\n)\n*```text\n.*?^```\n")
+"""The printed output below an example. A notebook leaves it out, because its cell shows it."""
+
 
 def lessons(root: Path) -> list[Path]:
     """The notebooks of the course, in their order."""
@@ -56,7 +59,7 @@ def notebook(page: str, manual: str) -> dict[str, object]:
         target = re.sub(r"\.(md|ipynb)$", ".html", target) + (link[3] or "")
         return f"[{link[1]}]({manual.rstrip('/')}/{target})" if manual else link[1]
 
-    sections = re.split(r"(?m)^(?=## )", page)
+    sections = re.split(r"(?m)^(?=## )", OUTPUT.sub("", page))
     page = "".join(each for each in sections if NOT_IN_A_BROWSER not in each)
     cells = list[dict[str, object]]()
     for at, part in enumerate(re.split(r"(?ms)^```python\n(.*?)^```$", page)):
@@ -74,7 +77,7 @@ def displaying(code: str) -> str:
     lines = code.split("\n")
     for node in ast.walk(ast.parse(code)):
         match node:
-            case ast.Call(ast.Name("print"), [ast.Call() | ast.Subscript()], []):
+            case ast.Call(ast.Name("print"), [ast.Attribute() | ast.Call() | ast.Subscript()], []):
                 lines[node.lineno - 1] = lines[node.lineno - 1].replace("print(", "display(", 1)
     return "\n".join(lines)
 

@@ -79,6 +79,18 @@ PAGES = {
 }
 """Where each page of `docs` that is gone went. Its sections are there, under their old names."""
 
+_QUICKSTART_STEPS = {
+    "2-pay-once": "tutorials/quickstart.html#7-pay-once",
+    "3-undo": "tutorials/quickstart.html#8-undo",
+    "4-btc-becomes-zkbtc": "tutorials/quickstart.html#2-btc-becomes-zkbtc",
+    "5-zkbtc-moves-and-becomes-btc-again": (
+        "tutorials/quickstart.html#3-zkbtc-moves-and-becomes-btc-again"
+    ),
+    "6-a-trade": "tutorials/quickstart.html#4-a-trade",
+    "7-handle-an-error": "tutorials/quickstart.html#5-handle-an-error",
+    "8-your-limits": "tutorials/quickstart.html#6-pay-with-a-fee-limit",
+}
+
 SECTIONS = {
     "apps": {
         "start-before-and-questions": "how-to/write-an-app.html#start-before-and-view-methods",
@@ -220,7 +232,8 @@ SECTIONS = {
         "the-protocol": "reference/protocol.html",
     },
     "quickstart": {
-        "7-what-is-refused": "tutorials/quickstart.html#7-handle-an-error",
+        **_QUICKSTART_STEPS,
+        "7-what-is-refused": "tutorials/quickstart.html#5-handle-an-error",
         "9-what-became-of-it": "tutorials/quickstart.html#9-check-a-transactions-status",
         "from-here": "tutorials/quickstart.html#next-steps",
         "quickstart": "tutorials/quickstart.html",
@@ -297,6 +310,7 @@ SECTIONS = {
         "from-here": "tutorials/first-app.html#next-steps",
         "tutorial-your-first-exchange": "tutorials/first-app.html",
     },
+    "tutorials/quickstart": _QUICKSTART_STEPS,
     "upgrade": {
         "what-is-now-refused": "how-to/upgrade.html#rejected-inputs",
         "refused-inputs": "how-to/upgrade.html#rejected-inputs",

@@ -43,6 +43,13 @@ def test_a_link_of_the_tutorial_leads_to_the_manual_or_is_text(manual, shown):
     assert [cell["source"] for cell in pages.notebook(page, manual)["cells"]] == [shown, "f[a](b)"]
 
 
+def test_a_notebook_leaves_out_the_output_blocks_of_its_page():
+    other_text = "A file:\n\n```text\na,b\n```"
+    page = f"```python\nprint(1)\n```\n\n```text\n1\n```\n\n{other_text}\n"
+    cells = pages.notebook(page, "")["cells"]
+    assert [cell["source"] for cell in cells] == ["print(1)", other_text]
+
+
 def test_the_tutorial_displays_its_results_and_prints_its_sentences():
     cells = pages.notebook((ROOT / "docs/tutorials/first-app.md").read_text(), "")["cells"]
     code = "\n".join(cell["source"] for cell in cells if cell["cell_type"] == "code")
