@@ -10,7 +10,9 @@ from typing import Any
 
 import pytest
 import readme_picture
+from page_outputs import run_page
 
+import grail
 from grail.errors import Unsatisfied
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -44,11 +46,9 @@ def test_the_first_page_of_the_site_has_the_example_of_the_readme():
 
 
 @pytest.mark.docs
-def test_python_of_the_quickstart_runs(capsys: pytest.CaptureFixture[str]) -> None:
-    run("docs/tutorials/quickstart.md")["net"].close()
-    shown = capsys.readouterr().out
-    assert "signed by" in shown
-    assert "LimitMissed: " in shown
+def test_python_of_the_quickstart_runs() -> None:
+    with run_page("docs/tutorials/quickstart.md") as page:
+        page.check_outputs()
 
 
 @pytest.mark.docs
@@ -71,40 +71,23 @@ def test_tests_of_the_readme_pass(tmp_path: Path) -> None:
 
 
 @pytest.mark.docs
-def test_python_of_the_page_about_apps_runs(capsys: pytest.CaptureFixture[str]) -> None:
-    names = run("docs/how-to/write-an-app.md")
-    net, alice, lockers = names["net"], names["alice"], names["lockers"]
-    net.mine(10)
-    with pytest.raises(Unsatisfied, match="somebody else's locker"):
-        names["bob"].use(lockers.unlock(lockers.positions[0]))
-    assert alice.use(lockers.unlock(lockers.positions[0])).gets == {"GOLD": 1_000}
-    assert alice.use(net.app("LOCK").lock(100, blocks=5)).gets == {"GOLD": -100}
-    silver = alice.issue(10_000, "SILVER").token
-    stall = alice.deploy(
-        names["Stall"], admin=alice, money=names["gold"], goods=silver, stock=500, name="STALL"
-    )
-    net.mine()
-    price = stall.state.price
-    assert stall.cost(5) == 5 * price + 15 == stall.cost(4) + price + 5
-    assert alice.use(stall.buy, 5).gets == {"GOLD": -5 * price - 15, "SILVER": 5}
-    net.mine(10)
-    assert alice.use(stall.collect).gets == {"GOLD": 5 * price + 15}
-    toss, secret, bob = alice.deploy(names["Toss"]), names["Secret"](7), names["bob"]
-    net.mine()
-    alice.use(toss.offer, secret, 50_000)
-    net.mine()
-    bob.use(toss.call, toss.positions[0], 1)
-    net.mine()
-    assert alice.use(toss.show, toss.positions[0], secret).gets == {"sats": 101_000}
-    net.close()
-    shown, page = capsys.readouterr().out, (ROOT / "docs/how-to/write-an-app.md").read_text()
-    lines = PYTHON.findall(page)[0].splitlines()
-    [line] = [number for number, text in enumerate(lines, 1) if "it is too early" in text]
-    said = "it is too early: height is 132, expected at least 141"
-    assert said in shown
-    assert f"lockers.py:{line}: {said}" in page
-    for text in (shown, page):
-        assert "Locker       1  alice    141  1,000 GOLD" in text
+def test_python_of_the_page_about_apps_runs() -> None:
+    """It also tries the rules that the page does not call, and replays all with real proofs."""
+    with run_page("docs/how-to/write-an-app.md") as page:
+        page.check_outputs()
+        sim, alice, bob, lockers, stall = (
+            page.names[name] for name in ("net", "alice", "bob", "lockers", "stall")
+        )
+        price = stall.state.price
+        assert stall.cost(5) == 5 * price + 15 == stall.cost(4) + price + 5
+        assert alice.use(stall.collect).gets == {"EUR": 4_905}
+        assert alice.use(sim.app("LOCK").lock(100, blocks=5)).gets == {"USD": -100}
+        sim.mine(10)
+        with pytest.raises(Unsatisfied, match="somebody else's locker"):
+            bob.use(lockers.unlock(lockers.positions[0]))
+        with grail.local() as net:
+            sim.replay(net)
+            assert net.app("LOCK").state.locked == 100
 
 
 def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:

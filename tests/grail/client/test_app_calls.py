@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import inspect
 import pydoc
-import re
-from pathlib import Path
 
 import pytest
+from page_outputs import run_page
 
 import grail
 from grail import U64, Call, Owner, PooledApp, action
@@ -100,15 +99,13 @@ def test_the_names_that_deploy_warns_of_are_those_that_the_sdk_has() -> None:
 
 
 @pytest.mark.docs
-def test_python_of_the_page_about_calls_runs(capsys) -> None:
-    page = (Path(__file__).parents[3] / "docs/how-to/call-an-app.md").read_text()
-    [code] = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
-    names = {}
-    exec(compile(code, "tickets.py", "exec", dont_inherit=True), names)
-    with names["net"], pytest.raises(grail.errors.Unsatisfied) as refusal:
-        names["alice"].use(names["app"].buy(5))
-    assert f"Unsatisfied: {refusal.value}" in page
-    assert "four at most" in capsys.readouterr().out
+def test_python_of_the_page_about_calls_runs() -> None:
+    with run_page("docs/how-to/call-an-app.md") as run:
+        run.check_outputs()
+        alice, app = run.names["alice"], run.names["app"]
+        assert alice.use(app.buy(2), once="order 17").returned == 2
+        assert app.state.seller == alice
+        assert "four at most" in pydoc.render_doc(app.buy)
 
 
 def test_help_describes_an_action_and_a_question_without_the_class(played) -> None:
