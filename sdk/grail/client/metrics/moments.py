@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections import ChainMap
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from operator import attrgetter
 from typing import Any, NoReturn
 
 from grail.client.prices.declarations import Pair
 from grail.client.prices.feed import PriceFeed
-from grail.client.prices.records import PriceChange
+from grail.client.prices.records import PriceChange, count_changes_before
 from grail.contract.abi.composites import PriceType
 from grail.contract.description import Method
 from grail.contract.plain.around import CallContext
@@ -129,7 +127,7 @@ def iter_with_prices(
     """
     end = len(changes)
     for number, moment in states:
-        start = bisect_left(changes, number, hi=end, key=attrgetter("actions"))
+        start = min(end, count_changes_before(changes, number, moment.height))
         for index in reversed(range(start, end)):
             change = changes[index]
             height = max(moment.height, change.height)

@@ -161,7 +161,8 @@ class MetricSource(ABC):
             yield action.moment, self._iter_action_changes(action, previous.moment.main_utxo)
 
     def _iter_action_changes(self, action: PastAction, spent: Coin) -> Iterator[MetricChange]:
-        after = replace(action.moment, prices=self.reader.prices.read_prices_at(action.number))
+        prices = self.reader.prices.read_prices_at(action.number, action.moment.height)
+        after = replace(action.moment, prices=prices)
         taken = list(filter(None, (action.undo or {}).values()))
         before = replace(after, main_utxo=spent, coins=taken)
         yield from iter_changes(*map(self.evaluator.list_values, (before, after)))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Sequence
 from typing import Annotated, NamedTuple
 
@@ -56,6 +57,17 @@ class PriceChange(NamedTuple):
     def values(self) -> dict[Pair, int]:
         """The value of each price."""
         return {price.pair: price.value for price in self.prices}
+
+
+def count_changes_before(changes: Sequence[PriceChange], state_number: int, height: int) -> int:
+    """Count the changes before the action that made a state, and that was built at `height`.
+
+    After a reorganisation, a later action may get the number of a removed one. Its height tells.
+    """
+    return max(
+        bisect_left(changes, state_number, key=lambda change: change.actions),
+        bisect_left(changes, height, key=lambda change: change.height),
+    )
 
 
 class _Header(msgspec.Struct):

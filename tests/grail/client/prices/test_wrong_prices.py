@@ -1,0 +1,111 @@
+"""A price of another pair must not reach a call."""
+
+from typing import Annotated
+
+import cloudpickle
+import pytest
+from sample_apps.pawnshop import Pawnshop, open_pawnshop
+
+import grail
+from grail import U64, OracleKey, Price, PriceOf, Token, action
+from grail.errors import InvalidInput
+
+
+def define_ticker(base, quote):
+    class Ticker(grail.PooledApp):
+        gold: Token
+        usd: Token
+        oracle: OracleKey
+        last: U64 = 0
+
+        @action
+        def tick(self, tx):
+            self.last = tx.height
+
+        def value(self, price: Annotated[Price, PriceOf(base, quote)]) -> U64:
+            return price.of(100)
+
+    return Ticker
+
+
+Ticker = define_ticker("gold", "usd")
+InvertedTicker = define_ticker("usd", "gold")
+
+
+@pytest.fixture(scope="module", params=["simulation", "chain"])
+def net(request):
+    is_chain = request.param == "chain"
+    with grail.local(1, 1, automine=True, proofs=False) if is_chain else grail.simulate() as net:
+        for name in ("USD", "GOLD"):
+            net.wallet("olga").issue(1_000, name)
+        yield net
+
+
+def deploy(net, app):
+    return net.wallet("olga").deploy(app(gold="GOLD", usd="USD", oracle="olga"))
+
+
+def test_an_oracle_signs_no_text_of_an_undeclared_pair(net):
+    ticker = deploy(net, Ticker)
+    oracle = grail.Oracle()
+    for text in ("0.05 GOLD per USD", "20 USD per BTC"):
+        with pytest.raises(InvalidInput, match="expected USD per GOLD"):
+            oracle.sign(ticker, text)
+    with pytest.raises(InvalidInput, match="expected USD per GOLD"):
+        oracle.sign(ticker, "0.05 GOLD", of=net.token("USD"))
+    for text in ("20 USD per GOLD", "20 units per GOLD"):
+        assert ticker.value(oracle.sign(ticker, text)) == 2_000
+
+
+def test_a_parameter_without_a_declaration_may_take_any_pair(net):
+    class TwoWay(Ticker):
+        def back(self, price: Price) -> U64:
+            return price.of(100)
+
+    ticker = deploy(net, TwoWay)
+    assert ticker.back(grail.Oracle().sign(ticker, "0.05 GOLD per USD")) == 5
+
+
+def test_an_old_handle_keeps_no_price_of_a_corrected_declaration(net):
+    olga = net.wallet("olga")
+    contract = deploy(net, Ticker).contract
+    old = net.app(contract, InvertedTicker)
+    olga.set_price(old, "0.05 GOLD per USD")
+    assert old.value() == 5
+    corrected = net.app(contract, Ticker)
+    olga.set_price(corrected, "15 USD per GOLD")
+    assert corrected.value() == 1_500
+    with pytest.raises(InvalidInput, match="price is missing"):
+        old.value()
+
+
+@pytest.mark.parametrize("net", ["simulation"], indirect=True)
+def test_a_pickle_keeps_a_corrected_declaration(net):
+    contract = deploy(net, InvertedTicker).contract
+    net.wallet("olga").set_price(net.app(contract, Ticker), "15 USD per GOLD")
+    assert cloudpickle.loads(cloudpickle.dumps(net)).app(contract).value() == 1_500
+
+
+def test_a_wrappers_missing_price_says_which_oracle_its_callee_needs():
+    class Broker(grail.PooledApp):
+        gold: Token
+        usd: Token
+        shop: Pawnshop
+
+        @action
+        def sell(self, tx, price: Price):
+            tx.pay_in(self.gold, 1)
+            tx.call(self.shop.sell(1, price))
+
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    broker = alice.deploy(Broker(shop=open_pawnshop(sim), gold="GOLD", usd="USD"))
+    with pytest.raises(InvalidInput, match="price is missing") as caught:
+        alice.use(broker.sell())
+    assert "grail.Oracle" in caught.value.hint
+
+    oracle = grail.Oracle()
+    shop = alice.deploy(Pawnshop(gold="GOLD", usd="USD", oracle=oracle))
+    broker = alice.deploy(Broker(shop=shop, gold="GOLD", usd="USD"))
+    alice.use(broker.sell(oracle.sign(shop, "20 USD per GOLD")))
+    assert broker.state.holds["USD"] == 2_000
