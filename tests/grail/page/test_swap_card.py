@@ -80,7 +80,8 @@ def test_only_declared_and_certain_units_are_shown(served):
 def test_blocks_that_cost_a_token_do_not_count_that_token(served):
     served.net.wallet("alice").use(served.net.app("LOCKER").give("USD", "50 USD"))
     forms = re.findall(r'<form id="use-(\w+)"(.*?)</form>', served.http.get("../apps/LOCKER").text)
-    assert [name for name, fields in forms if 'class="symbol"' not in fields] == ["rent", "extend"]
+    known_unit = re.compile('class="symbol"|data-unit-from="arguments.token"')
+    assert [name for name, fields in forms if not known_unit.search(fields)] == ["rent", "extend"]
     assert 'value="6 units"' in dict(forms)["extend"]
 
 

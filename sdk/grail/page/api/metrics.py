@@ -87,7 +87,7 @@ def _to_api_metric(metric: MetricValue) -> Metric:
 def list_price_values(app: AsyncDeployedApp) -> list[MetricValue]:
     """Return the price of each of `list_pairs`, even if the author has a metric called `price`."""
     source = ChainSource(app)
-    return list(source.evaluator._iter_prices(source.read_now()))  # noqa: SLF001
+    return list(source.evaluator.iter_prices(source.read_now()))
 
 
 async def get_metrics(call: ApiCall, query: MetricsQuery) -> Metrics:

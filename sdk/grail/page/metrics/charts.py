@@ -21,7 +21,7 @@ def render_metric_charts(history: History) -> dict[str, tuple[str, Html]]:
     """Return the charts of values that have changed, for `render_chart_section`."""
     if not history:
         return {}
-    steps = [(moment.height, {value.key: value for value in values}) for moment, values in history]
+    steps = [(height, {value.key: value for value in values}) for height, values in history]
     candidates = _rank_candidates(history[-1][1])
     has_several_coins = sum(bool(value.coin) for value in candidates) > 1
     charts = {}
@@ -59,7 +59,7 @@ def _rank_candidates(values: Sequence[MetricValue]) -> list[MetricValue]:
 
 
 def _collect_points(
-    steps: Sequence[tuple[int, Mapping[str, MetricValue]]], key: str
+    steps: Sequence[tuple[int | None, Mapping[str, MetricValue]]], key: str
 ) -> list[ChartPoint]:
     """Return the points since the last gap. A line across a gap would show invented values."""
     points = list[ChartPoint]()

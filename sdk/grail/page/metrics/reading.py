@@ -8,14 +8,14 @@ from dataclasses import dataclass, field
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.metrics.chain_source import ChainSource
 from grail.client.metrics.changes import MetricChange
-from grail.client.metrics.moments import Moment
 from grail.client.metrics.source import PositionRow
 from grail.client.metrics.values import MetricValue
 from grail.errors import GrailError
 from grail.types import Txid
 from grail.wallet.payee import wallet_names
 
-History = Sequence[tuple[Moment, Sequence[MetricValue]]]
+History = Sequence[tuple[int | None, Sequence[MetricValue]]]
+"""Heights with their values, the oldest first. An unconfirmed action has no height."""
 
 
 @dataclass
@@ -61,7 +61,12 @@ def read_view_metrics(
             metrics.positions = source.list_positions()
             metrics.changes = _find_first_changes(source, txids)
         if metrics.has_declared or source.evaluator.pairs:
-            metrics.history = source.list_history(owner, max_steps)
+            # As in the activity's rows, an action counts in the block that confirmed it.
+            confirmed_at = app.session.ledger.confirmed_at
+            metrics.history = [
+                (moment.height if moment.txid is None else confirmed_at(moment.txid), values)
+                for moment, values in source.list_history(owner, max_steps)
+            ]
     except GrailError as error:
         metrics.notes.append(f"Some metrics are unknown: {error}")
     return metrics
