@@ -119,7 +119,9 @@ def test_preview_receipt_and_activity_show_the_same_change(served):
     assert ["health factor", "2.00 → 1.60"] in preview["metric_rows"]
     assert receipt["metric_rows"] == preview["metric_rows"]
     served.post("apps/SHOP/price", wallet="olga", price="900 USD per GOLD")
-    assert "2.00 → 1.60" in read_view(served)
+    html = read_view(served, wallet="bob")
+    assert "2.00 → 1.60" in html
+    assert "Health factor: from 2 to 0.72" in html
 
 
 def test_the_first_price_can_be_set_in_the_view(served):

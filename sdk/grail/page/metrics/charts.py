@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from fractions import Fraction
+from functools import partial
 
 from grail.client.metrics.tables import group_by_coin
 from grail.client.metrics.values import MetricValue
@@ -17,14 +18,14 @@ from grail.page.metrics.reading import History
 MAX_CHARTS = 5
 
 
-def render_metric_charts(history: History) -> dict[str, tuple[str, Html]]:
+def prepare_metric_charts(history: History) -> dict[str, tuple[str, Callable[[], Html]]]:
     """Return the charts of values that have changed, for `render_chart_section`."""
     if not history:
         return {}
     steps = [(height, {value.key: value for value in values}) for height, values in history]
     candidates = _rank_candidates(history[-1][1])
     has_several_coins = sum(bool(value.coin) for value in candidates) > 1
-    charts = {}
+    charts: dict[str, tuple[str, Callable[[], Html]]] = {}
     for value in candidates:
         points = _collect_points(steps, value.key)
         if len({number for _, number in points}) < 2:
@@ -36,7 +37,7 @@ def render_metric_charts(history: History) -> dict[str, tuple[str, Html]]:
         if value.minimum is not None:
             minimum = Fraction(str(value.minimum)) * value.scale.factor
         *past, (_, now) = points
-        chart = render_history_chart(label, abbreviate_id(value.unit), past, now, minimum)
+        chart = partial(render_history_chart, label, abbreviate_id(value.unit), past, now, minimum)
         charts[f"metric {value.key}"] = label, chart
         if len(charts) == MAX_CHARTS:
             break
