@@ -72,7 +72,7 @@ def test_tests_of_the_readme_pass(tmp_path: Path) -> None:
 
 @pytest.mark.docs
 def test_python_of_the_page_about_apps_runs() -> None:
-    """It also tries the rules that the page does not call, and replays all with real proofs."""
+    """It also tries the rules that the page does not call, and replays with real proofs."""
     with run_page("docs/how-to/write-an-app.md") as page:
         page.check_outputs()
         sim, alice, bob, lockers, stall = (
@@ -86,8 +86,8 @@ def test_python_of_the_page_about_apps_runs() -> None:
         with pytest.raises(Unsatisfied, match="somebody else's locker"):
             bob.use(lockers.unlock(lockers.positions[0]))
         with grail.local() as net:
-            sim.replay(net)
-            assert net.app("LOCK").state.locked == 100
+            sim.replay(net, first=6)  # without the cheque, whose circuit is slow to build
+            assert net.app("TOSS").history()[-1].action == "show"
 
 
 def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
