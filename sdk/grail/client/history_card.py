@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from grail.client.app_coins import CoinView, diff_main_utxo, list_displayed_tokens
 from grail.contract.call import DEPLOY
-from grail.display.amounts import Denomination, Denominations, get_denominations
+from grail.display.amounts import BTC, Denomination, Denominations, get_denominations
 from grail.display.key_figures import abbreviate_id
 from grail.markup import Cell, Html, NumberHtml, NumberText, card, join, tag
 from grail.wallet.named_values import Gets, label_owner
@@ -53,7 +53,7 @@ def render_history(rows: Sequence[HistoryRow], omitted: int, units_note: str) ->
     gap = card.prose(f"{omitted:,} more calls: `.to_frame()` has all") if omitted else ""
     yield card.pad(card.table(list(columns), list(zip(*columns.values(), strict=True)), gap))
     if units_note and any(changes):
-        yield card.pad(tag("small", f"In the changes, {units_note}."))
+        yield card.pad(tag("small", units_note))
     if rows[0].before is None:
         yield _render_first_state(rows[0], units_note)
 
@@ -82,7 +82,8 @@ def _render_payments(gets: Gets, sign: int, tokens: Denominations) -> NumberHtml
     for name, units in gets.items():
         if units * sign > 0:
             token = tokens.of(name)
-            unit = abbreviate_id(token.name if token.decimals else token.symbol)
+            is_btc = name == "zkBTC" and token.decimals and BTC.name not in gets
+            unit = BTC.name if is_btc else abbreviate_id(token.symbol)
             lines.append(tag("div", card.quantity(token.format_number(abs(units)), unit)))
     return NumberHtml(join(*lines, separator=" "))
 
