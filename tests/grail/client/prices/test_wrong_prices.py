@@ -45,13 +45,13 @@ def deploy(net, app):
     return net.wallet("olga").deploy(app(gold="GOLD", usd="USD", oracle="olga"))
 
 
-def test_an_oracle_signs_no_text_of_an_undeclared_pair(net):
+def test_an_oracle_warns_of_an_undeclared_pair(net):
     ticker = deploy(net, Ticker)
     oracle = grail.Oracle()
     for text in ("0.05 GOLD per USD", "20 USD per BTC"):
-        with pytest.raises(InvalidInput, match="expected USD per GOLD"):
+        with pytest.warns(UserWarning, match="USD per GOLD"):
             oracle.sign(ticker, text)
-    with pytest.raises(InvalidInput, match="expected USD per GOLD"):
+    with pytest.warns(UserWarning, match="USD per GOLD"):
         oracle.sign(ticker, "0.05 GOLD", of=net.token("USD"))
     for text in ("20 USD per GOLD", "20 units per GOLD"):
         assert ticker.value(oracle.sign(ticker, text)) == 2_000
