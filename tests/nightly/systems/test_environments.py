@@ -117,7 +117,7 @@ def use(home, folder, ids, *, marimo):
     ]
     shown = typed("python", "-c", IN_A_KERNEL, json.dumps(cells))
     assert ids_in(shown) == [only("Exchange", "Fixed", "Pool"), *[only("Tiers")] * 3]
-    for said in ("pays 40, should pay 40.40", "3,999,600", "(rounded down)", "Cell In["):
+    for said in ("should pay 2626262.63", "259,999,999,380", "(rounded down)", "Cell In["):
         assert said in shown, f"docs/how-to/debugging.md promises {said!r}:\n{shown}"
 
     (folder / "test_it.py").write_text(f"{TIERS}{SHOW_IDS}def test_it():\n    {SHOW_TIERS}\n")
