@@ -151,8 +151,26 @@ def test_the_page_about_tests_shows_its_ci_steps_and_its_costs(here: Path) -> No
 def test_the_page_about_tests_shows_its_coverage(here: Path) -> None:
     write_project(here / "jar", "jar")
     page = (Path(__file__).resolve().parents[3] / "docs/how-to/testing.md").read_text()
-    command, *shown = page.split("```console\n$ ")[1].split("```")[0].splitlines()
-    assert {*shown} <= {*run_step(here / "jar", command).stdout.splitlines()}
+    check_console_block(here / "jar", page.partition("## Coverage")[2])
+
+
+@pytest.mark.nightly
+def test_the_page_about_tests_shows_a_passing_and_a_failing_run(here, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    page = (Path(__file__).resolve().parents[3] / "docs/how-to/testing.md").read_text()
+    example = re.findall(r"```python\n(.*?)```", page, re.DOTALL)[0]
+    (here / "test_shop.py").write_text(example)
+    check_console_block(here, page)
+    (here / "test_shop.py").write_text(example.replace("-= count", "-= 1"))
+    check_console_block(here, page.partition("## When a test fails")[2])
+
+
+def check_console_block(project, text):
+    """Run the text's first console block. It must print each line shown, with shortened txids."""
+    block = text.split("```console\n$ ")[1].split("```")[0]
+    command, *shown = re.sub(r"txid \w+…", "txid", block).splitlines()
+    printed = re.sub(r"txid \w+", "txid", run_step(project, command).stdout)
+    assert {*shown} <= {*printed.splitlines()}, printed
 
 
 def test_its_ci_installs_an_extra_that_has_the_tools_of_its_steps(project: Path) -> None:
@@ -246,7 +264,8 @@ def test_the_help_and_the_page_about_audits_show_this_app(here, monkeypatch):
     monkeypatch.setitem(sys.modules, "jar", sys)  # the app gets another name, and hides nothing
     source = Path("jar.py").read_text().splitlines()
     page = (Path(__file__).resolve().parents[3] / "docs/how-to/audit.md").read_text()
-    rules = re.findall(r"^(\d+) +(tx\.\S.*?\))  ", page, re.MULTILINE)
+    excerpt = page.partition("## Read the report")[2]
+    rules = re.findall(r"^(\d+) +(tx\.\S.*?\))  ", excerpt, re.MULTILINE)
     assert rules
     for line, rule in rules:
         assert source[int(line) - 1].strip() == rule.replace("'", '"')
