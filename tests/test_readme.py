@@ -104,8 +104,13 @@ def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
         "tests/grail/contract/audit/test_other_apps.py",
     ]
     there = " ".join(" ".join((ROOT / path).read_text() for path in apps).split())
-    page = (ROOT / "docs/explanation/app-vulnerabilities.md").read_text()
-    for snippet in PYTHON.findall(page):
+    with (
+        pytest.warns(UserWarning, match="this trade is large"),
+        run_page("docs/explanation/app-vulnerabilities.md") as attack,
+    ):
+        attack.check_outputs()
+    page = attack.text
+    for snippet in (each for each in PYTHON.findall(page) if each.startswith(" ")):
         for line in snippet.splitlines():
             known = " ".join(line.split())
             assert known in there, line
