@@ -91,6 +91,8 @@ TREES = {
             "reference/private-arguments",
             "reference/app-calls",
             "reference/simulation",
+            "reference/debugging",
+            "reference/testing",
             "reference/audit",
             "reference/limits",
             "reference/exceptions",
