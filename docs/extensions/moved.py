@@ -24,7 +24,7 @@ PAGES = {
     "circuits": "how-to/circuits.html",
     "cli": "reference/cli.html",
     "clusters": "how-to/failover.html",
-    "compare": "how-to/exchanges.html#compare-exchanges",
+    "compare": "how-to/compare-exchanges.html",
     "containers": "how-to/containers.html",
     "debugging": "how-to/debugging.html",
     "dependencies": "reference/dependencies.html",
@@ -91,6 +91,16 @@ _QUICKSTART_STEPS = {
     "8-your-limits": "tutorials/quickstart.html#6-pay-with-a-fee-limit",
 }
 
+_EXCHANGE_SECTIONS = {
+    "where-the-numbers-come-from": "reference/exchanges.html#where-the-numbers-come-from",
+    "untrusted-exchanges": "reference/exchanges.html#untrusted-exchanges",
+    "limits": "reference/exchanges.html#limits",
+    "the-market": "reference/exchanges.html#the-market",
+    "oracles-and-liquidity": "reference/exchanges.html#oracles-and-liquidity",
+    "the-measures": "reference/exchanges.html#the-measures",
+    "many-runs": "how-to/compare-exchanges.html#many-runs",
+}
+
 SECTIONS = {
     "apps": {
         "start-before-and-questions": "how-to/write-an-app.html#start-before-and-view-methods",
@@ -144,6 +154,7 @@ SECTIONS = {
         "run-one": "how-to/failover.html#set-up-failover",
         "an-operator-in-several-zones": "how-to/failover.html",
     },
+    "compare": _EXCHANGE_SECTIONS,
     "containers": {
         "in-containers": "how-to/containers.html",
         "without-a-container-on-macos": "how-to/containers.html#which-systems-were-tried",
@@ -156,8 +167,13 @@ SECTIONS = {
         "the-command": "reference/exceptions.html#exit-codes",
     },
     "exchanges": {
-        "strangers-exchanges": "how-to/exchanges.html#untrusted-exchanges",
+        **_EXCHANGE_SECTIONS,
+        "strangers-exchanges": "reference/exchanges.html#untrusted-exchanges",
         "your-own-exchange": "how-to/exchanges.html",
+    },
+    "how-to/exchanges": {
+        **_EXCHANGE_SECTIONS,
+        "build-and-compare-exchanges": "how-to/exchanges.html",
     },
     "index": {
         "start": "index.html#build-an-app",
