@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import Any, TypeVar
 
 from grail.bitcoin.tx import Tx
-from grail.calls.sync_calls import Portal
+from grail.calls.sync_calls import Portal, read_only
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, CoinViews
 from grail.client.app_history import iter_main_outpoints
@@ -32,6 +32,7 @@ from grail.draft.app_call import Asked
 from grail.errors import InvalidInput
 from grail.payments.block_state import charms_at
 from grail.protocol.charms import spell
+from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin as Utxo
 
 T = TypeVar("T")
@@ -85,6 +86,11 @@ class ChainSource(MetricSource):
     def list_coins(self) -> list[Coin]:
         """Return the guarded coins."""
         return sorted(coin for coin in self._utxos if coin.kind)
+
+    def count_coins(self) -> int:
+        """Return the number of guarded coins."""
+        nft = self._app.contract.nft
+        return sum(kind_of(utxo.charms[nft]) != 0 for utxo in self._app.list_guarded_coins())
 
     def find_coin(self, handle: CoinHandle) -> Coin:
         """Return a coin, as a view method would get it."""
@@ -145,7 +151,17 @@ def open_handle_metrics(app: AsyncDeployedApp, portal: Portal) -> HandleMetrics:
         await app.open_others()
         return function(ChainSource(app))
 
+    @read_only
+    async def read_known(function: Callable[[MetricSource], T]) -> T:
+        return function(ChainSource(app))
+
     plain = find_metric_class(app) or app.description.python
     members = None if plain is None else collect_metrics(plain.layout.app)
     declarations = app.reader.amounts.get_declarations()
-    return HandleMetrics(app.description, declarations, members, lambda f: portal.call(read, f))
+    return HandleMetrics(
+        app.description,
+        declarations,
+        members,
+        lambda f: portal.call(read, f),
+        lambda f: portal.call(read_known, f),
+    )

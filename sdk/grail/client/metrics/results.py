@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from copy import copy
 from typing import Any, Protocol, TypeVar
 
 from grail.client.metrics import tables
@@ -16,6 +17,7 @@ from grail.display.frames import columns_to_frame, frame
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
 from grail.markup import Html, NumberText, card
+from grail.markup.long_tables import select_ends
 from grail.wallet.named_values import label_owner
 
 T = TypeVar("T")
@@ -43,17 +45,20 @@ class Metrics(Table, Mapping[str, Any]):
     None. Each metric runs when it is first read.
     """
 
-    def __init__(self, source: MetricSource, owner: int, read: SourceReader) -> None:
+    def __init__(
+        self, source: MetricSource, owner: int, read: SourceReader, read_known: SourceReader
+    ) -> None:
         self._app_name = source.name
         self._owner = owner
         self._wallet = str(label_owner(source.views.owner(owner))) if owner else ""
         self._note = explain_missing(source)
         self._values = {value.key: value for value in source.list_values(owner)}
         self._read: SourceReader | None = read
+        self._read_known: SourceReader | None = read_known
         source.detach(self._values.values())
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**vars(self), "_read": None}
+        return {**vars(self), "_read": None, "_read_known": None}
 
     def __getitem__(self, key: str) -> Any:
         if key not in self._values:
@@ -137,9 +142,15 @@ class Metrics(Table, Mapping[str, Any]):
 
     def _read_chart_steps(self) -> Steps:
         """Return the recent history, unless it no longer ends at these values."""
+        if self._read_known is None:
+            return ()
+        own_coins = {value.coin for value in self._values.values() if value.is_personal} - {""}
+        with_coins = 0 < len(own_coins) <= tables.MAX_OWN_COINS  # more are a table without a chart
         try:
-            steps = self._read_source(lambda source: source.list_recent_steps(self._owner))
-        except GrailError:  # the network is closed, or this is a copy
+            steps = self._read_known(
+                lambda source: source.list_recent_steps(self._owner, with_coins=with_coins)
+            )
+        except GrailError:  # the network is closed
             return ()
         now = (value for _, values in steps[-1:] for value in values)
         return steps if all(self.get(value.key) == value.value for value in now) else ()
@@ -178,6 +189,12 @@ class PositionMetrics(Table):
         for key in select_keys(samples, names) if rows else names:
             columns[key] = [row[key].cell if key in row else math.nan for row in rows]
         return columns_to_frame(columns)
+
+    def __repr__(self) -> str:
+        # The omitted coins run only the metrics that sort them.
+        ends = copy(self)
+        ends._positions, omitted = select_ends(tables.sort_low_first(self._positions))  # noqa: SLF001 -- the same class
+        return ends._format_text(ends._rows(), omitted)  # noqa: SLF001 -- the same class
 
     def _iter_shown(self) -> Iterator[MetricValue]:
         return (value for row in self._positions for value in tables.select_columns(row))

@@ -55,6 +55,10 @@ class MetricSource(ABC):
         """Return the guarded coins, by kind and serial number."""
 
     @abstractmethod
+    def count_coins(self) -> int:
+        """Return the number of guarded coins, without decoding them."""
+
+    @abstractmethod
     def find_coin(self, handle: CoinHandle) -> Coin:
         """Return the coin that a user has given. Raises `InvalidInput` if it is gone."""
 
@@ -86,9 +90,10 @@ class MetricSource(ABC):
         for value in () if self.has_class else values:
             _ = value.value
 
-    def _read_moment_for(self, owner: int) -> Moment:
+    def _read_moment_for(self, owner: int, *, with_coins: bool = True) -> Moment:
         moment = self.read_now()
-        moment.coins = [coin for coin in self.list_coins() if self.evaluator.concerns(owner, coin)]
+        coins = self.list_coins() if with_coins else []
+        moment.coins = [coin for coin in coins if self.evaluator.concerns(owner, coin)]
         specs = self.evaluator.specs.values()
         if owner and any(Subject.SHARES in spec.roles.values() for spec in specs):
             moment.shares = {owner: self.count_shares(owner)}
@@ -128,16 +133,26 @@ class MetricSource(ABC):
 
     def list_history(self, owner: int, limit: int) -> list[tuple[Moment, list[MetricValue]]]:
         """Return the newest moments with their metrics, the oldest first. The last one is now."""
-        now = self._read_moment_for(owner)
+        return self._list_steps(self._read_moment_for(owner), owner, limit)
+
+    def _list_steps(
+        self, now: Moment, owner: int, limit: int
+    ) -> list[tuple[Moment, list[MetricValue]]]:
         changes = self.reader.prices.list_changes()
         past = islice(iter_with_prices(self._iter_past_states(now, owner), changes), limit - 1)
         moments = reversed([now, *past])
         return [(moment, self.evaluator.list_values(moment, owner)) for moment in moments]
 
-    def list_recent_steps(self, owner: int) -> Steps:
-        """Return the history for a card's chart, or nothing if the past is unknown."""
+    def list_recent_steps(self, owner: int = 0, *, with_coins: bool = False) -> Steps:
+        """Return the history for a card's chart, or nothing if the past is unknown.
+
+        Without `with_coins`, it skips the present coins, which may be thousands.
+        """
+        if not self.has_class:
+            return ()
         try:
-            return self.list_history(owner, MAX_CHART_STEPS) if self.has_class else ()
+            now = self._read_moment_for(owner, with_coins=with_coins)
+            return self._list_steps(now, owner, MAX_CHART_STEPS)
         except GrailError:  # the prices cannot be read, which the card's dashes explain
             return ()
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
+from operator import countOf
 from typing import Any
 from weakref import ref
 
@@ -141,6 +142,14 @@ class Snapshot(Mapping[Numbers, Numbers]):
 
     def __len__(self) -> int:
         return self._size + len(self._added) - self._gone
+
+    def count_value(self, values: Numbers) -> int:
+        """Return how many entries have this value, without looking each one up."""
+        entries = self._log.entries
+        count = countOf(entries.values(), values)
+        for key, row in self._refresh_overrides().items():
+            count += (row == values) - (entries.get(key) == values)
+        return count
 
     def sorted_keys(self) -> Sequence[Numbers]:
         """Return the keys in their order."""

@@ -143,3 +143,10 @@ def test_a_fork_names_its_network(market):
     pool = fork.app("EX")
     assert all("fork of local" in read_card(result) for result in (fork, alice, pool))
     assert "61,204 USD" in read_card(pool)
+
+
+def test_a_display_of_metrics_does_not_contact_the_node(net, monkeypatch):
+    metrics = net.app("EX").metrics()
+    with monkeypatch.context() as patch:
+        patch.setattr(net.session.ledger, "node", None)
+        assert "EX" in read_card(metrics)
