@@ -21,15 +21,17 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import nbformat
 
-INLINE_PICTURE = re.compile(
-    r'<i class="unseen">a picture[^<]*</i><div hidden="hidden"[^>]*>(<svg.*?</svg>)</div>',
-    re.DOTALL,
-)
+PICTURE_START = r'<i class="unseen">a picture[^<]*</i><div hidden="hidden"[^>]*>'
+CURVE_START = r'<div hidden="hidden">(?=<svg class="chart"[^>]* in reserve by )'
+"""The notebooks' text explains an exchange's curve. Other small charts stay in their cards."""
+
+INLINE_PICTURE = re.compile(rf"(?:{PICTURE_START}|{CURVE_START})(<svg.*?</svg>)</div>", re.DOTALL)
 FINGERPRINT = "picture"
 """The key in an image's metadata that identifies the SVG from which it was rendered."""
 
 SCALE = 2
 MARGIN = 8
+CURVE_SIZE = (400, 100)
 FLAGS = (
     *("--headless", "--disable-gpu", "--no-first-run", "--disable-sync", "--hide-scrollbars"),
     *("--disable-background-networking", "--disable-component-update"),
@@ -73,13 +75,13 @@ def render_png(style: str, svg: str) -> tuple[bytes, int]:
     chromium = shutil.which("chromium") or shutil.which("google-chrome")
     if chromium is None:
         raise SystemExit("storing a notebook's pictures needs Chromium: run `.ci/setup browser`")
-    view_box = re.search(r'viewBox="0 0 (\d+) (\d+)"', svg)
-    width = int(view_box[1]) + 2 * MARGIN
-    height = int(view_box[2]) + 2 * MARGIN
+    view_box = re.match(r'<svg[^>]* viewBox="0 0 (\d+) (\d+)"', svg)
+    size = view_box.groups() if view_box else CURVE_SIZE  # a curve stretches to fill its card
+    width, height = (int(length) + 2 * MARGIN for length in size)
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         page = Path(folder, "picture.html")
         root_class = re.search(r"grail-\w+", style)[0]
-        unframed = f"margin:{MARGIN}px;border:0;max-width:none"
+        unframed = f"margin:{MARGIN}px;border:0;max-width:none;width:{size[0]}px"
         body = f'<body class="{root_class}" style="{unframed}">{style}{svg}'
         page.write_text(f'<!doctype html><meta charset="utf-8">{body}', "utf-8")
         screenshot = Path(folder, "picture.png")

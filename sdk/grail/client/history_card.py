@@ -8,9 +8,15 @@ from typing import NamedTuple
 from grail.client.app_coins import CoinView, diff_main_utxo, list_displayed_tokens
 from grail.contract.call import DEPLOY
 from grail.display.amounts import BTC, Denomination, Denominations, get_denominations
+from grail.display.card_sections import format_preview
 from grail.display.key_figures import abbreviate_id
 from grail.markup import Cell, Html, NumberHtml, NumberText, card, join, tag
 from grail.wallet.named_values import Gets, label_owner
+
+MAX_COLUMNS = 6
+"""If the changes would make the table wider, they get their own section."""
+
+_BOOKKEEPING_FIELDS = ("last_block", "opened")
 
 
 class HistoryRow(NamedTuple):
@@ -49,11 +55,21 @@ def render_history(rows: Sequence[HistoryRow], omitted: int, units_note: str) ->
         name = token.name if f"{name} held" in columns else name
         columns[f"{name} held"] = [_format_holding(row.after, token) for row in rows]
     changes = list(map(_render_changes, rows))
-    columns["Changes"] = changes
+    has_room = sum(map(any, columns.values())) < MAX_COLUMNS
+    if has_room:
+        columns["Changes"] = changes
     gap = card.prose(f"{omitted:,} more calls: `.to_frame()` has all") if omitted else ""
     yield card.pad(card.table(list(columns), list(zip(*columns.values(), strict=True)), gap))
-    if units_note and any(changes):
-        yield card.pad(tag("small", units_note))
+    note = units_note and tag("small", units_note)
+    if any(changes) and has_room:
+        yield card.pad(note)
+    elif any(changes):
+        cells = list(zip(columns["Block"], columns["Action"], changes, strict=True))
+        table = card.table(["Block", "Action", "Changes"], cells, gap)
+        # The table above says nothing about a call without payments.
+        is_open = any(text and not row.gets for row, text in zip(rows, changes, strict=True))
+        preview = "each call's fields, writes and events"
+        yield card.section("Changes", table, note, preview=preview, is_open=is_open)
     if rows[0].before is None:
         yield _render_first_state(rows[0], units_note)
 
@@ -96,7 +112,11 @@ def _format_holding(state: CoinView, token: Denomination) -> NumberText:
 
 def _diff_fields(row: HistoryRow) -> dict[str, str]:
     changes = diff_main_utxo(row.before, row.after)
-    return {name: new for name, (_, new) in changes.items() if not name.startswith("holds ")}
+    return {
+        name: new
+        for name, (_, new) in changes.items()
+        if not name.startswith("holds ") and name not in _BOOKKEEPING_FIELDS
+    }
 
 
 def _render_changes(row: HistoryRow) -> Html:
@@ -113,5 +133,5 @@ def _render_first_state(row: HistoryRow, units_note: str) -> Html:
         "Initial state" if row.action == DEPLOY else "State after the first call",
         table,
         table and units_note and tag("small", units_note),
-        preview=tag("code", ", ".join(f"{name}={value}" for name, value in fields.items())),
+        preview=tag("code", format_preview(f"{name}={value}" for name, value in fields.items())),
     )

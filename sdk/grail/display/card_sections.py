@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from inspect import cleandoc
 from textwrap import shorten
@@ -19,6 +20,8 @@ MAX_GAP_LENGTH = 2_000
 
 MAX_SUMMARY_LENGTH = 200
 """Number of characters of a docstring in a heading."""
+
+_HASH = re.compile(r"\b([0-9a-f]{8})[0-9a-f]{56}\b")
 
 
 class MethodHelp(NamedTuple):
@@ -72,10 +75,11 @@ def describe_gap(omitted: int, full_list: str) -> str:
 
 
 def format_preview(items: Iterable[str], max_length: int = MAX_PREVIEW_LENGTH) -> str:
-    """Join as many items as fit. It reads no further ones."""
+    """Join as many items as fit, with hashes shortened. It reads no further ones."""
     text = ""
     for item in items:
-        text += f", {item}" if text else item
+        short_item = _HASH.sub("\\1\N{HORIZONTAL ELLIPSIS}", item)
+        text += f", {short_item}" if text else short_item
         if len(text) > max_length:
             return text[:max_length] + "\N{HORIZONTAL ELLIPSIS}"
     return text

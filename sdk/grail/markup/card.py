@@ -105,8 +105,10 @@ def figure(label: str, value: str, unit: str = "", *, exact: str = "", icon: str
     """One key figure, for `figures`. `exact` is the tooltip of a rounded value."""
     attributes = {"title": exact} if exact else {}
     value_html = tag("dd", quantity(value, unit), **attributes)
-    # Without our styles JupyterLab floats labels, and a long one would shift the next value.
-    return tag("div", icon, tag("dt", label), value_html, style="clear:both")
+    # Without our styles JupyterLab floats labels, and a long one would shift the next value,
+    # or cover its own.
+    label_html = tag("dt", label, style="word-wrap:break-word")
+    return tag("div", icon, label_html, value_html, style="clear:both")
 
 
 def figures(*items: Html, kind: str = "", chart: str = "") -> Html:
@@ -123,11 +125,13 @@ def figures(*items: Html, kind: str = "", chart: str = "") -> Html:
 def section(
     title: str, *content: str, count: int | None = None, preview: str = "", is_open: bool = False
 ) -> Html:
-    """A folded section, which shows `preview` while it is closed. An empty one is omitted."""
+    """A section. If it starts folded, it shows `preview` until opened. An empty one is omitted."""
     if not any(content):
         return Html("")
     counter = "" if count is None else tag("small", f"({count:,})")
     label = tag("b", join(title, counter, separator=" "))
+    if is_open:  # without our styles, the preview would repeat the content below it
+        preview = ""
     summary = tag("summary", join(label, preview and tag("small", preview), separator=" "))
     return tag("details", summary, pad(*content), **({"open": ""} if is_open else {}))
 

@@ -51,10 +51,15 @@ def render_warnings(rows: Rows) -> Iterator[Html]:
 
 def render_rows(title: str, rows: Rows, *, is_open: bool = True) -> Html:
     """Render rows of names and values as a section."""
-    visible, omitted = select_ends(rows)
+    ends, omitted = select_ends(rows)
+    visible = [(label, _draw_arrows(value)) for label, value in ends]
     gap = card.prose(f"{omitted:,} more rows: `print()` shows all") if omitted else ""
-    preview = " · ".join(" ".join(map(text_of, row)) for row in rows[:FIRST_ROWS])
+    preview = " · ".join(" ".join(map(text_of, row)) for row in visible[:FIRST_ROWS])
     return card.section(title, card.pairs(visible, gap), preview=preview, is_open=is_open)
+
+
+def _draw_arrows(cell: Cell) -> Cell:
+    return cell.replace(" -> ", " \N{RIGHTWARDS ARROW} ") if type(cell) is str else cell
 
 
 def render_coins(flow: Flow) -> Html:

@@ -17,13 +17,13 @@ class Registry(PooledApp):
     removable: Map[U64, U64] = Map(removes=True)
 
     @action
-    def add(self, tx: Call, key: U64, token: Token):
+    def add(self, tx: Call, key: U64, token: Token):  # noqa: ARG002
         self.seen.add(key)
         self.tokens[key] = token
         self.removable[key] = 1
 
     @action
-    def remove(self, tx: Call, key: U64):
+    def remove(self, tx: Call, key: U64):  # noqa: ARG002
         self.seen.discard(key)
         del self.removable[key]
 

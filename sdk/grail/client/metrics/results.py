@@ -211,7 +211,7 @@ class PositionMetrics(Table):
         return [_format_row(row, columns) for row in tables.sort_low_first(self._positions)]
 
     def _render_card(self) -> Iterable[Html]:
-        low_count = sum(any(value.is_low for value in row.values) for row in self._positions)
+        low_count = tables.count_low(self._positions)
         flag = card.badge(f"{low_count:,} below a minimum" if low_count else "", "bad")
         yield card.heading(f"Positions of {self._app_name}", card.badge(f"{len(self):,}"), flag)
         yield card.pad(tables.render_positions(self._positions))

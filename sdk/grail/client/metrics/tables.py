@@ -10,7 +10,7 @@ from grail.client.metrics.source import PositionRow
 from grail.client.metrics.values import MetricValue
 from grail.display.key_figures import abbreviate_id, format_label
 from grail.markup import Html, NumberHtml, card, join, tag
-from grail.markup.long_tables import select_ends
+from grail.markup.long_tables import FIRST_ROWS, select_ends
 
 MAX_OWN_COINS = 3
 """A position with more coins is a table."""
@@ -43,19 +43,14 @@ def render_values(
         yield card.section(f"Position of {wallet}", render_positions(rows), is_open=True)
         groups = [group for group in groups if not group[0]]
     for coin, group in groups:
-        yield _render_caption(f"{coin or 'Position'} of {wallet}")
-        yield from _render_group(group, steps, is_first=group is groups[0][1])
-    if own and shared:
-        yield _render_caption("All users")
-    yield from _render_group(shared, steps, is_first=not own)
+        parts = _render_group(group, steps, is_first=group is groups[0][1])
+        yield card.section(f"{coin or 'Position'} of {wallet}", *parts, is_open=True)
+    parts = _render_group(shared, steps, is_first=not own)
+    yield card.section("All users", *parts, is_open=True) if own else join(*parts)
     yield card.pad(
         render_positions([PositionRow(coin, "", group) for coin, group in public.items()])
     )
     yield card.pad(_render_problems([*shared, *(value for _, group in groups for value in group)]))
-
-
-def _render_caption(text: str) -> Html:
-    return tag("p", tag("b", text))
 
 
 def _render_problems(values: Iterable[MetricValue]) -> Html:
@@ -72,7 +67,7 @@ def _render_group(values: Sequence[MetricValue], steps: Steps, *, is_first: bool
         if value.token and not value.is_price:
             by_token.setdefault(value.token, []).append(value)
     titles = [format_label(value.name) for value in next(iter(by_token.values()), ())]
-    rows = [[abbreviate_id(token), *map(render_value, row)] for token, row in by_token.items()]
+    rows = [[abbreviate_id(token), *map(_render_cell, row)] for token, row in by_token.items()]
     yield card.pad(card.table(["Token", *titles], rows))
 
 
@@ -84,11 +79,23 @@ def _format_title(value: MetricValue) -> str:
 
 def render_value(value: MetricValue) -> NumberHtml:
     """Render a number with its unit. A dash has its reason as a tooltip, and a flag is a word."""
+    return NumberHtml(join(_render_number(value), card.badge(value.flag, "bad"), separator=" "))
+
+
+def _render_cell(value: MetricValue) -> NumberHtml:
+    """Put the flag first, so that the digits of a column line up."""
+    separator = join(tag("span", ":", class_="plain"), " ")
+    return NumberHtml(
+        join(card.badge(value.flag, "bad"), _render_number(value), separator=separator)
+    )
+
+
+def _render_number(value: MetricValue) -> str:
     has_small_unit = value.number is not None and value.unit != "%"
     text = card.quantity(value.digits, abbreviate_id(value.unit)) if has_small_unit else value.text
     if tooltip := value.problem or value.about:
         text = tag("span", text, title=tooltip)
-    return NumberHtml(join(text, card.badge(value.flag, "bad"), separator=" "))
+    return text
 
 
 def select_columns(row: PositionRow) -> Sequence[MetricValue]:
@@ -101,6 +108,11 @@ def sort_low_first(rows: Iterable[PositionRow]) -> list[PositionRow]:
     return sorted(rows, key=lambda row: min(map(_measure_margin, row.values), default=math.inf))
 
 
+def count_low(rows: Iterable[PositionRow]) -> int:
+    """Return the number of coins that have a metric below its minimum."""
+    return sum(any(value.is_low for value in row.values) for row in rows)
+
+
 def _measure_margin(value: MetricValue) -> float:
     if value.minimum is None or not isinstance(value.value, int | float):
         return math.inf
@@ -109,13 +121,16 @@ def _measure_margin(value: MetricValue) -> float:
 
 def render_positions(rows: Sequence[PositionRow]) -> Html:
     """Render a row for each coin, those below a minimum first. A long table shows its ends."""
-    shown, omitted = select_ends(sort_low_first(rows))
+    rows = sort_low_first(rows)
+    shown, omitted = select_ends(rows)
     cells = [{_format_title(value): value for value in select_columns(row)} for row in shown]
     titles = list(dict.fromkeys(title for values in cells for title in values))
     lines = [
-        [row.coin, row.owner, *(render_value(values[t]) if t in values else "" for t in titles)]
+        [row.coin, row.owner, *(_render_cell(values[t]) if t in values else "" for t in titles)]
         for row, values in zip(shown, cells, strict=True)
     ]
-    gap = card.prose(f"{omitted:,} more rows: `app.metrics().positions.to_frame()` has all")
+    low_count = count_low(rows[FIRST_ROWS : FIRST_ROWS + omitted])
+    low = f", {low_count:,} of them below a minimum" if low_count else ""
+    gap = card.prose(f"{omitted:,} more rows{low}: `app.metrics().positions.to_frame()` has all")
     table = card.table(["Coin", "Owner", *titles], lines, gap if omitted else "")
     return join(table, _render_problems(value for values in cells for value in values.values()))

@@ -22,6 +22,7 @@ from grail.contract.traced.call import TracedCall
 from grail.display import Listed
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.markup import Html, card, tag
 from grail.protocol.charms.fact_list import Name
 from grail.zk import location
 
@@ -31,6 +32,8 @@ This report cannot judge:
 - what an accepted call implies, such as that an argument equals a public field
 - the caller's coins, which may link a call to a wallet
 - timing: when a call is made, and which calls are near it"""
+
+_TONES = {SHOWS: "warn", "reveals": "warn", HIDES: "good"}
 
 
 class Disclosure(NamedTuple):
@@ -57,6 +60,23 @@ class Disclosures(Listed[Disclosure]):
 
     def __reduce__(self) -> tuple[Any, ...]:
         return Disclosures, (self._said[0], [*self])
+
+    def _render_card(self) -> Iterator[Html]:
+        title, *notes = self._title().removesuffix(_LIMITS).splitlines()
+        yield card.heading(title[0].upper() + title[1:])
+        rows = [
+            (
+                tag("code", row.action),
+                tag("code", row.argument),
+                card.badge(row.visibility, _TONES.get(row.visibility, "")),
+                row.where,
+            )
+            for row in self
+        ]
+        yield card.pad(card.table(["Action", "Argument", "Visibility", "Where"], rows))
+        yield card.pad(*(tag("div", note) for note in notes))
+        limits = [tag("li", tag("small", line)) for line in _LIMITS.split("\n- ")[1:]]
+        yield card.section("Not checked", tag("ul", *limits), count=len(limits), is_open=True)
 
 
 def disclosures(app: type[PooledApp]) -> Disclosures:
