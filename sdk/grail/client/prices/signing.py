@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from functools import lru_cache
+from typing import TYPE_CHECKING
 
 from grail.bitcoin.network import REGTEST, Chain
 from grail.client.prices.records import StandingPrice
 from grail.contract.abi.composites import PriceType
 from grail.contract.description import Description
-from grail.contract.price import Oracle, OracleGroup, Price, SignedPrice, Signer
 from grail.crypto.schnorr import tagged_hash
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.storage.store import WALLETS, Store
 from grail.wallet.account import Account
+
+if TYPE_CHECKING:
+    from grail.contract.price import SignedPrice, Signer
 
 KEY_PURPOSE = "price oracle"
 """Stands for a class's name in `Account.message_secret`. No class has a space in its name."""
@@ -37,6 +40,8 @@ def load_oracle_secret(store: Store, chain: Chain, wallet: str) -> bytes:
 
 def derive_signer(secret: bytes, app: Description) -> Signer:
     """Return a wallet's oracle for an app. If the app needs a group, the wallet plays all three."""
+    from grail.contract.price import Price  # it loads the tracer, which most commands do not need
+
     types = (type_ for method in app.methods.values() for type_ in method.types.values())
     names = {type_.name for type_ in types if isinstance(type_, PriceType)}
     return _derive_signer(secret, is_group=bool(names - {Price.__name__}))
@@ -44,6 +49,8 @@ def derive_signer(secret: bytes, app: Description) -> Signer:
 
 @lru_cache(64)
 def _derive_signer(secret: bytes, *, is_group: bool) -> Signer:
+    from grail.contract.price import Oracle, OracleGroup
+
     seeds = [tagged_hash("grail/oracle-key/1", secret + bytes([index])) for index in range(3)]
     return OracleGroup(*map(Oracle, seeds)) if is_group else Oracle(seeds[0])
 
