@@ -8,6 +8,7 @@ from sample_apps.pawnshop import Pawnshop, open_pawnshop
 
 import grail
 from grail import U64, OracleKey, Price, PriceOf, Token, action
+from grail.apps.lending.bank import Bank
 from grail.errors import InvalidInput
 
 
@@ -109,3 +110,15 @@ def test_a_wrappers_missing_price_says_which_oracle_its_callee_needs():
     broker = alice.deploy(Broker(shop=shop, gold="GOLD", usd="USD"))
     alice.use(broker.sell(oracle.sign(shop, "20 USD per GOLD")))
     assert broker.state.holds["USD"] == 2_000
+
+
+def test_the_view_of_loans_has_a_price_that_no_call_has_used_yet():
+    sim = grail.simulate()
+    olga = sim.wallet("olga")
+    usd, gold = (olga.issue(1_000, name).token for name in ("USD", "GOLD"))
+    rules = Bank(asset=usd, collateral=gold, oracle=olga, least=1)
+    bank = olga.deploy(rules, price="20 USD per GOLD")
+    olga.set_price(bank, "20 USD per GOLD")
+    assert sim.loans(bank).coming == []
+    olga.set_price(bank, "12 USD per GOLD")
+    assert sim.loans(bank, 5).coming == [12 * 10**8, 5]
