@@ -35,7 +35,9 @@ class ClassCard:
     """The `_repr_html_` of apps. IPython calls it on a class only if it is a bound method."""
 
     def __get__(self, instance: Pooled | None, app: type[Pooled]) -> Callable[[], str]:
-        return MethodType(_render_card, app if instance is None else instance)
+        """Return the card's method, unless a mixin that follows `PooledApp` has its own."""
+        subject = app if instance is None else instance
+        return getattr(super(Pooled, subject), "_repr_html_", MethodType(_render_card, subject))
 
 
 class _ValueFormatter(reprlib.Repr):

@@ -122,9 +122,11 @@ def plot_columns(table: Any, names: Iterable[str], *, x: str | None = None, **st
         defaults |= {"title": titles, "legend": False}
     if "ax" not in style:
         defaults["figsize"] = (PANEL[0], PANEL[1] * (len(names) if "title" in defaults else 1) + 1)
-    # The user's own axes, colours and matplotlib style take precedence over our palette.
+    backend = style.get("backend") or import_optional("pandas", "a plot").options.plotting.backend
+    # The user's own backend, axes, colours and matplotlib style take precedence over our palette.
     uses_palette = (
-        not style.keys() & {"ax", "c", "cmap", "color", "colormap", "colors", "style"}
+        backend == "matplotlib"
+        and not style.keys() & {"ax", "c", "cmap", "color", "colormap", "colors", "style"}
         and style.get("kind", "line") in ("line", "area", "bar", "barh")
         and matplotlib.rcParams["axes.prop_cycle"] == matplotlib.rcParamsDefault["axes.prop_cycle"]
     )

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from grail.bitcoin import addresses
 from grail.client.find_app import find_app
-from grail.display import Cell, Table, unit
+from grail.display import Cell, Table, frame, unit
 from grail.display.amounts import Denominations
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput
@@ -61,6 +62,13 @@ class ProofView(Table):
         """
         groth16.verify(self.key, self.publics if publics is None else publics, self.proof)
 
+    def to_frame(self) -> Any:
+        """The `facts` as a pandas DataFrame. Raises `Unavailable` if pandas is not installed."""
+        return frame(self._head(), self._list_fact_rows())
+
+    def _list_fact_rows(self) -> Sequence[Sequence[Cell]]:
+        return [(label, *values) for label, values in self.facts.items()]
+
     def _title(self) -> str:
         title = f"{self.what}: {len(self.proof)} bytes prove that its rules hold"
         note = f"{self.left_out} more facts are hidden: each is 0, or a coin's {CARRIER:,} sats"
@@ -73,7 +81,7 @@ class ProofView(Table):
         return ("what everybody sees", "before", "after")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows = [(label, *values) for label, values in self.facts.items()]
+        rows = self._list_fact_rows()
         return [*rows, ("circuit", None, self.circuit)] if self.circuit else rows
 
 

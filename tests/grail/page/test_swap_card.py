@@ -105,6 +105,13 @@ def test_the_api_counts_btc_in_its_texts_only_on_request(served):
     assert (scaled["amount"], scaled["price_impact_percent"]) == ("2000000", "0.99")
 
 
+def test_a_preview_keeps_the_released_text_of_held_zkbtc(served):
+    arguments = {"token": "zkBTC", "amount": "25000000"}
+    body = {"wallet": "alice", "arguments": arguments, "in_btc": True}
+    rows = dict(served.http.post("apps/LOCKER/preview/give", json=body).json()["rows"])
+    assert rows["app holds zkBTC"].endswith("→ 0.25 BTC of zkBTC")
+
+
 def test_progress_is_the_step_at_which_the_call_is(served):
     swap = {"wallet": "alice", "give": "USD", "amount": "5 USD", "pools": ["POOL"]}
     assert served.get("wallets/alice/progress", key="k") == {"step": None}
