@@ -8,9 +8,9 @@ from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple
 
+from grail.apps.lending.first_price import UNIT
 from grail.client.amount_tokens import AmountTokens
 from grail.client.prices.declarations import Pair
-from grail.contract.price import UNIT
 from grail.display.amounts import BTC, SATS_DENOMINATION, Denomination, Denominations
 
 SIGNIFICANT_DIGITS = 5
