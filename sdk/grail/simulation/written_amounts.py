@@ -16,7 +16,7 @@ from grail.errors import InvalidInput
 from grail.simulation.world import Deployed, World
 from grail.wallet.amount_parser import parse_amount
 
-INTEGER_TYPES = (U64, U128, I64)
+INTEGER_TYPES = U64, U128, I64
 
 _TOKEN_SELECTORS = (TOKEN, APP, BOOL)
 """The types of the parameters by which `AmountOf` and `Trades` choose an amount's token."""

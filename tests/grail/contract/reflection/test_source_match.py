@@ -64,5 +64,5 @@ def test_only_one_module_reads_source():
     sdk = Path(grail.__file__).parent
     reads = re.compile(r"(import|from) (linecache|tokenize)|\b(getsource|get_source\b|findsource)")
     readers = {file for file in sdk.rglob("*.py") if reads.search(file.read_text("utf-8"))}
-    # `location` only looks up the number of a cell, whose text never changes.
-    assert readers == {sdk / "contract/reflection/source_text.py", sdk / "zk/location.py"}
+    # `cell_names` only looks up the number of a cell, whose text never changes.
+    assert readers == {sdk / "contract/reflection/source_text.py", sdk / "runtime/cell_names.py"}
