@@ -71,7 +71,7 @@ def render_history(rows: Sequence[HistoryRow], omitted: int, units_note: str) ->
         preview = "each call's fields, writes and events"
         yield card.section("Changes", table, note, preview=preview, is_open=is_open)
     if rows[0].before is None:
-        yield _render_first_state(rows[0], units_note)
+        yield _render_first_state(rows[0], "" if any(changes) else units_note)
 
 
 def _describe_blocks(rows: Sequence[HistoryRow]) -> str:

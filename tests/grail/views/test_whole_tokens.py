@@ -79,7 +79,9 @@ def test_displays_count_btc_and_parse_back_to_zkbtc(net):
         results = [pool.quote("zkBTC", 10**6), net.route("zkBTC", "USD", 10**6)]
         results.append(app.preview(alice, app.swap(10**6, True)))
         receipt = alice.swap("POOL", "zkBTC", 10**6)
-        for text in render(*results, receipt, app.history()):
+        # A history's card says "BTC", beside a column of the zkBTC that the app holds.
+        for markup in [*render(*results, receipt), str(app.history())]:
+            text = re.sub("<[^>]*>", "", markup)
             assert 10**6 in map(net.parse_units, re.findall(f"{NUMBER} BTC of zkBTC", text))
         for text in render(*results, receipt, pool, app.state, alice.balance(), net.balances()):
             assert "BTC of zkBTC" in text
