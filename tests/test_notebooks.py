@@ -164,10 +164,11 @@ def test_operators(shown: Callable[[str], Run]) -> None:
 def test_lending(shown: Callable[[str], Run]) -> None:
     text = shown("03_lending").outputs["text/plain"]
     assert "too little collateral for this loan: " in text
-    assert "Bob borrowed 70,000 and owes 70,003" in text
+    assert "0.86 (below 1)" in text
     assert "this loan is healthy" in text
-    assert "bad debt: 0 USD" in text
-    assert re.search(r"liquidate +each block +100 +8 +0", text)  # calls, transactions, errors
+    totals = re.findall(r"120 liquidations, bad debt ([\d,]+) USD", text)
+    prompt, late, later = (int(total.replace(",", "")) for total in totals)
+    assert 0 == prompt < late < later
     assert "12 of 16 operators" in text
 
 

@@ -5,7 +5,8 @@ python tests/scripts/notebook_run.py 04    only those whose names begin so
 
 Each run has other keys, txids and times. They are no news: a notebook is as it was when all else in
 its outputs is, so that its history has a change only where a reader sees one. The outputs of a
-cell with the tag `varies` depend on timing, and are not compared.
+cell with the tag `varies` depend on timing, and are not compared. Those of a cell with the tag `live`
+work only while the kernel runs, and are not kept.
 """
 
 from __future__ import annotations
@@ -89,6 +90,8 @@ def tidy(book: nbformat.NotebookNode) -> None:
             count += 1
             cell.execution_count = count
             cell.outputs = [each for each in cell.outputs if each.get("data", True)]
+            if "live" in cell.metadata.get("tags", ()):
+                cell.outputs = []
             for output in cell.outputs:
                 if output.get("name") == "stderr":  # of a progress bar, only its last state
                     output.text = re.sub(r"[^\n]*\r(?!\n)", "", output.text)
