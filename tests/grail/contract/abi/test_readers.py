@@ -87,7 +87,7 @@ TABLE = {
     "text": {text: text_number(text) for text in ("0x10", "yes", "@x", "a:b", "'16'", "bob")},
     "hash": IDS | {"0": 0, "0" * 64: 0, "16": None, f"0x{HEX[1:]}": None},
     "key": IDS | {"0": None, "16": None, f"0x{HEX[1:]}": None},
-    "oracle": IDS | {"0": None, "16": 16, "0x10": 16, "9" * 64: 10**64 - 1},
+    "oracle": IDS | {"0": None, "16": 16, "0x10": 16, "9" * 64: 10**64 - 1, "nobody": None},
     "seal": IDS | {"16": None, f"0x{HEX[1:]}": int(HEX[1:], 16)},
     "bytes": DIGITS | {"ff" * 32: 2**256 - 1, str(N): None, "0": None},
 }  # fmt: skip
@@ -100,6 +100,9 @@ def test_a_text_has_one_value_wherever_it_is_given(world, name):
         expected = dict.fromkeys(READERS, value)
         if text == "1.0":  # pandas and spreadsheets save whole numbers so
             expected["csv"] = 1 + BIAS * (name == "i64")
+        if (name, text) == ("oracle", "bob"):  # a wallet can be an oracle
+            _, _, reader, _ = world.opened(name)
+            expected = dict.fromkeys(READERS, reader.prices.derive_signer("bob").key)
         assert readings(world, name, text) == expected, text
 
 
