@@ -102,7 +102,7 @@ class PriceCard:
         return render_form(
             f"price-{pair.base}-{pair.quote}",
             f"apps/{format_app_id(self.app.contract)}/price",
-            "Set",
+            "Update",
             figure,
             control,
             render_hidden_field("unit", unit),

@@ -13,10 +13,16 @@ SDK = Path(grail.__file__).parent
 NAMES = {*SCALARS, "U64", "Map", "Set", "Note", "Secret", "Price", "AgreedPrice", "MedianPrice"}
 PIECES = re.compile(r"(list|Signed)\[")
 NO_TYPES = re.compile(
-    r'__(qual)?name__ = |render_(token_)?select\("token"'
-)  # a class gets its name; a form's label
+    r'__(qual)?name__ = |render_(token_)?select\("token"|table\(\[?"'
+)  # a class gets its name; a form's label; a table's headings
 # These name Python's classes, not a description's types: in errors, annotations and app source.
-OF_PYTHON = {"mistakes.py", "public_names.py", "declarations.py", "inequalities.py"}
+OF_PYTHON = {
+    "mistakes.py",
+    "public_names.py",
+    "declarations.py",
+    "inequalities.py",
+    "class_display.py",
+}
 SPLITS = {"partition", "rpartition", "split", "startswith", "endswith", "removesuffix"}
 
 

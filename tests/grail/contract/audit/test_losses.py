@@ -235,7 +235,7 @@ def test_an_exchange_without_invariants_passes(monkeypatch):
 def test_an_unpaid_trade_fails_and_shows_the_loss_first():
     audit = run_audit(EXCHANGE.replace("tx.pay_in(token, amount)", "pass"))
     assert (bool(audit), audit.promise, audit.verdict) == (False, UNPAID, "FAIL")
-    for text in (str(audit), audit._repr_html_()):
+    for text in (str(audit), re.sub("<[^>]*>", "", audit._repr_html_())):
         assert text.index(PROFIT) < text.index(UNPAID)
         assert text.count("calls deploy") == 1
         assert f"def {PROFIT}" not in text
