@@ -182,7 +182,7 @@ def test_a_moved_price_withdraws_the_preview_and_updates_the_position(served, ta
     expect(form).to_contain_text("2.00 → 1.60")
 
     tab.get_by_label("New price in USD per GOLD").fill("1500")
-    tab.get_by_role("button", name="Set USD per GOLD").click()
+    tab.get_by_role("button", name="Update USD per GOLD").click()
     expect(health).to_contain_text("1.50")
     expect(form.locator("[data-confirm]")).to_have_count(0)
     form.get_by_role("button", name="Preview").click()

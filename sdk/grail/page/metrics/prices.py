@@ -108,7 +108,7 @@ class PriceCard:
             render_hidden_field("unit", unit),
             render_hidden_field("wallet", self.signers[pair]),
             answer="price",
-            accessible_name=f"Set {unit}",
+            accessible_name=f"Update {unit}",
         )
 
 
