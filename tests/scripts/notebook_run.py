@@ -39,6 +39,7 @@ NO_NEWS = re.compile(
     r"| *\d+%\|.*"  # progress bars
     r"|(?<= ) +|-{3,}"  # the widths of columns
     r'|<([bi]) title="[^"]* (signed|did not sign)">[^<]*</[bi]>'  # which were the first to sign
+    r"|>Signers</small></td><td>[^<]*"
 )
 
 
