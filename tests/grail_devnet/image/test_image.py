@@ -320,7 +320,7 @@ def test_no_module_of_the_enclave_imports_inside_of_a_function(image: Image) -> 
         ("app/grail/protocol/attestation/root.py", f"{SERIALIZATION} import Encoding"),
         ("app/grail/protocol/keystore/passkey.py", f"{SERIALIZATION} import load_der_public_key"),
         # What draws for people's eyes; an enclave draws nothing.
-        ("app/grail/protocol/charms/app.py", "from grail.display import page, tag"),
+        ("app/grail/protocol/charms/app.py", "from grail.display.token_card import render_id_card"),
         ("app/grail/errors.py", "from grail.markup import card, page, tag"),
     }
 
