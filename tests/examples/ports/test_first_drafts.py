@@ -2,6 +2,7 @@
 
 import importlib
 import pkgutil
+from contextlib import nullcontext
 
 import first_drafts
 import pytest
@@ -31,7 +32,11 @@ def test_the_story_holds(name):
     ],
 )
 def test_the_story_holds_and_the_app_compiles(name):
-    simulated(name).check()
+    sim = simulated(name)
+    # The auction keeps a low bid secret, but its circuit shows whether the deposit covered it.
+    leak = pytest.warns(grail.PrivacyWarning, match="vickrey.py:52")
+    with leak if name == "vickrey" else nullcontext():
+        sim.check()
 
 
 @pytest.mark.nightly
