@@ -20,7 +20,7 @@ from grail.errors import InvalidInput
 from grail.simulation.other_apps import build_call_context
 from grail.simulation.views import ViewRunner, Views
 from grail.simulation.world import AppState, Position, World
-from grail.simulation.written_amounts import list_token_fields
+from grail.simulation.written_amounts import list_token_field_indexes
 from grail.wallet.amount_formatter import AmountFormatter
 
 
@@ -36,7 +36,7 @@ class StateViews(Views):
         super().__init__(names, names.state_of(state.app))
         self._live_labels = world.labels
         self._classes = state.app.author_classes
-        self._token_fields = list_token_fields(state.app)
+        self._token_fields = list_token_field_indexes(state.app)
         self.contract = state.app.contract
         self.slots: list[dict[str, _Slot | list[_Slot]]] = [
             coin_class.shown(range(len(coin_class.fields)), _Slot)

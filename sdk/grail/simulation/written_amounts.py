@@ -22,7 +22,7 @@ _TOKEN_SELECTORS = (TOKEN, APP, BOOL)
 """The types of the parameters by which `AmountOf` and `Trades` choose an amount's token."""
 
 
-def list_token_fields(app: Deployed) -> list[int]:
+def list_token_field_indexes(app: Deployed) -> list[int]:
     """Return the indexes of the main UTXO's fields that `AmountOf` and `Trades` can name."""
     types = app.outline.coins[0].types
     return [index for index, type_ in enumerate(types) if type_ in (TOKEN, APP)]
@@ -42,7 +42,7 @@ class WrittenAmountConverter:
         self._app = app
         self._names = tuple(types)
         self._selectors = {name for name, type_ in types.items() if type_ in _TOKEN_SELECTORS}
-        self._token_fields = list_token_fields(app)
+        self._token_fields = list_token_field_indexes(app)
         self._integer_types = {
             name: integer
             for name, type_ in types.items()
