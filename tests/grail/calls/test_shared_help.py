@@ -120,8 +120,8 @@ BEFORE = {
     "raise_fee": "receipt = alice.pay(5_000, bob)",
     "recover": "net.travel(300)",
     "place": ORDERS,
-    "set_price": 'olga = bob; alice.issue(10**9, "USD"); alice.issue(10**9, "ETH"); '
-    'market = alice.deploy(Pawnshop(gold="ETH", usd="USD", oracle=olga))',
+    "set_price": 'olga = bob; alice.issue(10**9, "USD"); alice.issue(10**9, "GOLD"); '
+    'lender = alice.deploy(Pawnshop(gold="GOLD", usd="USD", oracle=olga))',
     "take_back": ORDERS + 'alice.place(market, {"TOK": 9}, least=7, delay=300); net.travel(301)',
     "together": "cheap = alice.deploy(pool, a=10**5, b=10**6); net.mine()",
     "loans": 'alice.deploy(Bank, asset="TOK", collateral="zkBTC", oracle=grail.OracleGroup(), '
