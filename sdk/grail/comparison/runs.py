@@ -59,6 +59,8 @@ class Comparisons(Table):
         return estimate_mean([value - other_value for value, other_value in pairs])
 
     def _collect_run_values(self, exchange: str, measure: str, index: int = -1) -> list[float]:
+        if measure == "IL":  # users copy the name from the printed table
+            measure = _SHARES[measure]
         for name, choices in ((exchange, [*self.measured]), (measure, [*MEASURES])):
             if name not in choices:
                 raise InvalidInput(

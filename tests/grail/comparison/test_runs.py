@@ -69,6 +69,13 @@ def test_the_runs_differ_and_their_means_are_paired(pools):
         result.mean("hihg")
 
 
+def test_a_measure_can_be_named_by_its_printed_heading(pools):
+    study = grail.compare(pools, WALK, runs=2)
+    full_name = "impermanent loss"
+    assert study.mean("low", "IL") == study.mean("low", full_name)
+    assert study.difference("high", "low", "IL") == study.difference("high", "low", full_name)
+
+
 def test_the_seed_decides(pools):
     same, again, other, fresh, fresher = (
         grail.compare(pools, WALK, runs=2, seed=seed) for seed in (0, 0, 1, None, None)
