@@ -19,6 +19,7 @@ from grail.payments.teacher_apps import SharedPrice, TeacherApps
 from grail.protocol.charms.app import Contract, fe
 from grail.protocol.requests.configuration import Configuration
 from grail.storage.store import APPS, Store
+from grail.wallet.oracle_cache import OracleCache
 
 _DECLARATIONS_SUFFIX = ".amounts"
 
@@ -30,6 +31,7 @@ class ClassApps:
         self._store = store
         self._network = configuration.network
         self._cached: tuple[object, bytes] = None, b""
+        self._oracle_cache = OracleCache()
 
     async def encode(self, fetch_height: Callable[[], Awaitable[int]]) -> bytes:
         """Return the `TeacherApps` as JSON."""
@@ -67,7 +69,9 @@ class ClassApps:
         for pair, _, names_token in list_signed_prices(load_declarations(self._store, app.vk)):
             if price := standing.get(pair):
                 secret = load_oracle_secret(self._store, self._network.chain, price.wallet)
-                parts = sign_standing_price(secret, price, height, scope, names_token=names_token)
+                parts = sign_standing_price(
+                    self._oracle_cache, secret, price, height, scope, names_token=names_token
+                )
                 yield SharedPrice(
                     *pair, price.value, price.token, price.key, names_token, dict(parts)
                 )

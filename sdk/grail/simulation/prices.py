@@ -7,7 +7,9 @@ from contextlib import suppress
 from typing import Any
 
 from grail.client.prices.records import PriceChange, StandingPrice
-from grail.client.prices.signing import KEY_PURPOSE, sign_standing_price
+from grail.client.prices.signing import KEY_PURPOSE, derive_signer, sign_standing_price
+from grail.contract.description import Description
+from grail.contract.price import Signer
 from grail.errors import InvalidInput
 from grail.simulation.log import Log
 from grail.simulation.signers import derive_signing_secret
@@ -59,8 +61,11 @@ class SimulatedPrices:
         log.put(len(log), (actions, world.height, tuple(map(tuple, prices))))
         world.prices = {**world.prices, self._app.key: log}
 
-    def derive_secret(self, wallet: str) -> bytes:
+    def derive_signer(self, wallet: str, app: Description) -> Signer:
         """See `FeedBackend`."""
+        return derive_signer(self._world.directory.oracle_cache, self._derive_secret(wallet), app)
+
+    def _derive_secret(self, wallet: str) -> bytes:
         world = self._world
         if wallet in world.wallets or wallet in world.directory.scripts:
             with suppress(InvalidInput):
@@ -73,6 +78,9 @@ class SimulatedPrices:
 
     def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
         """See `FeedBackend`."""
-        secret = self.derive_secret(price.wallet)
+        secret = self._derive_secret(price.wallet)
         height = self._world.height
-        return sign_standing_price(secret, price, height, self._app.scope, names_token=names_token)
+        cache = self._world.directory.oracle_cache
+        return sign_standing_price(
+            cache, secret, price, height, self._app.scope, names_token=names_token
+        )

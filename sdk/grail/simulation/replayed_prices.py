@@ -34,7 +34,7 @@ def find_wallet_oracle(world: World, state: AppState, key: int, net: Any) -> Sig
         if is_oracle:
             session = net.session
             secret = load_oracle_secret(session.store, session.network.chain, net.wallet(name).name)
-            return derive_signer(secret, state.app.outline)
+            return derive_signer(session.oracle_cache, secret, state.app.outline)
     return None
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from grail.client.prices.records import (
     PriceChange,
@@ -10,11 +11,15 @@ from grail.client.prices.records import (
     decode_changes,
     make_file_name,
 )
-from grail.client.prices.signing import load_oracle_secret, sign_standing_price
+from grail.client.prices.signing import derive_signer, load_oracle_secret, sign_standing_price
+from grail.contract.description import Description
 from grail.errors import InvalidInput, Unavailable, escaped
 from grail.payments.session import Session
 from grail.payments.teacher_apps import SharedPrice
 from grail.protocol.charms.app import Contract, fe
+
+if TYPE_CHECKING:
+    from grail.contract.price import Signer
 
 TEACHER = "@teacher"
 """Stands for the wallet of a price that `grail devnet share` signs. No wallet has such a name."""
@@ -64,8 +69,11 @@ class StoredPrices:
             )
         return apps.prices.get(app, ())
 
-    def derive_secret(self, wallet: str) -> bytes:
+    def derive_signer(self, wallet: str, app: Description) -> Signer:
         """See `FeedBackend`."""
+        return derive_signer(self._session.oracle_cache, self._derive_secret(wallet), app)
+
+    def _derive_secret(self, wallet: str) -> bytes:
         return load_oracle_secret(self._session.store, self._session.network.chain, wallet)
 
     def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
@@ -80,6 +88,8 @@ class StoredPrices:
             )
         session = self._session
         scope = self._get_contract().fe, fe(session.network.id)
-        secret = self.derive_secret(price.wallet)
+        secret = self._derive_secret(price.wallet)
         height = session.ledger.height
-        return sign_standing_price(secret, price, height, scope, names_token=names_token)
+        return sign_standing_price(
+            session.oracle_cache, secret, price, height, scope, names_token=names_token
+        )

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from grail.bitcoin.network import REGTEST, Chain
 from grail.client.prices.records import StandingPrice
 from grail.contract.abi.composites import PriceType
 from grail.contract.description import Description
-from grail.crypto.schnorr import tagged_hash
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.storage.store import WALLETS, Store
 from grail.wallet.account import Account
+from grail.wallet.oracle_cache import OracleCache
 
 if TYPE_CHECKING:
     from grail.contract.price import SignedPrice, Signer
@@ -38,32 +37,30 @@ def load_oracle_secret(store: Store, chain: Chain, wallet: str) -> bytes:
     return account.message_secret(KEY_PURPOSE)
 
 
-def derive_signer(secret: bytes, app: Description) -> Signer:
+def derive_signer(cache: OracleCache, secret: bytes, app: Description) -> Signer:
     """Return a wallet's oracle for an app. If the app needs a group, the wallet plays all three."""
     from grail.contract.price import Price  # it loads the tracer, which most commands do not need
 
     types = (type_ for method in app.methods.values() for type_ in method.types.values())
     names = {type_.name for type_ in types if isinstance(type_, PriceType)}
-    return _derive_signer(secret, is_group=bool(names - {Price.__name__}))
+    return cache.derive_signer(secret, is_group=bool(names - {Price.__name__}))
 
 
-@lru_cache(64)
-def _derive_signer(secret: bytes, *, is_group: bool) -> Signer:
-    from grail.contract.price import Oracle, OracleGroup
-
-    seeds = [tagged_hash("grail/oracle-key/1", secret + bytes([index])) for index in range(3)]
-    return OracleGroup(*map(Oracle, seeds)) if is_group else Oracle(seeds[0])
-
-
-@lru_cache(64)  # a call is planned several times, and a block may have hundreds of calls
 def sign_standing_price(
-    secret: bytes, price: StandingPrice, height: int, scope: tuple[int, int], *, names_token: bool
+    cache: OracleCache,
+    secret: bytes,
+    price: StandingPrice,
+    height: int,
+    scope: tuple[int, int],
+    *,
+    names_token: bool,
 ) -> SignedPrice:
     """Sign a price for the app and the network in `scope`. Raises `InvalidInput`."""
     for is_group in (False, True):
-        signer = _derive_signer(secret, is_group=is_group)
+        signer = cache.derive_signer(secret, is_group=is_group)
         if signer.key == price.key:
-            return signer.signed(price.value, height, (price.token if names_token else 0, *scope))
+            token = price.token if names_token else 0
+            return cache.sign_price(signer, price.value, height, (token, *scope))
     raise InvalidInput(
         f"the wallet {price.wallet} has another key than the oracle that set this price",
         hint="restore the oracle's wallet, and set the price again with it",

@@ -14,6 +14,7 @@ from grail.client.prices.records import PriceChange, StandingPrice, decode_chang
 from grail.client.prices.signing import derive_signer
 from grail.contract.pooled_compiler import describe
 from grail.errors import DecodeError, InvalidInput
+from grail.wallet.oracle_cache import OracleCache
 
 
 @pytest.fixture
@@ -116,7 +117,7 @@ def test_several_prices_stand_apart_and_warn_unless_they_name_their_tokens(olga,
 
 
 def test_the_derived_key_never_changes_since_deployed_apps_store_it():
-    key = derive_signer(bytes(32), describe(Pawnshop)).key
+    key = derive_signer(OracleCache(), bytes(32), describe(Pawnshop)).key
     assert key == 0x18D7218ED2830A45C8681CABE70BD21685B148080E2CD128538D323E9491227E
 
 

@@ -2,8 +2,10 @@
 
 import asyncio
 import copy
+import gc
 import json
 import pickle
+import weakref
 from dataclasses import replace
 
 import pytest
@@ -325,6 +327,27 @@ def test_another_program_moves_the_price_and_another_machine_cannot(net, shop, a
     with pytest.raises(InvalidInput, match="another machine"):
         alice.deploy(Pawnshop(gold="GOLD", usd="USD", oracle=namesake))
     assert shop.value(1) == 1_000
+
+
+def test_a_network_signs_a_price_once_in_a_block(net, shop):
+    [price] = get_feed(net, shop).read_standing().values()
+
+    def sign():
+        return get_feed(net, net.app("SHOP"))._backend.sign(price, names_token=False)
+
+    signed = sign()
+    assert sign() is signed
+    net.mine()
+    assert sign().at == signed.at + 1
+
+
+def test_an_oracles_key_ends_with_its_simulation(simulation):
+    sim = pickle.loads(pickle.dumps(simulation))
+    signer = weakref.ref(get_feed(sim, sim.app("SHOP")).derive_signer("olga"))
+    assert signer() is not None
+    del sim
+    gc.collect()
+    assert signer() is None
 
 
 @on_chain
