@@ -95,6 +95,12 @@ class AmountFormatter:
         name = self.declarations.get(path)
         return None if name is None else self.resolve_token(name, scopes)
 
+    def find_stored_token(
+        self, name_token: Callable[[int], TokenName | None], path: str, scope: Mapping[str, int]
+    ) -> Denomination | None:
+        """As `find_token`, for a scope that has the stored numbers of tokens."""
+        return self.find_token(path, [{name: name_token(number) for name, number in scope.items()}])
+
     def resolve_token(self, name: str, scopes: Scopes = ()) -> Denomination | None:
         """Return the token that `AmountOf(name)` means, if it is known."""
         for values in (*scopes, self.tokens):

@@ -114,6 +114,31 @@ def test_the_nearest_token_of_a_name_counts(scene):
         assert "0.0012 USD" not in str(display)
 
 
+def test_a_trace_shows_declared_arguments_fields_entries_and_results(scene):
+    [call] = scene.net.trace(scene.receipt).calls
+    lines = str(call).splitlines()
+    for start in "FUND pledge", "raised", "recent[0]", "Pledge 1: amount", "given[", "returns":
+        [line] = (line for line in lines if line.startswith(start))
+        assert "250.00 USD" in line
+    assert call.arguments["amount"] == call.fields["raised"].after == call.returned == 250_000_000
+    assert "size=12.00 EUR" in str(scene.net.trace(scene.offer))
+
+
+def test_a_trace_does_not_name_a_private_token():
+    class Desk(grail.PooledApp):
+        usd: Token
+
+        @action
+        def ask(self, tx: Call, usd: grail.Private[Token], size: Dollars):
+            tx.require(usd != self.usd or size > 5, "too small")
+
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    usd, eur = (alice.issue(1_000, name, decimals=2).token for name in ("USD", "EUR"))
+    desk = alice.deploy(Desk(usd=usd))
+    assert "ask(usd=hidden, size=700)" in str(sim.trace(alice.use(desk.ask(eur, 700))))
+
+
 def test_programs_still_get_units(scene):
     state = scene.fund.state
     numbers = [

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import Any
 
 from grail.calls.tracebacks import find_rejection
@@ -23,6 +24,8 @@ from grail.payments.receipt import txid_of
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.types import Txid
+from grail.wallet.amount_formatter import AmountFormatter, collect_token_numbers
+from grail.wallet.named_values import TokenName
 
 FROM_CHAIN_NOTE = "read from the chain, which has no arguments and no lines"
 
@@ -85,4 +88,15 @@ def _make_tracer(session: Session, call: Recorded) -> CallTraceBuilder:
         token = session.ledger.token(number)
         return None if token is None else session.labels.denomination(token)
 
-    return CallTraceBuilder(call.description, app.name, app.name_of, find_denomination)
+    def name_token(number: int) -> TokenName | None:
+        token = session.ledger.token(number)
+        return None if token is None else TokenName(session.labels.show(token), token)
+
+    main_utxo = call.effects.after[0] if call.effects and call.effects.after else call.pool
+    fields = main_utxo[1] if main_utxo else ()
+    numbers = collect_token_numbers(call.description.coins[0], fields, call.app.token.fe)
+    formatter = AmountFormatter.from_state(
+        app.reader.amounts.get_declarations(), numbers, name_token, session.labels.denominations
+    )
+    find_token = partial(formatter.find_stored_token, name_token)
+    return CallTraceBuilder(call.description, app.name, app.name_of, find_denomination, find_token)
