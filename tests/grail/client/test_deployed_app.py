@@ -585,3 +585,16 @@ def test_parameters_may_have_the_types_of_python(w: SimpleNamespace) -> None:
     with pytest.raises(InvalidInput, match="twice is missing") as refusal:
         w.alice.use(app.tip, 100)
     assert "amount (a whole number), twice (True or False)" in str(refusal.value.hint)
+
+
+def test_the_hint_says_that_a_deploy_takes_no_arguments() -> None:
+    class Counter(grail.PooledApp):
+        count: grail.U64 = 0
+
+        @grail.action
+        def add(self, tx):  # noqa: ARG002
+            self.count += 1
+
+    with pytest.raises(InvalidInput, match="count has its value in the class") as caught:
+        grail.simulate().wallet("alice").deploy(Counter, count=5)
+    assert caught.value.hint.startswith("give no arguments. To choose count")

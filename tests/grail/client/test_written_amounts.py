@@ -304,6 +304,12 @@ def test_every_amount_of_bitcoin_takes_the_same_forms(chain, served):
         assert [*map(chain.parse_units, hint.split('"')[1::2])] == [10**7]
 
 
+def test_an_amount_of_zkbtc_without_a_unit_is_told_both_units():
+    with pytest.raises(InvalidInput, match="two meanings") as caught:
+        grail.simulate().parse_units("0.1 zkBTC")
+    assert "in BTC or in sats" in caught.value.hint
+
+
 def test_shares_keep_the_decimals_of_their_deploy(net):
     alice = net.wallet("alice")
     desk = deploy_desk(net, Declared, decimals=2, once="k")

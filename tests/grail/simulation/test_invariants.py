@@ -4,7 +4,9 @@
 
 import linecache
 import pickle
+import sys
 from contextlib import nullcontext
+from types import SimpleNamespace
 from typing import NamedTuple
 
 import pytest
@@ -281,3 +283,14 @@ def test_a_keeper_does_not_hide_a_broken_invariant(is_reporting):
         assert ledger.state.total == 0
         sim.mine()
         assert ledger.state.total == 5
+
+
+def test_the_error_names_the_cell_of_an_invariant(monkeypatch):
+    alice = grail.simulate(invariants=True).wallet("alice")
+    ledger = alice.deploy(Ledger())
+    cells = {__file__: ("Cell", "In[3]")}
+    shell = SimpleNamespace(compile=SimpleNamespace(format_code_name=cells.get))
+    monkeypatch.setitem(sys.modules, "IPython", SimpleNamespace(get_ipython=lambda: shell))
+    with pytest.raises(InvariantBroken) as caught:
+        alice.use(ledger.add(101))
+    assert str(caught.value).startswith(f"Cell In[3], line {caught.value.line}: ")

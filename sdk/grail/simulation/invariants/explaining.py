@@ -12,7 +12,6 @@ import traceback
 from contextlib import redirect_stdout, suppress
 from copy import deepcopy
 from io import StringIO
-from pathlib import PurePath
 from types import FunctionType
 from typing import Any
 
@@ -24,6 +23,7 @@ from grail.contract.reflection.instructions import summarize_own_bytecode
 from grail.errors import InvalidInput
 from grail.simulation.invariants.errors import InvariantBroken
 from grail.simulation.invariants.steps import SimulatedStep
+from grail.zk import location
 
 MAX_VALUES = 10
 MAX_VALUE_LENGTH = 200
@@ -53,7 +53,7 @@ def build_error(
 
     values = dict(list(recorder.values.items())[-MAX_VALUES:])
     name = method.__name__
-    lines = [f"{PurePath(file).name}:{line}: {cause} breaks the invariant {name} of {app}"]
+    lines = [f"{location.place(file, line)}: {cause} breaks the invariant {name} of {app}"]
     lines += (inspect.getdoc(method) or "").splitlines()[:1]
     if raised is not None:
         lines.append(f"it raised {type(raised).__name__ if step.has_secrets else repr(raised)}")
