@@ -42,7 +42,7 @@ def select_relevant_txs(
     has the transactions that were selected from earlier blocks.
     """
     block_txs: dict[Txid, Tx] = {}
-    all_txs = ChainMap(block_txs, earlier_txs)  # type: ignore[arg-type]  # only `chosen` is written
+    all_txs = ChainMap(block_txs, earlier_txs)  # type: ignore[arg-type]  # it is only read
 
     def is_relevant_outpoint(outpoint: OutPoint) -> bool:
         parent = all_txs.get(outpoint.txid)

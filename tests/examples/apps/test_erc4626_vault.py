@@ -22,9 +22,11 @@ STEPS = [
 def test_each_step_leaves_what_it_leaves_at_solmate(deploy):
     vault = deploy(Vault)
     for who, action, number, shares, assets in STEPS:
-        vault.use(who, action, number, *[who][action == "harvest" :])
         if action == "harvest":
+            vault.use(who, action, number)
             vault.wait(DAY)
+        else:
+            vault.use(who, action, number, who)
         assert (vault.state.shares, vault.holds("asset")) == (shares, assets), (who, action)
 
 
