@@ -52,6 +52,19 @@ def test_the_receiver_gets_the_exact_amount_and_pays_nothing(net):
     alice.peg_out(10**9)
 
 
+def test_a_mint_without_operators_suggests_a_new_mint():
+    with grail.local(1, 1, proofs=False) as net:
+        alice = net.wallet("alice")
+        net.network.kill("operator-01")
+        with pytest.raises(grail.errors.QuorumNotReached) as caught:
+            net.mint(net.zkbtc, 5_000, alice)
+        assert "mint again" in caught.value.hint
+        assert "retry" not in caught.value.hint
+        net.network.restart("operator-01")
+        net.mint(net.zkbtc, 5_000, alice)
+        assert alice.balance()[net.zkbtc] == 5_000
+
+
 @only_automine
 def test_a_rejected_mint_sends_nothing(net):
     alice = net.wallet("alice")
