@@ -5,6 +5,7 @@
 `--boa` is an interpreter that has titanoboa, and `--earlier` one that has an earlier Grail Pro.
 Each side runs in a process of its own, on the gallery's Uniswap and on the same pool with a map.
 The sides take turns, and a figure is the median of their rounds. All must pay the same amounts.
+The side "written" passes text, such as "0.010042 GOLD". Each side repeats 100 amounts.
 
 It also measures three calls of a simulation at two sizes, and with `--earlier`, a swap with proofs
 at the shipped pool in both versions.
@@ -103,7 +104,7 @@ def sell(token: address, amount: uint256) -> uint256:
 Sell = Callable[[int, int], Any]
 """Sells an amount of token 0 or 1, each time in a new block."""
 
-SWAPS = {"boa": 100, "simulate": 5_000, "swap": 2_000, "local": 10, "proofs": 10}
+SWAPS = {"boa": 100, "simulate": 5_000, "written": 5_000, "swap": 2_000, "local": 10, "proofs": 10}
 """Number of swaps in a round."""
 
 
@@ -134,7 +135,9 @@ def in_grail(side: str, has_map: bool) -> tuple[Sell, Callable[[Any], int], Any]
 
     net = grail.local(proofs=False, automine=True) if side == "local" else grail.simulate()
     alice = net.wallet("alice")
-    tokens = [alice.issue(SUPPLY, name).token for name in ("GOLD", "USD")]
+    names = "GOLD", "USD"
+    decimals = {"decimals": 6} if side == "written" else {}
+    tokens = [alice.issue(SUPPLY, name, **decimals).token for name in names]
     first = (VolumePair if has_map else Pair)(token0=tokens[0], token1=tokens[1], keeper=alice)
     pair = alice.deploy(first, amount0=RESERVES[0], amount1=RESERVES[1], name="PAIR")
 
@@ -144,7 +147,11 @@ def in_grail(side: str, has_map: bool) -> tuple[Sell, Callable[[Any], int], Any]
     def swap(side: int, amount: int) -> Any:
         return alice.swap(pair, tokens[side], amount)
 
-    return swap if side == "swap" else sell, lambda receipt: max(receipt.gets.values()), pair
+    def sell_written(side: int, amount: int) -> Any:
+        return alice.use(pair.sell(tokens[side], f"{amount / 10**6:.6f} {names[side]}"))
+
+    trade = {"swap": swap, "written": sell_written}.get(side, sell)
+    return trade, lambda receipt: max(receipt.gets.values()), pair
 
 
 def with_proofs() -> tuple[Sell, Callable[[Any], int], Any]:
@@ -206,6 +213,7 @@ def race(options: argparse.Namespace, has_map: bool) -> None:
     pythons = {
         "titanoboa": (options.boa, "boa"),
         "simulate()": (sys.executable, "simulate"),
+        "simulate(), written": (sys.executable, "written"),
         "simulate(), wallet.swap": (sys.executable, "swap"),
         "proofs=False": (sys.executable, "local"),
     }
