@@ -7,6 +7,7 @@ import json
 import pytest
 from sample_apps.proved_apps import written
 
+import grail
 from grail import U64, PooledApp, action, invariant
 from grail.contract.audit import extreme_samples, mutants, report, search
 
@@ -214,3 +215,36 @@ def test_no_rule_of_an_action_that_never_succeeded_is_called_redundant():
     audit = Lottery.audit(progress=False)
     assert audit.unused
     assert not audit.redundant
+
+
+class Club(PooledApp):
+    badge: grail.Hash = 0
+    visits: U64 = 0
+
+    @action
+    def enrol(self, tx, badge: grail.Hash):
+        self.badge = badge
+
+    @action
+    def enter(self, tx, age: U64):
+        tx.require(age < 120)
+        tx.require(grail.hash(age, "age") == self.badge)
+        tx.require(age >= 18)
+        self.visits += 1
+
+
+def audit_club(*ages):
+    examples = []
+    for age in ages:
+        examples += [("enrol", {"badge": grail.hash(age, "age")}), ("enter", {"age": age})]
+    return Club.audit(progress=False, examples=examples)
+
+
+def test_a_bound_of_a_committed_value_is_not_called_redundant():
+    audit = audit_club(40)
+    assert not audit.redundant
+    assert len(audit.not_reached) == 2
+
+
+def test_an_example_that_commits_to_a_value_beyond_the_bound_reaches_it():
+    assert "tx.require(age >= 18)" in [each.rule.text for each in audit_club(40, 17).unnoticed]
