@@ -25,17 +25,6 @@ ExampleCalls = Sequence[tuple[str, Mapping[str, object]]]
 _FORMAT_HINT = 'write examples=[("bid", {"amount": 500}), ("close", {})]'
 
 
-class _ExampleNote(Note):
-    """A note of the author. A report tells it from the others without showing its secret."""
-
-    def __init__(self, secret: int, position: int) -> None:
-        super().__init__(secret)
-        self._position = position
-
-    def __repr__(self) -> str:
-        return f"example note {self._position}"
-
-
 def convert_examples(chain: AuditChain, calls: ExampleCalls) -> list[Example]:
     """Return the calls with the audit's values. Raises `InvalidInput` for one that does not fit."""
     if not isinstance(calls, list | tuple):
@@ -54,7 +43,6 @@ def convert_examples(chain: AuditChain, calls: ExampleCalls) -> list[Example]:
 class _Converter:
     def __init__(self, chain: AuditChain) -> None:
         self._chain = chain
-        self._notes: dict[Note, Note] = {}
 
     def convert_call(self, call: object) -> Example:
         match call:
@@ -84,11 +72,7 @@ class _Converter:
     def _convert_value(self, type_: Any, value: object) -> Value:
         if isinstance(type_, ListType):
             return convert_list(type_, value, self._convert_value)
-        if type_ is Note and isinstance(value, Note):
-            return self._notes.setdefault(value, _ExampleNote(value.secret, len(self._notes) + 1))
-        if type_ is Secret and isinstance(value, Secret):
-            return value
-        if type_ in (Note, Secret):
+        if type_ in (Note, Secret) and not isinstance(value, type_):
             raise InvalidInput(
                 f"got a value of type {type(value).__name__}, expected a grail.{type_.__name__}",
                 hint="give one, or leave this argument out",

@@ -126,3 +126,31 @@ def test_examples_run_first_and_in_order_with_the_sender_and_the_waits_that_they
 def test_a_malformed_example_is_named(examples, fact):
     with pytest.raises(InvalidInput, match=fact):
         Poll.audit(examples=examples)
+
+
+class Safe(PooledApp):
+    lock: Hash = 0
+    is_open: bool = False
+
+    def start(self, tx, code: grail.Private[U64], salt: Note):
+        self.lock = grail.hash(code, salt)
+
+    @action
+    def unlock(self, tx, code: grail.Private[U64], salt: Note):
+        assert grail.hash(code, salt) == self.lock
+        self.is_open = True
+
+    @invariant
+    def stays_shut(self, step):
+        return not self.is_open
+
+
+def test_a_deploy_and_an_example_share_secrets_that_the_report_does_not_show():
+    secrets = {"code": 73_519, "salt": NOTE}
+    audit = Safe.audit(quick=True, progress=False, deploy=secrets, examples=[("unlock", secrets)])
+    assert not audit.doubt
+    assert len(audit.counterexample) == 2
+    for line in audit.counterexample:
+        assert "examples[0]" in line
+        assert "example note 1" in line
+    assert "73519" not in f"{audit} {audit.as_dict()} {audit._repr_html_()}".replace(",", "")
