@@ -237,7 +237,7 @@ class NoteType(NamedPartsType):
     kind = "note"
     given_as = "a note, such as wallet.note(app, 0)"
     is_secret = True
-    hint = "give wallet.note(app, 0), or a grail.Note()"
+    hint = "give a grail.Note(), or wallet.note(app, 0) if the app is deployed"
 
     def from_text(self, text: str) -> object:
         """Leave the text as it is."""
