@@ -22,8 +22,9 @@ from grail.protocol.charms.app import App, Contract, fe, script_fe
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.case import CheckedContract
 from grail.protocol.charms.fact_list import IN, OUT, OWN, ZKBTC, AppRef, Fact, FieldRef, Name, width
+from grail.protocol.charms.guarded_coins import Prevout
 from grail.protocol.charms.rules import CheckedTx
-from grail.types import Txid
+from grail.types import Txid, TxOut
 from grail.zk import groth16
 
 HASHES = 1 << 200
@@ -38,9 +39,10 @@ signer, are listed under `AFTER`."""
 class ProofView(Table):
     """A proof, its public inputs, and the facts behind them, before and after the action.
 
-    `left_out` counts the facts that are hidden because they tell nothing. A fact is hidden if its
+    `left_out` counts the facts that are omitted because they tell nothing. A fact is omitted if its
     value is 0, or if it only says that a coin has the usual 1,000 sats that carry its tokens or
-    state. `circuit` names the execution path that the call took, which is public too.
+    state. `circuit` names the execution path that the call took, which is public too. So are
+    the `payers`, whose coins the transaction spends, and the `payees`, who get its new coins.
     """
 
     _may_omit_rows = False
@@ -53,6 +55,8 @@ class ProofView(Table):
     proof: bytes = field(repr=False)
     key: bytes = field(repr=False)
     circuit: str = ""
+    payers: tuple[str, ...] = ()
+    payees: tuple[str, ...] = ()
 
     def verify(self, publics: Sequence[int] | None = None) -> None:
         """Check the proof as operators do, for its public inputs or for the given ones.
@@ -71,7 +75,7 @@ class ProofView(Table):
 
     def _title(self) -> str:
         title = f"{self.what}: {len(self.proof)} bytes prove that its rules hold"
-        note = f"{self.left_out} more facts are hidden: each is 0, or a coin's {CARRIER:,} sats"
+        note = f"{self.left_out} more facts are omitted: each is 0, or a coin's {CARRIER:,} sats"
         return f"{title}\n{note}" if self.left_out else title
 
     def _id(self) -> str:
@@ -81,7 +85,9 @@ class ProofView(Table):
         return ("what everybody sees", "before", "after")
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows = self._list_fact_rows()
+        rows = list(self._list_fact_rows())
+        if self.payers or self.payees:
+            rows.append(("owners of other coins", ", ".join(self.payers), ", ".join(self.payees)))
         return [*rows, ("circuit", None, self.circuit)] if self.circuit else rows
 
 
@@ -128,7 +134,18 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
         proof,
         checked_app.action.vk,
         _describe_circuit(session.ledger.bundles[checked_app.contract.vk], checked_app.action.name),
+        _list_other_owners(session, checked_tx, checked_tx.prevouts),
+        _list_other_owners(session, checked_tx, checked_tx.tx.outputs),
     )
+
+
+def _list_other_owners(
+    session: Session, checked: CheckedTx, coins: Sequence[Prevout | TxOut]
+) -> tuple[str, ...]:
+    """Name the owners of these coins, except for the apps whose coins the transaction spends."""
+    app_scripts = {checked.prevouts[each.index].script for each in checked.quorum_inputs}
+    scripts = dict.fromkeys(coin.script for coin in coins if coin.sats)
+    return tuple(_format_owner(session, script) for script in scripts if script not in app_scripts)
 
 
 def _describe_circuit(bundle: Bundle, name: str) -> str:
@@ -179,9 +196,7 @@ class Words:
         self._names[fe(session.network.id)] = session.file.name
         spent_scripts = {prevout.script for prevout in checked.prevouts}
         for script in spent_scripts.union(output.script for output in checked.tx.outputs):
-            self._names[script_fe(script)] = session.labels.owners.get(script) or _format_address(
-                script, session.network.chain.hrp
-            )
+            self._names[script_fe(script)] = _format_owner(session, script)
 
     def facts(self) -> dict[str, list[Cell]]:
         """Each fact with its values before and after the action. A missing value is None."""
@@ -284,9 +299,11 @@ class Words:
         return label if "/" not in label else f"token {label[2:10]}..."
 
 
-def _format_address(script: bytes, hrp: str) -> str:
+def _format_owner(session: Session, script: bytes) -> str:
+    if name := session.labels.owners.get(script):
+        return name
     try:
-        return addresses.to_address(script, hrp)
+        return addresses.to_address(script, session.network.chain.hrp)
     except InvalidInput:
         return "a script"
 

@@ -168,6 +168,26 @@ def test_the_api_takes_a_note_of_another_wallet(chain):
             api.post("apps/LOCK/use/lock", status, wallet="bob", arguments={"note": text})
 
 
+def test_the_api_takes_a_random_note_and_never_repeats_its_secret(chain):
+    app = chain.wallet("alice").deploy(Lock, name="LOCK")
+    with Served(chain) as api:
+        for secret, note in ((3**150, f' {{"secret": {3**150}}}'), (7, {"secret": "7"})):
+            api.post("apps/LOCK/use/lock", wallet="alice", arguments={"note": note})
+            assert app.state.digest == grail.hash(Note(secret))
+        for note in (f'{{"secret": {SECRET}', {"secret": f"-{SECRET}"}, {"salt": f"{SECRET}"}):
+            reply = api.post("apps/LOCK/use/lock", 400, wallet="alice", arguments={"note": note})
+            assert not shows_secret(str(reply))
+
+
+def test_a_proof_shows_who_is_paid_even_if_the_call_has_no_sender(chain):
+    app = chain.wallet("alice").deploy(Gate, pin=1)
+    bob = chain.wallet("bob")
+    proof = chain.proof(bob.use(app.enter(SECRET, 0)))
+    assert (proof.payers, proof.payees) == ((), ("bob",))
+    assert "bob" in str(proof)
+    assert chain.proof(bob.use(app.branch(9))).payers == ("bob",)
+
+
 def test_a_proof_shows_its_circuit(chain):
     alice = chain.wallet("alice")
     app = alice.deploy(Gate, pin=1)

@@ -30,7 +30,7 @@ _LIMITS = """\
 This report cannot judge:
 - a hash of few possible values, which anybody can find by guessing
 - what an accepted call implies, such as that an argument equals a public field
-- the caller's coins, which may link a call to a wallet
+- the caller's coins and the address that is paid, which may link a call to a wallet
 - timing: when a call is made, and which calls are near it"""
 
 _TONES = {SHOWS: "warn", "reveals": "warn", HIDES: "good"}
