@@ -296,7 +296,7 @@ async def _wait_until_ready(file: NetworkFile, backend: ProcessBackend, progress
 async def _resume_operators(file: NetworkFile, backend: ProcessBackend, progress: Progress) -> None:
     nodes = {o.name: list(nodes_of(o.name, o.zones).values()) for o in file.operators}
     names = sorted(node for operator_nodes in nodes.values() for node in operator_nodes)
-    progress(f"{len(nodes)} operators")
+    progress(f"{len(nodes)} operator{'s' * (len(nodes) != 1)}")
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), names)
     backend.forget(f"{NSM}-")  # one process now also serves the operators that joined later
     backend.start(NSM, {NSM: launcher.modules_again(names, keys=True)})

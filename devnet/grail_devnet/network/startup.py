@@ -159,18 +159,20 @@ class Started:
             )
             write_private(self.folder.configuration, configuration.to_json().encode())
             write_private(self.folder.bundle, app.bundle.serialize())
-            self.progress(f"{self.plan.operators} operators")
+            self.progress(f"{self.plan.operators} operator{'s' * (self.plan.operators != 1)}")
             statuses = await self._start_all_operators(node, host_ports, launcher)
             self.progress("first roster")
             first_nodes = self.plan.nodes[: self.plan.operators]
             sockets = SocketTransport([self.folder.socket(node) for node in first_nodes])
             keys = [status.key for status in statuses]
             placement = self.plan.replicas, self.plan.zones
-            roster = await genesis.agree_on_roster(sockets, configuration, keys, *placement)
+            roster = await genesis.agree_on_roster(
+                sockets, configuration, keys, *placement, devnet_name=name
+            )
             if self.plan.deploy:
                 self.progress("zkBTC")
                 await genesis.deploy(faucet, sockets, configuration, app, roster)
-            await genesis.until_alive(sockets, len(keys))
+            await genesis.until_alive(sockets, len(keys), devnet_name=name)
             file = self._build_network_file(name, manager, node, host_ports, statuses)
             tell_hosts(file)
             if self.plan.replicas > 1:

@@ -154,9 +154,10 @@ class Status(Table):
         return fields
 
     def _title(self) -> str:
+        operators = f"{len(self.operators)} operator{'s' * (len(self.operators) != 1)}"
         size = f"{self.processes} processes, {_format_megabytes(self.memory)}"
         lines = [
-            f"devnet {self.name}: {len(self.operators)} operators, quorum {self.quorum}, {size}",
+            f"devnet {self.name}: {operators}, quorum {self.quorum}, {size}",
             self.isolation,
             *(
                 f"{rogue} runs a deliberately faulty build, which this network accepts"

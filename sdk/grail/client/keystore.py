@@ -89,7 +89,7 @@ class Kept(Renderable):
         }
 
     def _title(self) -> str:
-        return f"{self.name}: stored by {self.operators} operators"
+        return f"{self.name}: stored by {self.operators} operator{'s' * (self.operators != 1)}"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         passkey = "its passkey" if self.readers.passkey is not None else ""

@@ -129,8 +129,11 @@ class Receipt(Renderable, Immutable):
             facts.append(f"signed in {_format_duration(self.signing_seconds)}")
             operators = self.flow.operators if self.flow else {}
             names = ", ".join(name for name, has_signed in operators.items() if has_signed)
-            rows = [*rows, ("signers", names or f"{self.signers} operators")]
+            rows = [*rows, ("signers", names or self._format_signer_count())]
         return receipt_card.render_transaction(str(self.txid), rows, facts)
+
+    def _format_signer_count(self) -> str:
+        return "1 operator" if self.signers == 1 else f"{self.signers} operators"
 
     def _picture(self) -> Html:
         if self.flow is None:
@@ -141,7 +144,7 @@ class Receipt(Renderable, Immutable):
     def _describe_picture(self) -> Sequence[Sequence[Cell]]:
         if self.flow:
             return self.flow.for_display().rows()
-        return [("signed by", f"{self.signers} operators")] if self.signers else []
+        return [("signed by", self._format_signer_count())] if self.signers else []
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         rows = self._format_transaction_rows()

@@ -76,6 +76,18 @@ def test_the_pinned_header_of_these_tests_is_regtests_own() -> None:
     assert GENESIS.hash == REGTEST.genesis_hash
 
 
+def test_a_timeouts_hint_names_its_devnet(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def run() -> None:
+        transport = enclaves([CONFIGURATION] * 4)
+        keys = [status.key for status in await statuses(transport)]
+        await genesis.agree_on_roster(transport, CONFIGURATION, keys, devnet_name="lab")
+
+    monkeypatch.setattr(genesis, "AGREE_SECONDS", 0)
+    with pytest.raises(Unavailable) as caught:
+        anyio.run(run)
+    assert caught.value.hint.endswith("grail devnet logs operator-01 --name lab")
+
+
 def test_all_sign_and_all_accept() -> None:
     roster, after = agree(enclaves([CONFIGURATION] * 4))
     assert (roster.epoch, roster.quorum) == (0, 3)
