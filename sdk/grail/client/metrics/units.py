@@ -70,9 +70,19 @@ class TokenUnits:
             if (number := tokens[declared]) not in self._amount_units:
                 self._amount_units[number] = self.make_amount_unit(self.get_denomination(number))
             return self._amount_units[number]
-        base = self.find_unit(declared.base, tokens)
-        quote = self.find_unit(declared.quote, tokens)
+        base = self._find_price_unit(declared.base, tokens)
+        quote = self._find_price_unit(declared.quote, tokens)
         return MetricUnit(f"{quote.label} per {base.label}", quote.factor / base.factor / UNIT)
+
+    def _find_price_unit(self, field: str, tokens: Mapping[str, int]) -> MetricUnit:
+        """Count bitcoin in BTC, as the web UI's field for a new price does."""
+        number = tokens[field]
+        if number and self.get_denomination(number).name != "zkBTC":
+            return self.find_unit(field, tokens)
+        label = BTC.name
+        if self._labels.known(BTC.name):  # an issued token has that name
+            label = "zkBTC" if number else "bitcoin"
+        return MetricUnit(label, Fraction(1, BTC.scale))
 
 
 def format_number(value: float, unit: MetricUnit, minimum: float | None = None) -> str:
