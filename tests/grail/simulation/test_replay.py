@@ -238,6 +238,14 @@ def test_an_unfunded_wallet_stops_a_replay_before_the_mint(sim, alice, net, monk
     assert net.wallet("alice").balance()["zkBTC"] == 5_000
 
 
+def test_a_replay_with_empty_wallets_suggests_funds(sim, alice, net, monkeypatch):
+    monkeypatch.setattr(net, "funds", 0)
+    alice.issue(9, "GOLD")
+    with pytest.raises(InsufficientFunds) as caught:
+        sim.replay(net)
+    assert "funds=" in caught.value.hint
+
+
 def test_a_history_may_fund_its_own_wallets(sim, alice, net, monkeypatch):
     monkeypatch.setattr(net, "funds", 0)
     bob = sim.wallet("bob")

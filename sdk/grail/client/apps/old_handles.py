@@ -46,10 +46,14 @@ class DeployedClass:
             change = "edited"
         else:
             return ""
-        return (
-            f"the class {self._app.__name__} was {change} after this app was deployed. The app "
+        name = self._app.__name__
+        note = (
+            f"the class {name} was {change} after this app was deployed. The app "
             "keeps the old rules: deploy the class to use the new ones"
         )
+        if change == "redefined":
+            note += f". If you changed only metrics, open the app with net.app(NAME, {name})"
+        return note
 
 
 @dataclass
