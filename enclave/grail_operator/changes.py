@@ -41,7 +41,10 @@ ENCLAVE_TIMEOUT = 10.0
 def _check_running(folder: OperatorFolder) -> None:
     folder.require_charter()
     if not folder.is_running():
-        raise Unavailable(f"{folder.read_card().name} is not running", hint="grail operator run")
+        raise Unavailable(
+            f"{folder.read_card().name} is not running",
+            hint=f"grail operator run{folder.home_option}",
+        )
 
 
 @contextlib.asynccontextmanager
@@ -221,7 +224,8 @@ async def agree_to_proposal(
         if status.epoch is None or status.epoch < last.epoch:
             raise Unavailable(
                 f"this enclave has not read the roster of epoch {last.epoch} yet",
-                hint="try again soon; `grail operator status` says what is missing",
+                hint=f"try again soon; `grail operator status{folder.home_option}` "
+                "says what is missing",
             )
         if status.epoch > last.epoch:
             raise InvalidInput(
@@ -272,9 +276,12 @@ async def set_leave_request(folder: OperatorFolder, *, leaving: bool) -> None:
         (folder / "leaving").unlink(missing_ok=True)
 
 
-def _make_not_ready_error(blocker: FoundingBlocker | None) -> Unavailable:
+def _make_not_ready_error(folder: OperatorFolder, blocker: FoundingBlocker | None) -> Unavailable:
     hint = blocker.hint if blocker else ""
-    return Unavailable(f"nothing was published: {blocker}", hint=hint or "grail operator status")
+    return Unavailable(
+        f"nothing was published: {blocker}",
+        hint=hint or f"grail operator status{folder.home_option}",
+    )
 
 
 async def publish_agreed_roster(folder: OperatorFolder, fee_rate: int | None = None) -> Txid:
@@ -289,7 +296,7 @@ async def publish_agreed_roster(folder: OperatorFolder, fee_rate: int | None = N
         if state is None:
             owners = [card.name for card in charter.cards]
             raise _make_not_ready_error(
-                first_roster.find_founding_blocker(policy, board.statements, owners)
+                folder, first_roster.find_founding_blocker(policy, board.statements, owners)
             )
         apps = shipped().with_bundles(charter.bundles, HashedFiles(folder / "files").get)
         async with folder.make_node_client() as node:
@@ -300,12 +307,13 @@ async def publish_agreed_roster(folder: OperatorFolder, fee_rate: int | None = N
     if (proposal := board.pending_proposal) is None:
         raise InvalidInput(
             "there is nothing to publish",
-            hint="to publish a proposal, agree to it yourself: grail operator agree PROPOSAL",
+            hint="to publish a proposal, agree to it yourself: "
+            f"grail operator agree PROPOSAL{folder.home_option}",
         )
     if blocker := next_roster.find_proposal_blocker(
         proposal.last, proposal.proposed, board.statements
     ):
-        raise _make_not_ready_error(blocker)
+        raise _make_not_ready_error(folder, blocker)
     node_settings = folder.read_node_settings()
     network = await invites.join_network(
         charter,
@@ -317,16 +325,22 @@ async def publish_agreed_roster(folder: OperatorFolder, fee_rate: int | None = N
     session = await invites.open_session(network.file)
     try:
         if session.ledger.record.rosters[-1].epoch > proposal.last.epoch:
-            raise InvalidInput("the next roster is published already", hint="grail operator status")
+            raise InvalidInput(
+                "the next roster is published already",
+                hint=f"grail operator status{folder.home_option}",
+            )
         roster = proposal.proposed.roster
         publication = await publish_roster(
             session, account, roster, give_up=True, fee_rate=fee_rate
         )
     except Refused as exc:
-        exc.hint = "see what is missing with `grail operator status`, and publish again"
+        exc.hint = (
+            f"see what is missing with `grail operator status{folder.home_option}`, "
+            "and publish again"
+        )
         raise
     except InsufficientFunds as exc:
-        exc.hint = await wallet.build_shortage_hint(session.node, account)
+        exc.hint = await wallet.build_shortage_hint(session.node, account, folder.home_option)
         raise
     finally:
         await session.close()

@@ -32,6 +32,8 @@ HELP_SECTIONS = {
 
 POLL_SECONDS = 0.25
 AGREE_SECONDS = 15.0
+LAUNCH_SECONDS = 5.0
+"""How long `status --wait` gives a `run` that was just launched to lock the operator's folder."""
 
 
 def _reject_windows() -> None:
@@ -293,6 +295,8 @@ def status(
 
     folder = _open_operator_folder(home)
     started_at = time.monotonic()
+    if wait or timeout is not None:
+        _wait_for_launch(folder, timeout)
     last_text = ""
     while (report := _run_coroutine(fetch_operator_status(folder))).stage.waits and (
         wait or timeout is not None
@@ -305,6 +309,14 @@ def status(
             print_note(f"waiting: {last_text}" + (f"\nnext: {hint}" if hint else ""))
         time.sleep(POLL_SECONDS if time.monotonic() - started_at < 60 else 8 * POLL_SECONDS)
     print_result(report, as_json=as_json)
+
+
+def _wait_for_launch(folder: OperatorFolder, timeout: float | None) -> None:
+    """Wait briefly for `run`, which looks like a stopped operator while it imports its modules."""
+    seconds = LAUNCH_SECONDS if timeout is None else min(timeout, LAUNCH_SECONDS)
+    deadline = time.monotonic() + seconds
+    while not folder.is_locked() and time.monotonic() < deadline:
+        time.sleep(POLL_SECONDS)
 
 
 @verbs.command(epilog=format_epilog("operator propose --add eve.card --remove dan", READ_EXITS))
@@ -404,8 +416,9 @@ def leave(
     text = (
         f"{name} stays"
         if stay
-        else f"{name} asks to leave. Keep running until `grail operator status` says that you can "
-        f"stop.\nA member proposes the change: grail operator propose --remove {name}"
+        else f"{name} asks to leave. Keep running until "
+        f"`grail operator status{folder.home_option}` says that you can stop.\n"
+        f"A member proposes the change: grail operator propose --remove {name}"
     )
     emit({"name": name, "leaving": not stay}, as_json=as_json, text=text)
 

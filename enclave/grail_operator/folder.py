@@ -22,6 +22,7 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import os
+import shlex
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -105,7 +106,8 @@ class OperatorFolder:
         if not (folder / "card").exists():
             raise InvalidInput(
                 f"{folder.path} has no operator",
-                hint="make one with `grail operator init`, or name its folder with --home",
+                hint=f"make one with `grail operator init{folder.home_option}`, "
+                "or name its folder with --home",
             )
         folder.read_config()
         return folder
@@ -113,12 +115,25 @@ class OperatorFolder:
     def __truediv__(self, name: str) -> Path:
         return self.path / name
 
+    @property
+    def home_option(self) -> str:
+        """What a hint appends to a command, so that it reaches this folder. Empty by default."""
+        return "" if self == self.from_path(None) else f" --home {shlex.quote(str(self.path))}"
+
+    @property
+    def first_run_hint(self) -> str:
+        """The commands that give this operator a network."""
+        home = self.home_option
+        return f"grail operator run CHARTER CARD...{home}, or grail operator run INVITE{home}"
+
     def read_config(self) -> Choices:
         """Return the contents of `operator.json`. Raises `TooNew`."""
         path = self / "operator.json"
         TooNew.check(path, (_read_json(path, _Versioned) or _Versioned()).format, FORMAT)
         if (config := _read_json(path, Choices)) is None:
-            raise InvalidInput(f"{path} is missing", hint="run `grail operator init` again")
+            raise InvalidInput(
+                f"{path} is missing", hint=f"run `grail operator init{self.home_option}` again"
+            )
         return config
 
     def read_card_key(self) -> KeyPair:
@@ -148,7 +163,7 @@ class OperatorFolder:
         if (charter := self.read_charter()) is None:
             raise InvalidInput(
                 f"{self.read_card().name} has no network yet",
-                hint="grail operator run CHARTER CARD..., or grail operator run INVITE",
+                hint=self.first_run_hint,
             )
         return charter
 
@@ -182,7 +197,8 @@ class OperatorFolder:
         if settings is None:
             raise InvalidInput(
                 "this operator has no Bitcoin node",
-                hint="run `grail operator init` again, with --node URL --cookie FILE",
+                hint=f"run `grail operator init{self.home_option}` again, "
+                "with --node URL --cookie FILE",
             )
         return settings
 

@@ -157,7 +157,7 @@ def check_certificate(folder: OperatorFolder, settings: Settings) -> None:
             f"{public.certificate} is not the certificate on this operator's card, so no user and "
             "no peer would accept the host",
             hint="restore the earlier certificate and its key: they never expire. Or run `grail "
-            "operator init` again, which puts tls.pem on a new card",
+            f"operator init{folder.home_option}` again, which puts tls.pem on a new card",
         )
 
 
@@ -197,7 +197,8 @@ def run_operator(
             max_bytes=2 * MAX_NOTICE,
         )
         notify(
-            f"{folder.read_card().name} starts. To see what is missing, run: grail operator status"
+            f"{folder.read_card().name} starts. To see what is missing, run: "
+            f"grail operator status{folder.home_option}"
         )
         loops.append(partial(exchange.run, host.enclave, host.node))
         loops.append(partial(exchange.watch_takeover, host.enclave, host.peers, host.host.copier))
@@ -206,5 +207,6 @@ def run_operator(
         if host.serve([endpoint], loops):
             raise Unavailable(
                 f"the host could not start at {host_settings.address}, port {host_settings.port}",
-                hint="the log above says why. For another port: grail operator init --listen",
+                hint="the log above says why. For another port: "
+                f"grail operator init --listen PORT{folder.home_option}",
             )

@@ -21,7 +21,7 @@ from grail_operator.board import Board
 from grail_operator.chartering import check_node_chain
 from grail_operator.folder import OperatorFolder
 
-OMIT_AFRESH_HINT: Final = "start it without --afresh, and do what `grail operator status` says"
+OMIT_AFRESH_HINT: Final = "start it without --afresh, and do what its `status` says"
 
 
 def check_no_pending_seat(board: Board) -> None:

@@ -81,14 +81,14 @@ async def _fetch_plain_coins(node: Node, account: Account) -> list[Coin]:
     return coins
 
 
-async def build_shortage_hint(node: Node, account: Account) -> str:
+async def build_shortage_hint(node: Node, account: Account, home_option: str = "") -> str:
     """Return what to do if a roster change finds too few sats. The node may know of more."""
     sats = sum(coin.sats for coin in await _fetch_plain_coins(node, account))
     if sats < GRAIL_COIN // 2:
         return format_funding_hint(account)
     return (
         f"the wallet has {sats:,} sats, but operators cannot check coins from before the founding. "
-        f"Renew them, and wait for a block: grail operator withdraw {account.address}"
+        f"Renew them, and wait for a block: grail operator withdraw {account.address}{home_option}"
     )
 
 
