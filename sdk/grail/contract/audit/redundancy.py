@@ -30,7 +30,6 @@ from grail.contract.audit.steps import AuditState, Sample, StepInput, StepReject
 from grail.contract.audit.violations import Violation
 from grail.contract.call import DEPLOY
 from grail.contract.held import Pooled, actions_of, collect_app_code, questions_of
-from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.traced_code import CodeReplacements
 from grail.zk import location
 
@@ -38,8 +37,6 @@ NEVER_FAILS = "it never fails, even with extreme values"
 
 STRICTER_SAMPLES = 40
 """Number of calls of each action and rejecting line that are tried without a pair of rules."""
-
-_COMMITMENT_FUNCTIONS = frozenset({"hash", "sha256", "opens"})
 
 
 class RedundancyFinder:
@@ -100,8 +97,8 @@ class RedundancyFinder:
         callers = _list_callers(self._search, rule)
         if not {step.action for step, _ in accepted}.issuperset(callers):
             return False
-        # A changed argument no longer matches its commitment, although a user could commit to it.
-        if any(_may_check_commitment(self._chain, action) for action in callers):
+        # An example's changed argument fails its commitment, although a user could commit to it.
+        if any(example.action in callers for example in self._chain.examples):
             return False
         real_states = {state for _, state in accepted}
         possible = [(step, state) for step, state in extremes if state in real_states]
@@ -232,13 +229,6 @@ def _is_in_class(class_: type, rule: Rule) -> bool:
 def _is_never_called(chain: AuditChain, rule: Rule) -> bool:
     methods = (*source.APP_HOOKS, *actions_of(chain.app), *questions_of(chain.app))
     return rule.without[0].keys().isdisjoint(chain.layout.code.find_called_functions(*methods))
-
-
-def _may_check_commitment(chain: AuditChain, action: str) -> bool:
-    """Return whether an action hashes or opens a seal. Nothing is committed before a deploy."""
-    functions = () if action == DEPLOY else chain.layout.code.find_called_functions(action)
-    names = (name for each in functions for name in summarize_bytecode(each.__code__).names)
-    return not _COMMITMENT_FUNCTIONS.isdisjoint(names)
 
 
 def _get_condition(node: ast.AST) -> ast.expr | None:
