@@ -12,6 +12,7 @@ from scenarios.page_world import Served
 
 import grail
 from grail import SATS, U64, Hash, Note, Private, Set, action
+from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 
 SECRET = 918_273_645_546
@@ -177,6 +178,18 @@ def test_the_api_takes_a_random_note_and_never_repeats_its_secret(chain):
         for note in (f'{{"secret": {SECRET}', {"secret": f"-{SECRET}"}, {"salt": f"{SECRET}"}):
             reply = api.post("apps/LOCK/use/lock", 400, wallet="alice", arguments={"note": note})
             assert not shows_secret(str(reply))
+
+
+def test_a_secret_in_place_of_a_notes_number_is_not_repeated(chain):
+    app = chain.wallet("alice").deploy(Lock, name="LOCK")
+    secret = str(3**159)
+    with Served(chain) as api:
+        for note in (f'"{secret}"', f"grail.Note({secret})", f"{secret}:0", [secret]):
+            reply = api.post("apps/LOCK/use/lock", 400, wallet="alice", arguments={"note": note})
+            assert secret[:12] not in str(reply)
+    with pytest.raises(InvalidInput) as caught:
+        parse_arguments_with_notes(chain, app, app.lock.method, [f"{secret}:0"])
+    assert secret[:12] not in f"{caught.value} {caught.value.hint}"
 
 
 def test_a_proof_shows_who_is_paid_even_if_the_call_has_no_sender(chain):
