@@ -193,7 +193,7 @@ def errors_in_one_line(*, may_pay: bool = True) -> Iterator[None]:
                 yield
     except GrailError as exc:
         print_note(f"grail: {format_error_line(exc)}")
-        if exc.hint and f"hint: {exc.hint}" not in str(exc):  # a list of mistakes has its hints
+        if exc.hint:
             print_note(f"  hint: {exc.hint}")
         sys.exit(get_exit_code(exc))
     except (KeyboardInterrupt, RuntimeError) as exc:

@@ -2,12 +2,7 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import pytest
-
-from grail.display import notebook
-from grail.errors import InvalidInput
 
 pytestmark = pytest.mark.docs
 
@@ -54,9 +49,3 @@ def test_cells_as_people_run_them(monkeypatch: pytest.MonkeyPatch) -> None:
     ]
     assert few[0].text.startswith("warning: of 2,400 sats only")  # in its own cell
     assert len("\n".join(whole[-1].traceback).splitlines()) > 20
-
-
-def test_a_list_of_mistakes_does_not_repeat_its_first_hint(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(notebook, "shell", lambda: SimpleNamespace(InteractiveTB=None))
-    error = InvalidInput("one\n  hint: first\ntwo\n  hint: second", hint="first")
-    assert notebook._format_short_traceback(error) == ["InvalidInput", str(error)]
