@@ -103,11 +103,10 @@ def test_the_tutorial_runs_and_apps_have_the_same_ids_as_in_a_file(tab, tmp_path
     receipt = tab.locator(".jp-CodeCell").last.locator(".jp-OutputArea-output").last
     expect(receipt.locator("[class^=grail-] svg").first).to_be_visible()
     assert book.printed("test_a_round_trip_gains_nothing(grail.simulate())") == ""
-    classes = [source for source in sources if "\nclass " in f"\n{source}"]
     asking = f"from grail.apps.shipped import shipped\n{IDS}"
-    (tmp_path / "ids.py").write_text("\n".join([*classes, asking]))
+    (tmp_path / "ids.py").write_text("\n".join([*examples("docs/tutorials/first-app.md"), asking]))
     native = subprocess.check_output([sys.executable, tmp_path / "ids.py"], text=True)
-    assert book.printed(asking) == native.strip()
+    assert book.printed(asking) == native.splitlines()[-1]
     assert book.heap() <= LARGEST_HEAP
 
 
