@@ -113,6 +113,12 @@ def _get_loaded_name(instruction: Instr) -> str:
     return str(argument[1] if isinstance(argument, tuple) else argument)
 
 
+def _loads_none(instruction: Instr) -> bool:
+    if instruction.name == "LOAD_COMMON_CONSTANT":  # None is one of these since Python 3.15
+        return cast(Enum, instruction.arg).name == "CONSTANT_NONE"
+    return instruction.name == "LOAD_CONST" and instruction.arg is None
+
+
 @dataclass
 class _InstructionRewriter:
     instruction: Instr
@@ -143,7 +149,7 @@ class _InstructionRewriter:
             yield from self._emit_observer(Operation.NONE_TEST, 2)
 
     def _is_compared_with_none(self) -> bool:
-        if self.next_name == "LOAD_CONST" and self.following[0].arg is None:
+        if self.next_name and _loads_none(self.following[0]):
             return getattr(self.following[1], "name", "") in {"IS_OP", "COMPARE_OP"}
         return self.next_name.endswith("_NONE")
 

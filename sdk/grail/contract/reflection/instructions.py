@@ -24,6 +24,8 @@ _GLOBAL_LOADS = ("LOAD_GLOBAL", "LOAD_NAME")
 _VARIABLE_LOADS = ("LOAD_FAST", "LOAD_DEREF", "STORE_FAST_LOAD_FAST", *_GLOBAL_LOADS)
 _WITHOUT_EFFECT = ("NOP", "EXTENDED_ARG")
 _ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_METHOD")
+_COMMON_LITERALS = ("None", "True", "False", "''", "-1")
+"""Python 3.15 loads these with `LOAD_COMMON_CONSTANT`, and omits them from `co_consts`."""
 
 
 class Import(NamedTuple):
@@ -102,6 +104,7 @@ def summarize_own_bytecode(code: CodeType) -> BytecodeSummary:
             )
         )
 
+    common_literals = [step.argval for step in instructions if _loads_common_literal(step)]
     return BytecodeSummary(
         names=code.co_names,
         globals=collect_operands(*_GLOBAL_LOADS),
@@ -111,10 +114,18 @@ def summarize_own_bytecode(code: CodeType) -> BytecodeSummary:
         paths=tuple(
             dict.fromkeys(path for path in _iter_attribute_paths(instructions) if path != ("",))
         ),
-        constants=(*code.co_consts, *collect_operands("LOAD_SMALL_INT")),
+        constants=(*code.co_consts, *collect_operands("LOAD_SMALL_INT"), *common_literals),
         imports=tuple(_iter_imports(instructions)),
         opnames=tuple(dict.fromkeys(instruction.opname for instruction in instructions)),
     )
+
+
+def _loads_common_literal(instruction: dis.Instruction) -> bool:
+    return instruction.opname == "LOAD_COMMON_CONSTANT" and instruction.argrepr in _COMMON_LITERALS
+
+
+def _loads_constant(instruction: dis.Instruction) -> bool:
+    return instruction.opname == "LOAD_CONST" or _loads_common_literal(instruction)
 
 
 def find_first_strings(code: CodeType, method: str) -> Iterator[str]:
@@ -126,7 +137,7 @@ def find_first_strings(code: CodeType, method: str) -> Iterator[str]:
     ]
     for load, argument in pairwise(instructions):
         is_method = load.opname in _ATTRIBUTE_LOADS and load.argval == method
-        if is_method and argument.opname == "LOAD_CONST" and isinstance(argument.argval, str):
+        if is_method and _loads_constant(argument) and isinstance(argument.argval, str):
             yield argument.argval
 
 
@@ -244,7 +255,7 @@ def can_return_value(code: CodeType) -> bool:
     for previous, step in pairwise(dis.get_instructions(code)):
         if step.opname == "RETURN_CONST" and step.argval is not None:
             return True
-        follows_none = previous.opname == "LOAD_CONST" and previous.argval is None
+        follows_none = _loads_constant(previous) and previous.argval is None
         if step.opname == "RETURN_VALUE" and (step.is_jump_target or not follows_none):
             return True
     return False

@@ -247,7 +247,9 @@ class _Probe:
             _, error, traceback = argument
             if isinstance(error, TypeError) and error is not self._last_error:
                 self._last_error = error  # it comes again in each frame that it leaves
-                if self._find_caller(frame) and not is_at_raise(traceback):
+                # In Python 3.15, the error of `(x for x in 5)` first comes without a traceback.
+                is_explicit = traceback is not None and is_at_raise(traceback)
+                if self._find_caller(frame) and not is_explicit:
                     self._compare_type_error(error, frame)
         return self._trace_exception
 
