@@ -107,7 +107,8 @@ def check_ordinary(kind: type, *allowed: str) -> None:
 
 
 HEAP_TYPE = 1 << 9
-_SET_BY_PYTHON = frozenset({"__dict__", "__weakref__", "__format__", "__reduce_ex__"})
+# Python 3.15 computes the `__doc__` of a dataclass with a descriptor.
+_SET_BY_PYTHON = frozenset({"__dict__", "__doc__", "__weakref__", "__format__", "__reduce_ex__"})
 
 
 def is_user_function(function: FunctionType) -> bool:
