@@ -56,7 +56,7 @@ def create_environment(version, checkout):
     return home / "bin/python"
 
 
-@pytest.mark.parametrize("version", ["3.12", "3.13", "3.14"])
+@pytest.mark.parametrize("version", ["3.12", "3.13", "3.14", "3.15"])
 def test_the_compiler_passes_its_tests(version, tmp_path, capsys):
     copy_checkout(tmp_path)
     python = create_environment(version, tmp_path)

@@ -156,10 +156,12 @@ BUILTINS = {
     **errors("isinstance issubclass callable", "{}(a)", "in a field"),
     **errors("eval exec compile open input globals locals vars dir", "{}(a)", "as a parameter"),
 }
+if hasattr(builtins, "frozendict"):  # since Python 3.15
+    BUILTINS["frozendict"] = Error("frozendict(enumerate(self.v))[a]", "a tuple")
 
 WITHOUT_APP_VALUES = {
     *("aiter", "anext", "breakpoint", "classmethod", "delattr", "memoryview", "object", "ord"),
-    *("property", "staticmethod", "super"),
+    *("property", "sentinel", "staticmethod", "super"),
 }
 """The builtins that take no number and no container."""
 
