@@ -17,6 +17,7 @@ from typing import Any, NoReturn, Self, cast
 
 from grail.contract.bytes32.traced import Split
 from grail.contract.language.edition import Correction
+from grail.contract.language.field_declaration import FieldDeclaration
 from grail.contract.language.running import get_path_condition
 from grail.contract.values import (
     Condition,
@@ -38,6 +39,9 @@ from grail.zk.gadgets import signed
 from grail.zk.gadgets.bits import Bool, select
 from grail.zk.gadgets.integers import UInt
 
+RAISES_LIST_ERRORS = True
+"""An `IndexError` in this module is the app's own: it rejects the call, and is no bug of ours."""
+
 
 def get_own_annotations(annotated: object) -> dict[str, Any]:
     """Return the annotations of a function, or of a class without its base classes.
@@ -58,7 +62,7 @@ def get_own_annotations(annotated: object) -> dict[str, Any]:
     )
 
 
-class Several:
+class Several(FieldDeclaration):
     """The descriptor of a list field in a coin's class. Reading it gives a `Cells`.
 
     While a method runs, the coin has the `Cells` under the list's name. The fields of the items are

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from enum import Enum, auto
 from functools import lru_cache
 from pathlib import Path
-from types import FrameType
+from types import FrameType, FunctionType
 
 
 class Origin(Enum):
@@ -53,6 +53,8 @@ _OUR_PACKAGES = {
     "grail": Origin.OTHER_SDK,  # after its subpackages, because the first match counts
     "grail_devnet": Origin.NETWORK,
 }
+
+_SIMULATOR_PACKAGE = "grail.contract.plain"
 
 # In a browser, the standard library is a zip file that `sysconfig` does not name.
 _STANDARD_LIBRARY_PATHS = "<frozen", sysconfig.get_path("stdlib"), str(Path(ast.__file__).parent)
@@ -94,6 +96,22 @@ def find_frame_origin(frame: FrameType) -> Origin:
 def is_compiler_class(class_: type) -> bool:
     """Return whether the compiler defines a class, such as `PooledApp` or that of a number."""
     return find_origin(class_.__module__) is Origin.COMPILER
+
+
+@lru_cache(maxsize=4_096)  # a simulation asks for each frame of some comparisons
+def is_simulator_module(module: str | None) -> bool:
+    """Return whether a module is in the part of the compiler that runs methods as plain Python."""
+    return (module or "").startswith(f"{_SIMULATOR_PACKAGE}.")
+
+
+def is_simulated_operator(function: FunctionType) -> bool:
+    """Return whether a simulation has added this method to an author's enum.
+
+    A pickle has such methods under the module name of its release, so the name cannot tell. They
+    are the compiler's only closures that an enum can have.
+    """
+    is_closure = function.__closure__ is not None
+    return is_closure and find_origin(function.__module__) is Origin.COMPILER
 
 
 def list_packages(modules: Iterable[str | None]) -> frozenset[str]:

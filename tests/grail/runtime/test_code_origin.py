@@ -46,16 +46,7 @@ OTHER_PURPOSES = {
     # These recognise one particular module of ours, and do not ask whose code something is.
     "cli.py": {"grail_devnet.cli"},
     "commands/shared_options.py": {"grail.connection.connection"},
-    "contract/declarations/type_hints.py": {
-        "grail",
-        "grail.contract.list_fields",
-        "grail.contract.maps.",
-        "grail.contract.own_tokens.",
-    },
-    "contract/forms/enums.py": {"grail.contract.plain.numbers"},
-    "contract/plain/leftovers.py": {"grail.contract.plain."},
-    "contract/plain/refusal.py": {"grail.contract.list_fields", "grail.contract.plain.lists"},
-    "contract/watching/caught_errors.py": {"grail.contract.merging.running"},
+    "contract/declarations/type_hints.py": {"grail"},
     "verification/objects.py": {"grail"},
 }
 
@@ -108,5 +99,6 @@ def test_no_other_file_decides_by_module_name():
 
 def test_each_module_that_is_recognised_by_name_exists():
     """After a move, a comparison with the old name would silently be false."""
-    for module in set(code_origin._OUR_PACKAGES).union(*OTHER_PURPOSES.values()):
-        assert find_spec(module.removesuffix(".")), module
+    packages = {*code_origin._OUR_PACKAGES, code_origin._SIMULATOR_PACKAGE}
+    for module in packages.union(*OTHER_PURPOSES.values()):
+        assert find_spec(module).origin, module  # an old name has no file

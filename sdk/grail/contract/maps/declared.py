@@ -15,6 +15,7 @@ from grail.contract.bytes32.traced import Bytes32, Split
 from grail.contract.declarations.positions import Position, type_of
 from grail.contract.declarations.stored_names import get_stored_type_name
 from grail.contract.declarations.type_hints import resolve_type_hints
+from grail.contract.language.field_declaration import FieldDeclaration
 from grail.contract.maps.hashes import to_checked_elements
 from grail.contract.maps.journal import (
     LEVEL_BITS,
@@ -39,7 +40,7 @@ ABSENT = object()
 """Stands for the default value of a map that has none, and so is given at the deployment."""
 
 
-class _Default:
+class _Default(FieldDeclaration):
     """The default value of a map or a set. It starts empty, unless its entries are `...`."""
 
     removes = False  # for a class in an older pickle

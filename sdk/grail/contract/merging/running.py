@@ -21,6 +21,9 @@ from grail.contract.watching.outside import ChangedOutside
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.zk import location
 
+CALLS_APP_METHODS = True
+"""Marks this module's frames: the frames below one belong to a traced method."""
+
 _MAX_LISTED_LINES = 6
 
 _Result = TypeVar("_Result")

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
+from grail.contract.language.field_declaration import FieldDeclaration
+
 MINTER = "OwnTokenMinter"
 """The name of the minters' class. In a description, an app field of this class is an own token."""
 
 
-class Minted:
+class Minted(FieldDeclaration):
     """Marks a field as an own token. The subclass `OwnToken` adds the class of its `minter`."""
 
     minter: ClassVar[type[Any]]

@@ -16,6 +16,7 @@ from grail.contract.declarations.app_code import AppCode
 from grail.contract.forms.runs import ORIGINAL_CLASS_ATTRIBUTE
 from grail.contract.plain.constants import COLLECTIONS
 from grail.contract.plain.numbers import PlainNumber
+from grail.runtime.code_origin import is_simulator_module
 
 _CACHE_TYPE = type(cache(int))
 
@@ -50,9 +51,7 @@ def _holds_simulated_value(cached_function: object) -> bool:
         if id(value) in seen:
             continue
         seen.add(id(value))
-        if kind.__module__.startswith("grail.contract.plain.") or ORIGINAL_CLASS_ATTRIBUTE in vars(
-            kind
-        ):
+        if is_simulator_module(kind.__module__) or ORIGINAL_CLASS_ATTRIBUTE in vars(kind):
             return True
         if isinstance(value, (*COLLECTIONS, dict)) or is_dataclass(kind):
             pending += gc.get_referents(value)

@@ -12,6 +12,9 @@ from grail.contract.plain.ids import PlainId
 from grail.contract.plain.numbers import PlainNumber, Unsigned, finalize_number, is_signed
 from grail.contract.plain.refusal import Refusal
 
+RAISES_LIST_ERRORS = True
+"""An `IndexError` in this module is the app's own: it rejects the call, and is no bug of ours."""
+
 
 class PlainCells(Cells):
     """A list as seen through a field. An item is converted whenever it is read or written."""

@@ -22,6 +22,7 @@ from grail.contract.language.failed_operation import (
 from grail.contract.language.running import NEGATIVE_ROOT, NO_ITEM
 from grail.contract.values import current_plain_call
 from grail.errors import AmountTooLarge, InvalidInput, RefusalKind, Unsatisfied
+from grail.runtime.code_origin import is_simulator_module
 from grail.zk import location
 from grail.zk.gadgets.wide import DIVISION_BY_ZERO
 from grail.zk.refusal_kinds import classify_rule_message, insert_field_name
@@ -179,7 +180,7 @@ def convert_to_rejection(error: Exception) -> Refusal | None:
 
 def _explain_builtin_error(error: Exception, frame: FrameType) -> str:
     """Return the message with which a circuit rejects a call where Python raises this, or ""."""
-    is_list_field = frame.f_globals.get("__name__") in _LIST_FIELD_MODULES
+    is_list_field = "RAISES_LIST_ERRORS" in frame.f_globals
     if location.is_language_frame(frame) and not is_list_field:
         return ""  # a bug of the SDK
     match error:
@@ -196,9 +197,6 @@ def _explain_builtin_error(error: Exception, frame: FrameType) -> str:
     return ""
 
 
-_LIST_FIELD_MODULES = frozenset({"grail.contract.list_fields", "grail.contract.plain.lists"})
-
-
 def is_inspecting() -> bool:
     """Whether a value is only being inspected, as in a debugger, and not used by a method.
 
@@ -208,9 +206,6 @@ def is_inspecting() -> bool:
     if call is None or call.is_looking:
         return True
     frame = sys._getframe(1)  # noqa: SLF001 -- `inspect.stack()` is 1,000 times slower
-    while frame.f_back and frame.f_code.co_filename.startswith(_PACKAGE_DIR):
+    while frame.f_back and is_simulator_module(frame.f_globals.get("__name__")):
         frame = frame.f_back
     return not frame.f_code.co_flags & CO_OPTIMIZED  # what a debugger evaluates is no function
-
-
-_PACKAGE_DIR = __file__.removesuffix("refusal.py")

@@ -87,6 +87,6 @@ def is_displaying(frame: FrameType) -> bool:
         module = caller.f_globals.get("__name__") or ""
         if module.partition(".")[0] in DISPLAY_PACKAGES:
             return True
-        if module == "grail.contract.merging.running":
+        if "CALLS_APP_METHODS" in caller.f_globals:
             break  # the method began here. A test runner or a notebook above it does not count
     return False
