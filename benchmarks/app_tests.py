@@ -19,7 +19,7 @@ from unittest.mock import patch
 
 import grail
 from grail.apps.lending.bank import Bank
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.zk import groth16
 
 PRICE = 10_000_000

@@ -3,7 +3,7 @@
 import time
 
 from grail import U64, Call, PooledApp, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 
 
 class Ifs(PooledApp):

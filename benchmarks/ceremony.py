@@ -18,7 +18,7 @@ from typing import TypeVar
 import reference
 
 from grail.apps.shipped import network_apps
-from grail.contract.ceremony.layout import list_circuits
+from grail.contract.circuits.ceremony.layout import list_circuits
 from grail.zk import phase2
 
 T = TypeVar("T")

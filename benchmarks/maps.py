@@ -20,9 +20,9 @@ from typing import Any, cast
 import grail
 from grail import SATS, U64, Hash, Map, Note, Owner, PooledApp, Set, action
 from grail.contract import shipped_cache
-from grail.contract.compiler import KnownFiles
-from grail.contract.maps.tree import Tree
-from grail.contract.zkapp import fact_chain
+from grail.contract.circuits.compiler import KnownFiles
+from grail.contract.circuits.zkapp import fact_chain
+from grail.contract.datatypes.maps.tree import Tree
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import Draft
 from grail.protocol.charms.spell import public_halves

@@ -23,7 +23,7 @@ from steps import chain
 import grail
 from grail import native
 from grail.apps.lending.bank import Bank
-from grail.contract.compiler import CompiledCircuit
+from grail.contract.circuits.compiler import CompiledCircuit
 
 
 class Circuit(NamedTuple):

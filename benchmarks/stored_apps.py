@@ -17,7 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import grail
-from grail.contract import compression
+from grail.contract.compiled import compression
 from grail_host.storage.app_store import AppStore
 
 HOST = """

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import grail
 from grail.apps.token.transactions import fresh_input
-from grail.contract.compiler import CompiledApp
-from grail.contract.zkapp import Kind, Transaction, ZkApp, action
+from grail.contract.circuits.compiler import CompiledApp
+from grail.contract.circuits.zkapp import Kind, Transaction, ZkApp, action
 from grail.draft.assembled import Act
 from grail.draft.draft import CARRIER, Draft
 from grail.payments.receipt import Receipt

@@ -27,7 +27,8 @@ from httpx._transports import default
 from hypothesis import HealthCheck, Phase, settings
 
 from grail import native
-from grail.contract import app_cache, compression
+from grail.contract.compiled import compression
+from grail.contract.execution import app_cache
 from grail.wallet import spell_cache
 
 if TYPE_CHECKING:

@@ -135,7 +135,9 @@ def test_every_class_that_writes_itself_is_made() -> None:
         for module in pkgutil.walk_packages(grail.__path__, "grail.")
         for kind in vars(importlib.import_module(module.name)).values()
         if inspect.isclass(kind) and kind.__module__.startswith("grail.")
-        if not kind.__module__.startswith("grail.contract.abi.")  # types write values: test_readers
+        if not kind.__module__.startswith(
+            "grail.contract.datatypes.abi."
+        )  # types write values: test_readers
         if any(inspect.isfunction(getattr(kind, name, None)) for name in WRITERS)
     }
     assert sorted({kind.__name__ for kind in written - made}) == sorted(NOT_MADE)

@@ -8,7 +8,7 @@ import pytest
 
 import grail
 from grail import U64, Note, Owner, PooledApp, Secret, Token, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 
 PAGE = Path(__file__).resolve().parents[1] / "docs/reference/limits.md"

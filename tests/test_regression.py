@@ -24,9 +24,9 @@ from drivers.circuits import SHIPPED, compiled
 
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
-from grail.contract.compiler import compile_app
-from grail.contract.pooled_compiler import describe
-from grail.contract.zkapp import trace
+from grail.contract.circuits.compiler import compile_app
+from grail.contract.circuits.zkapp import trace
+from grail.contract.pipeline.pooled_compiler import describe
 
 FROZEN = TESTS / "vectors" / "circuits.json"
 

@@ -52,8 +52,13 @@ def test_the_reference_shows_the_listed_names_as_users_write_them(site: Path) ->
     signatures = re.findall(r'<dt class="sig [^>]* id="([^"]+)">\n(.*descclassname.*)', pages)
     assert {anchor for anchor, _ in signatures} == {*map(".".join, CONTENTS["listed"]())}
     shown = {re.search(r"grail[\w.]+", re.sub("<.*?>", "", text))[0] for _, text in signatures}
-    assert shown >= {"grail.contract.held.Held", *(f"grail.{name}" for name in grail.__all__)}
-    assert 'id="grail.contract.price.Oracle.sign"' in pages, "a member of an internal base class"
+    assert shown >= {
+        "grail.contract.app_class.utxo_classes.Held",
+        *(f"grail.{name}" for name in grail.__all__),
+    }
+    assert 'id="grail.contract.execution.price.Oracle.sign"' in pages, (
+        "a member of an internal base class"
+    )
 
 
 def test_the_site_shows_what_the_notebook_gave(site: Path) -> None:

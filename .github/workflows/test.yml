@@ -60,7 +60,7 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: rustup toolchain install 1.95.0 --profile minimal
       - run: make test test-medium
-      - run: .venv/bin/python -m pytest -q -m "slow and not nightly" tests/grail/contract/{reflection,watching,checks,debug,merging}
+      - run: .venv/bin/python -m pytest -q -m "slow and not nightly" tests/grail/contract/{reflection,checks,execution/{tracer_checks,debug,merging}}
   tutorial:  # installed as the README says
     strategy:
       fail-fast: false

@@ -26,7 +26,7 @@ from grail.calls.sync_calls import Portal
 from grail.client.founding import Deployed
 from grail.client.keys.folder import read_folder_path
 from grail.client.keys.network import NetworkKeys
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.display import Cell, Renderable, notebook
 from grail.display.progress import showing
 from grail.display.user_input import limit, whole

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from grail.contract.guarded import PooledApp
+    from grail.contract.pooled_app import PooledApp
 
 ERRORS_KEY = "grail_compile_errors"
 COUNTS_KEY = "grail_coverage"
@@ -75,7 +75,7 @@ def warn_of_line_coverage(reporter: pytest.TerminalReporter) -> None:
     )
     if (
         is_measured
-        and "grail.contract.guarded" in sys.modules
+        and "grail.contract.pooled_app" in sys.modules
         and not is_coverage_requested(reporter.config)
     ):
         reporter.write_line(LINE_COVERAGE_WARNING, yellow=True)
@@ -212,7 +212,7 @@ class CoveragePlugin:
 
     def _list_imported_apps(self) -> list[type[PooledApp]]:
         """Return the project's apps that have a name in their modules, unlike the audit's."""
-        from grail.contract.guarded import PooledApp
+        from grail.contract.pooled_app import PooledApp
 
         def is_module_attribute(app: type) -> bool:
             return getattr(sys.modules.get(app.__module__), app.__name__, None) is app
@@ -236,7 +236,7 @@ class CoveragePlugin:
 def _compile_apps(apps: Iterable[Any]) -> tuple[dict[type[PooledApp], object], dict[type, str]]:
     """Return the rules of each distinct app, and the error of each that does not compile."""
     from grail.contract.measure.recording import fingerprint_app, format_class_origin
-    from grail.contract.pooled_compiler import describe
+    from grail.contract.pipeline.pooled_compiler import describe
     from grail.errors import GrailError
 
     errors = {}

@@ -15,7 +15,7 @@ from grail.bitcoin.network import REGTEST
 from grail.client.founding import build_configuration
 from grail.client.keys.network import NetworkKeys
 from grail.connection import invites
-from grail.contract.ceremony.keys import Keys
+from grail.contract.circuits.ceremony.keys import Keys
 from grail.display import Cell, Renderable
 from grail.errors import FoundingInvalid, InvalidInput, NodeUnfit
 from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, uses_clusters

@@ -7,7 +7,7 @@ from dataclasses import fields
 from typing import Final
 
 from grail.bitcoin.network import REGTEST, Network
-from grail.contract.ceremony.keys import Keys
+from grail.contract.circuits.ceremony.keys import Keys
 from grail.errors import FoundingInvalid, InvalidInput
 from grail.node.cluster_limits import MAX_UNCONFIRMED
 from grail.node.own_node import CHAINS

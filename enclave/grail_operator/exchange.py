@@ -18,7 +18,7 @@ from typing import Final
 import msgspec
 
 from grail.bitcoin.addresses import Roster
-from grail.contract.keys.key_file import get_zkey_hashes
+from grail.contract.circuits.keys.key_file import get_zkey_hashes
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, Unavailable
 from grail.node.node import Node
 from grail.protocol.founding.card import Card

@@ -36,7 +36,7 @@ class Tiers(grail.PooledApp):
 
 SHOW_IDS = """
 def ids_of(apps):
-    from grail.contract.pooled_compiler import describe
+    from grail.contract.pipeline.pooled_compiler import describe
     return {app.__name__: describe(app).compiled.vk.hex() for app in apps}
 
 def show(ids):

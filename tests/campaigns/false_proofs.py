@@ -29,9 +29,9 @@ from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.invariant import list_invariants
 from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.steps import AuditState, StepRejected
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.refusal import AMOUNT_OVERFLOW
-from grail.contract.values import Condition, Number
+from grail.contract.datatypes.values import Condition, Number
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.refusal import AMOUNT_OVERFLOW
 from grail.errors import InvalidInput, Unsatisfied
 from grail.verification import counterexamples, samples, stored
 from grail.verification.induction import HEIGHT

@@ -9,8 +9,8 @@ from reference_models import lockstep
 from sample_apps.effects import EFFECTS, Stage
 
 import grail
-from grail.contract.held import actions_of
-from grail.contract.parameters import parameters
+from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.utxo_classes import actions_of
 from grail.errors import GrailError, Unsatisfied
 
 ORACLES = grail.OracleGroup()

@@ -19,15 +19,16 @@ from typing import NamedTuple
 from unittest import mock
 
 from grail import native
-from grail.contract import branches, pooled_compiler
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.utxo_classes import get_own_tokens, get_stored_types, maps_of
 from grail.contract.checks.sample_runs import REJECTED, run_as_python, run_on_circuits
 from grail.contract.checks.samples import SampledApp, SampleGenerator
-from grail.contract.held import get_own_tokens, get_stored_types, maps_of
-from grail.contract.layout import Layout
-from grail.contract.maps.recorder import build_journal
-from grail.contract.plain import outline
-from grail.contract.traced.other_apps import CompiledClass
-from grail.contract.traced_app import describe_view_paths
+from grail.contract.datatypes.maps.recorder import build_journal
+from grail.contract.execution import branches
+from grail.contract.execution.plain import outline
+from grail.contract.execution.traced.other_apps import CompiledClass
+from grail.contract.pipeline import pooled_compiler
+from grail.contract.pipeline.traced_app import describe_view_paths
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
 from grail.zk.soundness import free_signals

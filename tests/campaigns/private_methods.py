@@ -21,11 +21,11 @@ from merged_methods import COMMON, JOINED, LEAVES, Forms, Traced, class_of
 
 from grail.contract.checks.sample_runs import REJECTED, run_as_python
 from grail.contract.checks.samples import SampleGenerator
-from grail.contract.functions import revealing
+from grail.contract.datatypes.maps.journal import WORD_BITS
+from grail.contract.execution.functions import revealing
+from grail.contract.execution.plain.call import PlainCall
 from grail.contract.language.private import PrivacyError
-from grail.contract.maps.journal import WORD_BITS
-from grail.contract.plain.call import PlainCall
-from grail.contract.pooled_compiler import trace_trials
+from grail.contract.pipeline.pooled_compiler import trace_trials
 from grail.errors import InvalidInput
 
 FIELDS = "\n    h: grail.Hash = 0\n    seen: grail.Set[grail.Hash] = grail.Set(capacity=15)"

@@ -41,12 +41,12 @@ from released_tests import RELEASES
 from tqdm import tqdm
 
 import grail
-from grail.contract.compiler import compile_app
-from grail.contract.held import KEPT, actions_of, defaults_of, fields_of
-from grail.contract.parameters import parameters
-from grail.contract.pooled_compiler import describe
-from grail.contract.values import Condition, Number, Owner, Text, Token
-from grail.contract.zkapp import ZkApp
+from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.utxo_classes import KEPT, actions_of, defaults_of, fields_of
+from grail.contract.circuits.compiler import compile_app
+from grail.contract.circuits.zkapp import ZkApp
+from grail.contract.datatypes.values import Condition, Number, Owner, Text, Token
+from grail.contract.pipeline.pooled_compiler import describe
 
 FILES = (
     "examples/**/*.py",
@@ -131,7 +131,7 @@ def identify(app: type) -> dict:
 @pytest.fixture(autouse=True)
 def _written_classes(request, monkeypatch):
     """Log the source of the classes that a test writes as text. Skip the rest of the test."""
-    from grail.contract.layout import Layout
+    from grail.contract.app_class.layout import Layout
 
     original, sources = Layout.__init__, []
 

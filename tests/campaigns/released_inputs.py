@@ -27,7 +27,7 @@ from compat import SUBJECTS, differences
 from drivers.released_install import PACKAGES, files_of, import_path
 from tqdm import tqdm
 
-from grail.contract.key_cache import Cache
+from grail.contract.circuits.key_cache import Cache
 from grail.storage.private_files import cache_root
 
 HERE, TODAY = Path(__file__).resolve().parent, "today"

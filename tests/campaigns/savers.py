@@ -35,7 +35,7 @@ def save(network):
         from sample_apps.ceremony_keys import held
     from sample_apps.savings_apps import Counted, Counter, Listed, Prize, Rewarding, Safe, Stamping
 
-    from grail.contract.pooled_compiler import describe
+    from grail.contract.pipeline.pooled_compiler import describe
 
     with machine(network, "author") as net:
         author, bystander = net.wallet("author"), net.wallet("bystander")

@@ -333,9 +333,9 @@ def test_help_loads_nothing_heavy() -> None:
 NOT_FOR_A_BALANCE = {
     "grail.compat",
     "grail.contract.audit",
-    "grail.contract.merging",
-    "grail.contract.pooled_compiler",
-    "grail.contract.traced.call",
+    "grail.contract.execution.merging",
+    "grail.contract.pipeline.pooled_compiler",
+    "grail.contract.execution.traced.call",
     "grail.keeper",
     "grail.protocol.charms.upstream",
     "grail.protocol.founding",

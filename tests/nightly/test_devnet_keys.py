@@ -17,7 +17,7 @@ from grail.apps.shipped import network_apps
 from grail.bitcoin.network import SIGNET
 from grail.bitcoin.spv import MAX_HEADERS
 from grail.connection.connection import connect
-from grail.contract.ceremony import folder as ceremony
+from grail.contract.circuits.ceremony import folder as ceremony
 from grail.errors import InvalidInput, KeysRefused, NodeUnfit
 from grail.storage.network_file import networks_folder
 from grail.wallet.account import Account

@@ -18,9 +18,9 @@ import pytest
 import grail
 from grail import SATS, U64, Map, Token, action
 from grail.comparison.prices import read_prices
-from grail.contract import pooled_compiler
-from grail.contract.language import edition
-from grail.contract.language.edition import Edition
+from grail.contract import edition
+from grail.contract.edition import Edition
+from grail.contract.pipeline import pooled_compiler
 from grail.display.frames import columns_to_frame
 
 SEATS = {

@@ -16,7 +16,7 @@ from compat.facts import facts_of
 from compat.fixed_keys import fixed_keys
 
 import grail
-from grail.contract.key_cache import Cache
+from grail.contract.circuits.key_cache import Cache
 
 Name = type("Name", (str,), {"__module__": "grail.names"})
 

@@ -22,7 +22,7 @@ from grail.apps.shipped import shipped
 from grail.compat.lookup import resolve
 from grail.compat.names import ARGUMENTS
 from grail.compat.removed import REMOVED
-from grail.contract.pooled_compiler import describe, packed_description
+from grail.contract.pipeline.pooled_compiler import describe, packed_description
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 

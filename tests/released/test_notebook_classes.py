@@ -12,8 +12,8 @@ from released_notebooks import CELLS, RECORDS, call_apps
 from released_pickles import apps_of
 
 import grail
-from grail.contract.held import fields_of
-from grail.contract.pooled_compiler import describe
+from grail.contract.app_class.utxo_classes import fields_of
+from grail.contract.pipeline.pooled_compiler import describe
 
 NOTEBOOKS = {
     release: pickle.loads(gzip.decompress((RECORDS / release / "notebook.pickle.gz").read_bytes()))

@@ -29,7 +29,7 @@ from grail_devnet.image.closure import Closure, closure
 from grail_devnet.image.elf import soname
 
 if TYPE_CHECKING:
-    from grail.contract.key_cache import Cache
+    from grail.contract.circuits.key_cache import Cache
 
 FILE_MODE = 0o400
 PROGRAM_MODE = 0o500
@@ -57,7 +57,8 @@ def bytecode_cache() -> Cache:
 
     Raises `InvalidInput` if other users could have written to the cache.
     """
-    from grail.contract.key_cache import Cache  # a top-level import would add it to the image
+    # A top-level import would add the cache to the image.
+    from grail.contract.circuits.key_cache import Cache
     from grail.storage.private_files import cache_root
 
     return Cache(cache_root() / "bytecode")

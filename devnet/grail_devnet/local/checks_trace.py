@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from grail.bitcoin.psbt import Psbt
-from grail.contract.debug.trace import CallTrace, Trace, render_collapsible
+from grail.contract.execution.debug.trace import CallTrace, Trace, render_collapsible
 from grail.display import Cell, Html, Renderable
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.requests.evidence import SigningRequest

@@ -19,8 +19,8 @@ import anyio
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.bitcoin.network import REGTEST, Chain
 from grail.client.keys.network import NetworkKeys
-from grail.contract.compiler import CompiledApp, compile_app
-from grail.contract.keys.zkeys import with_bundle_keys
+from grail.contract.circuits.compiler import CompiledApp, compile_app
+from grail.contract.circuits.keys.zkeys import with_bundle_keys
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.node.cluster_limits import DEFAULT_UNCONFIRMED
 from grail.node.node import Node

@@ -16,8 +16,8 @@ from pathlib import Path
 
 import anyio
 
-from grail.contract import compression as packing
-from grail.contract.keys.key_file import get_zkey_hashes
+from grail.contract.circuits.keys.key_file import get_zkey_hashes
+from grail.contract.compiled import compression as packing
 from grail.errors import GrailError, InvalidInput, Refused
 from grail.protocol.charms.bundle import MAX_BUNDLE, Bundle, vk_of
 from grail.protocol.requests.apps import MAX_FAMILY, Part, Sizes

@@ -14,7 +14,7 @@ from typing import IO
 
 import anyio
 
-from grail.contract.keys.key_file import get_zkey_hashes
+from grail.contract.circuits.keys.key_file import get_zkey_hashes
 from grail.errors import InvalidInput, Refused, Unavailable
 from grail.protocol.requests.files import MAX_FILE, PIECE, Piece, Upload
 from grail.storage.hashed_files import HashedFiles

@@ -5,11 +5,11 @@ from __future__ import annotations
 from contextlib import suppress
 from inspect import Parameter, Signature
 
-from grail.contract.abi.scalars import OWNER
-from grail.contract.abi.types import Scalar
-from grail.contract.description import Description, FailingPath, Method
-from grail.contract.functions.text_length import NO_TEXT
-from grail.contract.traced.inputs import WRONG_PATH_MESSAGE
+from grail.contract.compiled.description import Description, FailingPath, Method
+from grail.contract.datatypes.abi.scalars import OWNER
+from grail.contract.datatypes.abi.types import Scalar
+from grail.contract.execution.functions.text_length import NO_TEXT
+from grail.contract.execution.traced.inputs import WRONG_PATH_MESSAGE
 from grail.errors import escaped
 from grail.zk.gadgets import sha256
 

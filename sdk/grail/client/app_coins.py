@@ -30,13 +30,13 @@ from grail.client.maps.views import (
     told,
 )
 from grail.client.record_frames import build_field_columns
-from grail.contract.abi.results import parse_result_type
-from grail.contract.abi.scalars import OWNER, U64
-from grail.contract.abi.types import Scalar, join_path
-from grail.contract.bytes32.halves import join_field_pieces
-from grail.contract.call import DEPLOY
-from grail.contract.description import HASHES, Method, Outcome, PaymentOut, Payout
-from grail.contract.maps.journal import Column
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.compiled.description import HASHES, Method, Outcome, PaymentOut, Payout
+from grail.contract.datatypes.abi.results import parse_result_type
+from grail.contract.datatypes.abi.scalars import OWNER, U64
+from grail.contract.datatypes.abi.types import Scalar, join_path
+from grail.contract.datatypes.bytes32.halves import join_field_pieces
+from grail.contract.datatypes.maps.journal import Column
 from grail.display import Cell, Renderable, Table, amount, text_of
 from grail.display.amounts import (
     UNITS_NOTE,

@@ -17,13 +17,13 @@ from grail.client.exchanges.declarations import find_fee_declaration
 from grail.client.lists.entries import ParsedEntries
 from grail.client.maps.first_entries import read_lists, read_maps
 from grail.client.name_clashes import AppWarning, warn_of_hidden_names
-from grail.contract.abi.scalars import TOKEN, Integer
-from grail.contract.abi.types import prefix_errors
-from grail.contract.call import DEPLOY
-from grail.contract.description import Description
-from grail.contract.guarded import PooledApp
-from grail.contract.interfaces.constructors import get_initial_values
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.interfaces.constructors import get_initial_values
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.abi.scalars import TOKEN, Integer
+from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.language.settings import get_first_price_names, get_locked_shares
+from grail.contract.pooled_app import PooledApp
 from grail.display.basis_points import (
     PER_WHOLE,
     is_percentage,

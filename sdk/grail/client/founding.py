@@ -16,7 +16,7 @@ from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import Chain, Network
 from grail.bitcoin.tx import Tx
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import InsufficientFunds, InvalidInput

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from grail.client.app_coins import CoinView, diff_main_utxo, list_displayed_tokens
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
 from grail.display.amounts import BTC, Denomination, Denominations, get_denominations
 from grail.display.card_sections import format_preview
 from grail.display.key_figures import abbreviate_id

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from grail.contract.abi.composites import ListOf
-from grail.contract.abi.names import Names
-from grail.contract.abi.types import AbiType, Leaf, Scalar
-from grail.contract.bytes32.halves import join_field_pieces
-from grail.contract.description import CoinClass
-from grail.contract.maps.journal import Column
+from grail.contract.compiled.description import CoinClass
+from grail.contract.datatypes.abi.composites import ListOf
+from grail.contract.datatypes.abi.names import Names
+from grail.contract.datatypes.abi.types import AbiType, Leaf, Scalar
+from grail.contract.datatypes.bytes32.halves import join_field_pieces
+from grail.contract.datatypes.maps.journal import Column
 
 
 def iter_row_leaves(columns: Sequence[Column], row: Sequence[int]) -> Iterator[Leaf]:

@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from grail.contract.abi.composites import NamedPartsType, SignedMessageType, split_on_commas
-from grail.contract.abi.defined import OptionalType
-from grail.contract.abi.types import prefix_errors
-from grail.contract.call import DEPLOY
-from grail.contract.description import Description, Method
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.compiled.description import Description, Method
+from grail.contract.datatypes.abi.composites import (
+    NamedPartsType,
+    SignedMessageType,
+    split_on_commas,
+)
+from grail.contract.datatypes.abi.defined import OptionalType
+from grail.contract.datatypes.abi.types import prefix_errors
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from types import FunctionType
 
 from grail.calls.user_warnings import warn
-from grail.contract import source
-from grail.contract.description import Description
+from grail.contract.compiled.description import Description
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 
 COIN_ATTRIBUTES = frozenset({"as_dict", "fields", "handle", "what"})

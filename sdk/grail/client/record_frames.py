@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
-from grail.contract.abi.types import join_path
+from grail.contract.datatypes.abi.types import join_path
 from grail.display.frames import Columns, rows_to_columns
 
 

@@ -28,10 +28,13 @@ if TYPE_CHECKING:
     from grail.calls.sync_calls import SyncWrapper
     from grail.client.async_app import ActionCall, AppAction, AppReceipt, AsyncDeployedApp, Preview
     from grail.client.deployed_app import DeployedApp
-    from grail.contract import guarded, held, price, values
-    from grail.contract.call import Call
-    from grail.contract.maps import hashes
-    from grail.contract.signed import keys, parameter
+    from grail.contract import pooled_app
+    from grail.contract.app_class import utxo_classes
+    from grail.contract.app_class.call import Call
+    from grail.contract.datatypes import values
+    from grail.contract.datatypes.maps import hashes
+    from grail.contract.datatypes.signed import keys, parameter
+    from grail.contract.execution import price
     from grail.protocol.charms.app import App, Contract
 
     P = ParamSpec("P")
@@ -110,7 +113,7 @@ if TYPE_CHECKING:
     class Holds(Mapping[str, int]):
         """A method in an app's class, and a table by token in `app.state`."""
 
-        def __call__(self, token: values.Token | held.Sats) -> int:
+        def __call__(self, token: values.Token | utxo_classes.Sats) -> int:
             """Return how many units of a token, or how many sats, the main UTXO holds."""
 
     class Deployed(SyncWrapper[AsyncDeployedApp]):
@@ -139,7 +142,7 @@ if TYPE_CHECKING:
         ) -> Preview:
             """What an action of this wallet would do now. Nothing is sent."""
 
-    class PooledApp(guarded.PooledApp, Deployed):
+    class PooledApp(pooled_app.PooledApp, Deployed):
         """Base class of apps. Subclasses add fields, actions and coins."""
 
         state: Self = cast("Self", None)  # with a default, since the constructor does not take it

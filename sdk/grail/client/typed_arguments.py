@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 
 from grail.client.amount_checks import iter_number_cells
-from grail.contract.abi.types import AbiType, prefix_errors
+from grail.contract.datatypes.abi.types import AbiType, prefix_errors
 from grail.display.amounts import BTC, AmountText
 from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import (

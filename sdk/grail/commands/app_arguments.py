@@ -15,8 +15,8 @@ from grail.display.user_input import decode_json_file
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
-    from grail.contract.abi.types import AbiType
-    from grail.contract.description import Method
+    from grail.contract.compiled.description import Method
+    from grail.contract.datatypes.abi.types import AbiType
 
 MAX_FILE = 1_000_000
 """Maximum number of bytes in `@FILE`. A signed price has a few hundred."""
@@ -53,7 +53,7 @@ def parse_method_arguments(
     A number that matches `passthrough` stays a text, for the caller to replace.
     """
     from grail.client.private_arguments import mask_errors
-    from grail.contract.abi.types import prefix_errors  # not needed for `--help`
+    from grail.contract.datatypes.abi.types import prefix_errors  # not needed for `--help`
 
     values: list[object] = []
     keywords: dict[str, object] = {}

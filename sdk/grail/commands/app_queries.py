@@ -20,7 +20,7 @@ from grail.errors import InvalidInput
 if TYPE_CHECKING:
     from grail.client.app_history import AppHistory
     from grail.client.deployed_app import DeployedApp
-    from grail.contract.description import Method
+    from grail.contract.compiled.description import Method
 
 Limit = Annotated[int | None, typer.Option(min=1, metavar="N", help="Only the newest N.")]
 Since = Annotated[
@@ -79,7 +79,7 @@ def call_view_method(
 
 
 def _find_view_method(app: DeployedApp, name: str) -> Method:
-    from grail.contract.call import STATE
+    from grail.contract.app_class.call import STATE
 
     methods = app.inner.description.methods
     view_names = [key for key, method in methods.items() if not method.is_action and key != STATE]

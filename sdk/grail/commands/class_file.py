@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, TextIO
 from grail.errors import GrailError, InvalidInput
 
 if TYPE_CHECKING:
-    from grail.contract.guarded import PooledApp
+    from grail.contract.pooled_app import PooledApp
 
 
 def redirect_prints_to_stderr() -> AbstractContextManager[TextIO]:
@@ -26,7 +26,7 @@ def redirect_prints_to_stderr() -> AbstractContextManager[TextIO]:
 
 def load_app_class(spec: str) -> type[PooledApp]:
     """The class of FILE:CLASS or MODULE:CLASS, or the only app of FILE. Raises `InvalidInput`."""
-    from grail.contract.guarded import PooledApp
+    from grail.contract.pooled_app import PooledApp
 
     if spec.lower().endswith(".py"):
         return _load_only_app(spec)
@@ -51,7 +51,7 @@ def load_app_class(spec: str) -> type[PooledApp]:
 
 
 def _load_only_app(path: str) -> type[PooledApp]:
-    from grail.contract.guarded import PooledApp
+    from grail.contract.pooled_app import PooledApp
 
     module = import_user_module(path)
     classes = (value for value in vars(module).values() if isinstance(value, type))

@@ -23,7 +23,7 @@ from grail.commands.terminal import (
 )
 
 if TYPE_CHECKING:
-    from grail.contract.compiler import CompiledApp
+    from grail.contract.circuits.compiler import CompiledApp
 
 verbs = typer.Typer(
     name="keys", help="Run a trusted setup ceremony for proving keys.", no_args_is_help=True
@@ -79,7 +79,7 @@ def new(folder: Folder, *, ptau: Ptau, classes: Classes = None, as_json: Json = 
 
     The keys can be used once somebody has contributed. No network is needed.
     """
-    from grail.contract.ceremony import folder as ceremony
+    from grail.contract.circuits.ceremony import folder as ceremony
 
     with _handle_keyboard_interrupt():
         report = ceremony.create_ceremony(
@@ -101,7 +101,7 @@ def contribute(
     The secrets come from the operating system, and are wiped. Publish the hash that is printed,
     and pass the folder on.
     """
-    from grail.contract.ceremony import folder as ceremony
+    from grail.contract.circuits.ceremony import folder as ceremony
 
     with _handle_keyboard_interrupt():
         report = ceremony.contribute(folder, _compile_ceremony_apps(classes), name, progress=True)
@@ -119,7 +119,7 @@ def verify(folder: Folder, *, classes: Classes = None, as_json: Json = False) ->
 
     Exit code 1: a key is invalid, has no contribution, or lacks the one that you made.
     """
-    from grail.contract.ceremony import folder as ceremony
+    from grail.contract.circuits.ceremony import folder as ceremony
 
     with _handle_keyboard_interrupt():
         report = ceremony.verify(folder, _compile_ceremony_apps(classes), progress=True)

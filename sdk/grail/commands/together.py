@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from grail.client.async_app import Preview
     from grail.client.together.block import Together
     from grail.connection.connection import Connection
-    from grail.contract.description import Method
+    from grail.contract.compiled.description import Method
 
 STEP_REFERENCE = re.compile(r"step(?P<step>\d{1,3})\.(?P<token>[^+]+)(?:\+(?P<plus>\d{1,40}))?")
 """An amount that follows an earlier step, such as `step1.GOLD` or `step1.GOLD+500`."""

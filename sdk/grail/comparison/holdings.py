@@ -10,8 +10,8 @@ from contextlib import suppress
 from itertools import product
 
 from grail.comparison.venue import TRADER, Venue
-from grail.contract.abi.scalars import OWNER, TOKEN
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.datatypes.abi.scalars import OWNER, TOKEN
 from grail.errors import GrailError
 from grail.simulation.plans import QuotePlan, collect_effects
 

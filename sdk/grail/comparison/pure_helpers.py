@@ -13,9 +13,10 @@ from operator import index
 from types import FunctionType, ModuleType
 from typing import Any
 
-from grail.contract import source, values
-from grail.contract.plain.frozen import Code
-from grail.contract.plain.numbers import Signed, Unsigned
+from grail.contract.datatypes import values
+from grail.contract.execution.plain.frozen import Code
+from grail.contract.execution.plain.numbers import Signed, Unsigned
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.runtime.code_origin import SDK, find_origin
 

@@ -1,7 +1,8 @@
 """The names of released versions, so that programs for those versions still run.
 
 Python loads this package only when a program uses an old name. Each use gives a
-`DeprecationWarning` at the program's line, with the new name.
+`DeprecationWarning` at the program's line, with the new name. Loading a pickle gives none, since
+its user cannot change the names in it.
 
 The tables write a name as `module`, `module:name` or `module:Class.member`. A value is the new
 name. If the value is a shim in this package, the row is a pair: the shim, and what to use instead.
@@ -9,6 +10,8 @@ name. If the value is a shim in this package, the row is a pair: the shim, and w
 `modules.MODULES`
     Old module -> new module. An old package needs no row unless it had names of its own. A row for
     a package does not cover the modules in it.
+`modules.TAUGHT`
+    The old modules that a release's manual or gallery told users to import. They give no warning.
 `modules.SPLIT`
     Module -> the modules that now have its names. The first module that has a name wins.
 `names.NAMES`

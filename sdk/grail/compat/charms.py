@@ -12,7 +12,7 @@ from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import Network
 from grail.bitcoin.taproot import TaprootOutput
 from grail.bitcoin.tx import Tx
-from grail.contract.action_spec import ActionSpec
+from grail.contract.circuits.action_spec import ActionSpec
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.protocol.charms import envelope, fact_list, roster_record, rules
 from grail.protocol.charms.app import App, Contract, Data

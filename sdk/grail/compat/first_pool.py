@@ -7,8 +7,8 @@ ten-thousandths. New pools are made of `grail.apps.pool.rules.Pool`.
 from __future__ import annotations
 
 from grail.apps.pool.rules import LOCKED, MAX_FEE, SCALE
-from grail.contract.view import Port
-from grail.contract.zkapp import Kind, Transaction, ZkApp, action
+from grail.contract.circuits.view import Port
+from grail.contract.circuits.zkapp import Kind, Transaction, ZkApp, action
 from grail.zk.gadgets.integers import select_uint, square_root
 
 CREATE, ADD, REMOVE, SWAP = "create", "add", "remove", "swap"

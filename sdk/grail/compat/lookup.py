@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dis
 import sys
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -11,11 +12,11 @@ from importlib import import_module
 from importlib.abc import Loader
 from importlib.machinery import ModuleSpec
 from inspect import getattr_static, signature, unwrap
-from types import ModuleType
+from types import FrameType, ModuleType
 from typing import Any
 
 from grail import errors
-from grail.compat.modules import MODULES, SPLIT
+from grail.compat.modules import MODULES, SPLIT, TAUGHT
 from grail.compat.names import ARGUMENTS, MEMBERS, MOVED, NAMES
 from grail.compat.removed import REMOVED
 from grail.runtime.old_names import old_members
@@ -23,6 +24,7 @@ from grail.runtime.old_names import old_members
 Row = str | tuple[str, str]
 
 _OURS = ("grail", "grail_devnet", "grail_enclave", "grail_host", "importlib")
+_LOOKUP_BUILTINS = frozenset({"getattr", "hasattr"})
 
 
 def find(name: str) -> ModuleSpec | None:
@@ -54,7 +56,7 @@ def name_in(module: str, name: str) -> object:
     target, advice = home
     # The import of an old module has already warned.
     is_silent = module in MODULES or f"{module}:{name}" in MOVED
-    if advice or not is_silent:
+    if (advice or not is_silent) and not _is_unpickling():
         warn(f"{module}.{name}", advice or target.replace(":", "."))
     return resolve(target)
 
@@ -111,6 +113,27 @@ def warn(old: str, new: str) -> None:
         level += "importlib._bootstrap" not in frame.f_code.co_filename
         frame = frame.f_back
     warnings.warn(f"{old} is deprecated: use {new}", DeprecationWarning, stacklevel=level)
+
+
+def _is_unpickling() -> bool:
+    """Whether a pickle, and not a program's own text, has the name that is being looked up.
+
+    The unpickler is written in C, so it has no frame. It shows as a call in the program that
+    reaches the import system, or a module's attribute, without one of Python's functions for that.
+    """
+    frame = sys._getframe()  # noqa: SLF001 -- `inspect.stack()` would read source files
+    while frame.f_back and _is_lookup_frame(frame):
+        frame = frame.f_back
+    module = frame.f_globals.get("__name__")
+    if module in {"pickle", "importlib"}:
+        return module == "pickle"
+    is_call = "CALL" in dis.opname[frame.f_code.co_code[frame.f_lasti]]
+    return is_call and _LOOKUP_BUILTINS.isdisjoint(frame.f_code.co_names)
+
+
+def _is_lookup_frame(frame: FrameType) -> bool:
+    module = frame.f_globals.get("__name__", "")
+    return module in {__name__, old_members.__module__} or module.startswith("importlib._bootstrap")
 
 
 def _parts(row: Row) -> tuple[str, str]:
@@ -214,7 +237,8 @@ class _Loader(Loader):
         if len(chain) == 1:
             return  # each of its names and modules warns by itself
         advice = (_parts(MODULES[name])[1] for name in chain[:-1])
-        warn(chain[0], next(filter(None, advice), chain[-1]))
+        if chain[0] not in TAUGHT and not _is_unpickling():
+            warn(chain[0], next(filter(None, advice), chain[-1]))
         if "__path__" not in vars(module) and not any(map(_has_rows, chain[:-1])):
             sys.modules[chain[0]] = import_module(chain[-1])
         _add_members(chain)

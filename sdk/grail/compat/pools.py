@@ -18,10 +18,10 @@ from grail.client.pool_calls import SwapReceipt
 from grail.client.trade_limits import stale
 from grail.client.wallet import AsyncWallet
 from grail.compat.first_pool import ADD, CREATE, POOL, REMOVE, SWAP, FirstPool
-from grail.contract.call import DEPLOY
-from grail.contract.compiler import CompiledApp, Private, compile_app
-from grail.contract.keys.zkeys import rekey_app
-from grail.contract.pooled_compiler import describe
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.circuits.compiler import CompiledApp, Private, compile_app
+from grail.contract.circuits.keys.zkeys import rekey_app
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.display import Html
 from grail.display.amounts import NO_DECIMALS
 from grail.draft.assembled import Act, Assembled, Context

@@ -24,7 +24,7 @@ from grail.client.wallet import AsyncWallet
 from grail.compat import payments
 from grail.compat.drafts import guard
 from grail.compat.pools import compiled
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.display.progress import Step
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from grail.contract import compiler
-from grail.contract.compiler import DEVNET_SETUP, CompiledApp
-from grail.contract.guarded import PooledApp
-from grail.contract.zkapp import ZkApp
+from grail.contract.circuits import compiler
+from grail.contract.circuits.compiler import DEVNET_SETUP, CompiledApp
+from grail.contract.circuits.zkapp import ZkApp
+from grail.contract.pooled_app import PooledApp
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 
@@ -33,6 +33,6 @@ def compile_app(
             f"{app.__name__} is a PooledApp, which has no setup_seed and no cache of its own",
             hint="leave these arguments out",
         )
-    from grail.contract.pooled_compiler import describe  # slow to import
+    from grail.contract.pipeline.pooled_compiler import describe  # slow to import
 
     return describe(app).compiled

@@ -16,13 +16,20 @@ from functools import partial
 from types import MethodType
 from typing import Annotated, Any, get_args, get_origin
 
-from grail.contract import source
-from grail.contract.declarations.class_signature import iter_field_parameters
-from grail.contract.declarations.type_hints import resolve_type_hints
-from grail.contract.held import KEPT, Pooled, actions_of, is_static, is_undeployed, questions_of
-from grail.contract.maps.declared import Map, Set
-from grail.contract.own_tokens.fields import Minted
-from grail.contract.values import I64, NOBODY, U64, U128, Seal
+from grail.contract.app_class.utxo_classes import (
+    KEPT,
+    Pooled,
+    actions_of,
+    is_static,
+    is_undeployed,
+    questions_of,
+)
+from grail.contract.datatypes.declarations.class_signature import iter_field_parameters
+from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
+from grail.contract.datatypes.maps.declared import Map, Set
+from grail.contract.datatypes.own_tokens.fields import Minted
+from grail.contract.datatypes.values import I64, NOBODY, U64, U128, Seal
+from grail.contract.reflection import source
 from grail.display import Renderable
 from grail.display.card_sections import MethodHelp, render_methods, render_summary
 from grail.markup import Html, card, join, tag

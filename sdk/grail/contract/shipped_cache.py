@@ -11,12 +11,13 @@ from threading import Lock
 from weakref import WeakValueDictionary
 
 from grail import codec
-from grail.contract import app_bytes, app_cache, compression
 from grail.contract.circuits import memory
-from grail.contract.compiler import has_compiler_changed, manifest_name
-from grail.contract.description import Description
-from grail.contract.guarded import PooledApp
-from grail.contract.key_cache import Cache
+from grail.contract.circuits.compiler import has_compiler_changed, manifest_name
+from grail.contract.circuits.key_cache import Cache
+from grail.contract.compiled import app_bytes, compression
+from grail.contract.compiled.description import Description
+from grail.contract.execution import app_cache
+from grail.contract.pooled_app import PooledApp
 from grail.errors import DecodeError, SpellIncorrect
 from grail.protocol.charms.bundle import Bundle
 
@@ -28,7 +29,7 @@ def load_or_compile(app: type[PooledApp]) -> tuple[Bundle, bytes]:
     with suppress(DecodeError, SpellIncorrect, TypeError, ValueError):
         bundle, packed = codec.decode(cache.load(name) or b"", max_bytes=compression.MAX_PACKED)
         return Bundle.parse(bundle), packed
-    from grail.contract.pooled_compiler import describe, packed_description
+    from grail.contract.pipeline.pooled_compiler import describe, packed_description
 
     description = describe(app)
     bundle = description.compiled.bundle

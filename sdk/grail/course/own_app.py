@@ -9,8 +9,8 @@ from typing import Any
 
 import grail
 from grail.connection.connection import Wallet
-from grail.contract.guarded import PooledApp
-from grail.contract.held import is_action
+from grail.contract.app_class.utxo_classes import is_action
+from grail.contract.pooled_app import PooledApp
 from grail.course.exercise import Exercise, Tried, format_error_with_hint
 from grail.errors import GrailError
 from grail_devnet.local.connection import LocalConnection

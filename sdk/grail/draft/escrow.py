@@ -17,7 +17,7 @@ from grail.bitcoin import addresses, script, sizes
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.taproot import TaprootOutput
 from grail.bitcoin.tx import Tx
-from grail.contract.held import SATS, Sats
+from grail.contract.app_class.utxo_classes import SATS, Sats
 from grail.draft.assembled import Assembled, Context, Spend
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.draft.fee_limit import at_rate

@@ -11,13 +11,18 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, NoReturn, cast
 
-from grail.contract.call import DEPLOY
-from grail.contract.description import Description, ExecutionPath, FactKey, Method, Outcome
-from grail.contract.interfaces import rules
-from grail.contract.maps.tree import Tree
-from grail.contract.maps.witness import OtherAppAccesses
-from grail.contract.other_apps.links import SALT, Child, Invoke, hash_signature
-from grail.contract.plain.around import CallContext, InterfaceReply, ReplayResolver, ResolvedApp
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.interfaces import rules
+from grail.contract.app_class.other_apps.links import SALT, Child, Invoke, hash_signature
+from grail.contract.compiled.description import Description, ExecutionPath, FactKey, Method, Outcome
+from grail.contract.datatypes.maps.tree import Tree
+from grail.contract.datatypes.maps.witness import OtherAppAccesses
+from grail.contract.execution.plain.around import (
+    CallContext,
+    InterfaceReply,
+    ReplayResolver,
+    ResolvedApp,
+)
 from grail.crypto.poseidon import poseidon
 from grail.draft import other_apps
 from grail.errors import InvalidInput, Unsatisfied, escaped

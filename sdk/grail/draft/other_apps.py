@@ -6,12 +6,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Protocol, Self, TypeVar, cast
 
-from grail.contract.bytes32 import halves
-from grail.contract.description import Description, ExecutionPath, FactKey, Outcome
-from grail.contract.maps.tree import Tree
-from grail.contract.maps.witness import Access, OtherAppAccesses
-from grail.contract.other_apps import rules
-from grail.contract.other_apps.links import Request, Use
+from grail.contract.app_class.other_apps import rules
+from grail.contract.app_class.other_apps.links import Request, Use
+from grail.contract.compiled.description import Description, ExecutionPath, FactKey, Outcome
+from grail.contract.datatypes.bytes32 import halves
+from grail.contract.datatypes.maps.tree import Tree
+from grail.contract.datatypes.maps.witness import Access, OtherAppAccesses
 from grail.draft.draft import CARRIER, Draft
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.charms.app import App, Contract

@@ -15,7 +15,7 @@ from grail.protocol.charms.app import Contract
 from grail.web.site import Network
 
 if TYPE_CHECKING:
-    from grail.contract.guarded import PooledApp
+    from grail.contract.pooled_app import PooledApp
 
 
 class ClassConnector:

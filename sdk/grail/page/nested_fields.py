@@ -6,7 +6,7 @@ JSON value that its schema describes.
 
 from __future__ import annotations
 
-from grail.contract.abi.parsing import parse_parameter_type
+from grail.contract.datatypes.abi.parsing import parse_parameter_type
 from grail.display import Html, tag
 from grail.page.api.schemas import Schema
 from grail.page.forms import PAYEE_LIST_ID, TOKEN_LIST_ID, render_labelled_field

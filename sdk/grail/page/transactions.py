@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from grail.bitcoin.tx import Tx
 from grail.client.maps.views import has_result_decimals
 from grail.client.tracing.from_chain import list_actions_in_tx
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
 from grail.display import Html, amount, html_table, tag
 from grail.display.amounts import (
     UNITS_NOTE,

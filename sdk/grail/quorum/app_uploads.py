@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import anyio
 
-from grail.contract.keys.key_file import get_zkey_hashes
+from grail.contract.circuits.keys.key_file import get_zkey_hashes
 from grail.errors import GrailError, Refused
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests import apps

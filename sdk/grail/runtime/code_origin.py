@@ -54,7 +54,7 @@ _OUR_PACKAGES = {
     "grail_devnet": Origin.NETWORK,
 }
 
-_SIMULATOR_PACKAGE = "grail.contract.plain"
+_SIMULATOR_PACKAGE = "grail.contract.execution.plain"
 
 # In a browser, the standard library is a zip file that `sysconfig` does not name.
 _STANDARD_LIBRARY_PATHS = "<frozen", sysconfig.get_path("stdlib"), str(Path(ast.__file__).parent)

@@ -11,14 +11,14 @@ from grail.client.app_escrows import LIMIT
 from grail.client.exchanges.sizes import check_order
 from grail.client.leaf_values import collect_numbers, iter_field_leaves
 from grail.client.maps import privacy
-from grail.contract.abi.composites import NoteType
-from grail.contract.abi.scalars import SEAL
-from grail.contract.abi.types import AbiType
-from grail.contract.escrow import escrows_of
-from grail.contract.maps.hashes import Note
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.maps import get_map_reads, get_map_writes
-from grail.contract.private_calls import CallerPrivacy
+from grail.contract.app_class.escrow import escrows_of
+from grail.contract.compiled.private_calls import CallerPrivacy
+from grail.contract.datatypes.abi.composites import NoteType
+from grail.contract.datatypes.abi.scalars import SEAL
+from grail.contract.datatypes.abi.types import AbiType
+from grail.contract.datatypes.maps.hashes import Note
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
 from grail.errors import Unsatisfied
 from grail.simulation.arguments import Coins
 from grail.simulation.log import Log

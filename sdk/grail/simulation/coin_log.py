@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from grail.contract.plain.coins import Coin
+from grail.contract.execution.plain.coins import Coin
 
 MAX_ENTRIES = 2_000
 """The log forgets all but this many of the newest calls that took or opened a coin."""

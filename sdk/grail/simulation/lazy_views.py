@@ -9,13 +9,13 @@ from typing import Any, NamedTuple, cast
 
 from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Holds, Positions, make_lazy_view
-from grail.contract.abi.author_classes import AuthorClasses
-from grail.contract.abi.types import Scalar
-from grail.contract.call import STATE
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.maps import get_map_writes
-from grail.contract.plain.refusal import Refusal
-from grail.contract.plain.stored import Snapshot
+from grail.contract.app_class.call import STATE
+from grail.contract.datatypes.abi.author_classes import AuthorClasses
+from grail.contract.datatypes.abi.types import Scalar
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.maps import get_map_writes
+from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.execution.plain.stored import Snapshot
 from grail.errors import InvalidInput
 from grail.simulation.other_apps import build_call_context
 from grail.simulation.views import ViewRunner, Views

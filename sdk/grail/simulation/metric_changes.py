@@ -12,9 +12,9 @@ from grail.client.metrics.moments import (
     Moment,
     read_call_prices,
 )
-from grail.contract.plain.around import CallContext
-from grail.contract.plain.maps import get_map_reads, get_map_writes
-from grail.contract.plain.stored import Snapshot
+from grail.contract.execution.plain.around import CallContext
+from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
+from grail.contract.execution.plain.stored import Snapshot
 from grail.simulation.arguments import SimulatedReader
 from grail.simulation.other_apps import build_call_context
 from grail.simulation.plans import Plan

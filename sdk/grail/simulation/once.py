@@ -7,7 +7,7 @@ from contextvars import copy_context
 from typing import Any, TypeVar
 
 from grail.calls import block_hooks
-from grail.contract.abi.message_shape import SIGNATURE_INPUTS
+from grail.contract.datatypes.abi.message_shape import SIGNATURE_INPUTS
 from grail.payments.operation import (
     check_has_idempotency_key,
     make_key_reused_error,

@@ -11,11 +11,11 @@ from grail.client.apps.payees import (
     report_lost_payment,
 )
 from grail.client.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
-from grail.contract.abi.types import Leaf
-from grail.contract.held import get_own_tokens
-from grail.contract.own_tokens import identity
-from grail.contract.plain.around import iter_reachable_apps
-from grail.contract.pooled_compiler import describe
+from grail.contract.app_class.utxo_classes import get_own_tokens
+from grail.contract.datatypes.abi.types import Leaf
+from grail.contract.datatypes.own_tokens import identity
+from grail.contract.execution.plain.around import iter_reachable_apps
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.display import amount
 from grail.errors import GrailError
 from grail.simulation.compiling import is_edited

@@ -8,8 +8,8 @@ from typing import Any
 
 from grail.client.prices.records import PriceChange, StandingPrice
 from grail.client.prices.signing import KEY_PURPOSE, derive_signer, sign_standing_price
-from grail.contract.description import Description
-from grail.contract.price import Signer
+from grail.contract.compiled.description import Description
+from grail.contract.execution.price import Signer
 from grail.errors import InvalidInput
 from grail.simulation.log import Log
 from grail.simulation.signers import derive_signing_secret

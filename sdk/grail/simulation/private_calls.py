@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail.client.private_arguments import is_private_input
-from grail.contract.description import Method
-from grail.contract.maps.hashes import Note
-from grail.contract.plain.call import PlainCall
-from grail.contract.plain.maps import get_map_reads, get_map_writes
-from grail.contract.private_calls import CallerPrivacy, classify_call
+from grail.contract.compiled.description import Method
+from grail.contract.compiled.private_calls import CallerPrivacy, classify_call
+from grail.contract.datatypes.maps.hashes import Note
+from grail.contract.execution.plain.call import PlainCall
+from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
 from grail.errors import InvalidInput
 from grail.runtime.copying import Immutable
 from grail.simulation.world import Deployed, World

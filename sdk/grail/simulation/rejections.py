@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from grail.contract.plain.operand_names import find_failed_operation
-from grail.contract.plain.refusal import Refusal
+from grail.contract.execution.plain.operand_names import find_failed_operation
+from grail.contract.execution.plain.refusal import Refusal
 from grail.errors import Unsatisfied
 from grail.simulation.views import Views
 from grail.simulation.world import AppState, World

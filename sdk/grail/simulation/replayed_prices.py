@@ -16,7 +16,7 @@ from grail.client.prices.records import (
     make_file_name,
 )
 from grail.client.prices.signing import derive_signer, load_oracle_secret
-from grail.contract.price import Signer
+from grail.contract.execution.price import Signer
 from grail.errors import InvalidInput
 from grail.simulation.arguments import SimulatedReader
 from grail.simulation.history import read_logged_call

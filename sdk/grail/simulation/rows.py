@@ -16,8 +16,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from grail.contract.call import DEPLOY
-from grail.contract.plain.maps import Content
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.execution.plain.maps import Content
 from grail.simulation.log import Row
 
 HEIGHT, ACTION, SENDER, JOURNAL, FIRST_FIELD = range(5)

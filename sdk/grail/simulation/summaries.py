@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from grail.client.together.receipts import flow_told
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
 from grail.display import amount
 from grail.simulation.history import LoggedRows
 from grail.simulation.log import Row

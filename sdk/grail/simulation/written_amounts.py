@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from grail.contract.abi.scalars import APP, BOOL, I64, TOKEN, U64, U128
-from grail.contract.abi.types import AbiType
+from grail.contract.datatypes.abi.scalars import APP, BOOL, I64, TOKEN, U64, U128
+from grail.contract.datatypes.abi.types import AbiType
 from grail.display.amounts import AmountText
 from grail.errors import InvalidInput
 from grail.simulation.world import Deployed, World

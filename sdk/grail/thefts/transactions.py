@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from grail.apps.zkbtc.deposit import Deposit
 from grail.apps.zkbtc.peg_in import SETTLE, draft_peg_in
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.errors import InvalidInput, SpellIncorrect, Unsatisfied

@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any
 
 from grail.contract.audit.leaf_classes import get_leaf_classes
-from grail.contract.forms.packed import find_mutable_record
-from grail.contract.values import Number
+from grail.contract.datatypes.composites.packed import find_mutable_record
+from grail.contract.datatypes.values import Number
 from grail.verification import loops, numbers, stored
 from grail.verification.containers import SymbolicSequence, resolve_index, resolve_slice
 from grail.verification.maps import SymbolicMap

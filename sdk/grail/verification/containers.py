@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from grail.contract.held import SATS
-from grail.contract.values import NOBODY
+from grail.contract.app_class.utxo_classes import SATS
+from grail.contract.datatypes.values import NOBODY
 from grail.verification import loops, numbers
 from grail.verification.numbers import Cond, Num
 from grail.verification.paths import Refused, Unreadable, check_owned, decide, mark_owned

@@ -9,7 +9,7 @@ from functools import partial
 from itertools import islice, product
 from typing import Any, cast
 
-from grail.contract import source
+from grail.contract.app_class.call import DEPLOY, STATE
 from grail.contract.audit import invariant
 from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.named_values import KEYS, OWNERS
@@ -21,9 +21,9 @@ from grail.contract.audit.steps import (
     StepRejected,
     StepResult,
 )
-from grail.contract.call import DEPLOY, STATE
-from grail.contract.signed.keys import PublicKey
-from grail.contract.values import OracleKey, Owner, Token
+from grail.contract.datatypes.signed.keys import PublicKey
+from grail.contract.datatypes.values import OracleKey, Owner, Token
+from grail.contract.reflection import source
 from grail.errors import InvalidInput
 from grail.verification import model as modelled
 from grail.verification import stored

@@ -7,11 +7,11 @@ from contextlib import suppress
 from enum import Enum
 from typing import Any, NamedTuple
 
-from grail.contract import values
+from grail.contract.app_class.utxo_classes import several_of
 from grail.contract.audit.leaf_classes import get_leaf_classes
-from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed
-from grail.contract.held import several_of
+from grail.contract.datatypes import values
+from grail.contract.datatypes.composites.enums import Choice
+from grail.contract.datatypes.composites.packed import Packed
 from grail.errors import GrailError
 from grail.verification.arguments import ListParameter, build_parameters
 from grail.verification.induction import Induction, ProofFailure, split_cases

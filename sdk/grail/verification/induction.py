@@ -11,10 +11,10 @@ from contextlib import suppress
 from functools import cache, cached_property, lru_cache
 from typing import NamedTuple
 
-from grail.contract import branches
+from grail.contract.app_class.call import DEPLOY, STATE
+from grail.contract.app_class.utxo_classes import actions_of
 from grail.contract.audit.wording import Reworded
-from grail.contract.call import DEPLOY, STATE
-from grail.contract.held import actions_of
+from grail.contract.execution import branches
 from grail.errors import InvalidInput
 from grail.verification import paths
 from grail.verification.calls import TermCall

@@ -13,9 +13,9 @@ from inspect import Parameter, Signature
 from types import FunctionType, MethodType
 from typing import Any, NewType, NoReturn
 
-from grail.contract import source
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.wording import Reworded
+from grail.contract.reflection import source
 from grail.verification import functions, loops, objects, operators, paths, reach, stored
 from grail.verification.coins import SymbolicListField
 from grail.verification.containers import SymbolicDict, as_container, build_dict, build_set

@@ -8,14 +8,19 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from grail.contract.app_class.utxo_classes import (
+    SATS,
+    get_app_fields,
+    get_app_lists,
+    get_own_tokens,
+)
 from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity.names import UsedNames
-from grail.contract.declarations.app_values import AppId
-from grail.contract.held import SATS, get_app_fields, get_app_lists, get_own_tokens
-from grail.contract.maps.declared import Declared
-from grail.contract.plain.coins import encode_field_value
-from grail.contract.values import Number, Owner, Token
+from grail.contract.datatypes.declarations.app_values import AppId
+from grail.contract.datatypes.maps.declared import Declared
+from grail.contract.datatypes.values import Number, Owner, Token
+from grail.contract.execution.plain.coins import encode_field_value
 from grail.verification import reach, stored
 from grail.verification.numbers import check_ordinary
 from grail.verification.paths import Refused, Unreadable, current, decide

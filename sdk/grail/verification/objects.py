@@ -12,15 +12,15 @@ from functools import partial
 from types import FunctionType, MemberDescriptorType, ModuleType, SimpleNamespace
 from typing import Any
 
+from grail.contract.app_class.utxo_classes import check_assignable
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.views import View
 from grail.contract.audit.wording import Reworded
-from grail.contract.held import check_assignable
-from grail.contract.plain.coins import PlainPool
-from grail.contract.plain.frozen import is_python_class
+from grail.contract.datatypes.values import Number, Token
+from grail.contract.execution.plain.coins import PlainPool
+from grail.contract.execution.plain.frozen import is_python_class
 from grail.contract.reflection.dataclass_defaults import is_missing
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.values import Number, Token
 from grail.runtime.code_origin import (
     APP_CODE,
     Origin,

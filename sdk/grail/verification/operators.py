@@ -7,10 +7,10 @@ import re
 from enum import Enum, Flag
 from typing import Any
 
+from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.wording import Reworded
-from grail.contract.held import SATS
-from grail.contract.values import NOBODY
+from grail.contract.datatypes.values import NOBODY
 from grail.verification import loops, numbers
 from grail.verification.coins import SymbolicCoin
 from grail.verification.containers import SymbolicSequence, SymbolicSet, as_container, build_set

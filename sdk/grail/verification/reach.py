@@ -16,11 +16,11 @@ from inspect import getmro
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any, cast
 
-from grail.contract import source
-from grail.contract.call import Call
-from grail.contract.debug.printing import MUTATING_FUNCTIONS
-from grail.contract.forms.runs import get_original_class
-from grail.contract.plain.app import PlainApp
+from grail.contract.app_class.call import Call
+from grail.contract.datatypes.composites.runs import get_original_class
+from grail.contract.execution.debug.printing import MUTATING_FUNCTIONS
+from grail.contract.execution.plain.app import PlainApp
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.verification.containers import SymbolicDict
 from grail.verification.loops import Bag, Lazy

@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import product
 
+from grail.contract.app_class.call import DEPLOY
 from grail.contract.audit.steps import AuditState, StepInput
-from grail.contract.call import DEPLOY
-from grail.contract.plain.coins import Coin
+from grail.contract.execution.plain.coins import Coin
 from grail.verification import stored
 from grail.verification.arguments import build_parameters
 from grail.verification.calls import make_sender_variable

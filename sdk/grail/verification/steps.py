@@ -8,11 +8,11 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from grail.contract.app_class.parameters import group_arguments
 from grail.contract.audit.evaluation.asserts import has_only_asserts
 from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.vacuity.names import ActionName, UsedNames
-from grail.contract.parameters import group_arguments
-from grail.contract.values import NOBODY, OracleKey, Owner
+from grail.contract.datatypes.values import NOBODY, OracleKey, Owner
 from grail.verification import loops, numbers, paths
 from grail.verification.arguments import PriceParameter
 from grail.verification.calls import TermCall, make_sender_variable

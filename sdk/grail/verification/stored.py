@@ -7,13 +7,13 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NamedTuple
 
-from grail.contract import values
 from grail.contract.audit.leaf_classes import flatten_row, get_leaf_classes
 from grail.contract.audit.leaves import build_stored
-from grail.contract.declarations.app_values import AppId
-from grail.contract.declarations.stored_names import get_stored_type_name
-from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed, find_mutable_record
+from grail.contract.datatypes import values
+from grail.contract.datatypes.composites.enums import Choice
+from grail.contract.datatypes.composites.packed import Packed, find_mutable_record
+from grail.contract.datatypes.declarations.app_values import AppId
+from grail.contract.datatypes.declarations.stored_names import get_stored_type_name
 from grail.contract.language.texts import MAX_TEXT
 from grail.runtime.code_origin import (
     OURS,

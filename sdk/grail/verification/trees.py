@@ -8,8 +8,8 @@ from functools import lru_cache
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from grail.contract import source
-from grail.contract.debug import printing
+from grail.contract.execution.debug import printing
+from grail.contract.reflection import source
 from grail.contract.reflection.source_text import (
     restore_source,
 )

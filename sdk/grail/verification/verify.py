@@ -9,8 +9,9 @@ from io import StringIO
 from itertools import chain as chained
 from itertools import islice
 
-from grail.contract import syntax
-from grail.contract.abi.types import prefix_errors
+from grail.contract.app_class.call import DEPLOY, check_asserts
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.utxo_classes import Pooled, actions_of, attributes_of
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.invariant import Invariant, list_invariants
 from grail.contract.audit.search import Search
@@ -19,11 +20,13 @@ from grail.contract.audit.steps import SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity.checker import VacuityChecker, issue_warnings
 from grail.contract.audit.vacuity.definitions import find_ignored_invariants
 from grail.contract.audit.wording import Reworded, fill_template, get_display_text
-from grail.contract.call import DEPLOY, check_asserts
 from grail.contract.checks.edited_source import warn_if_source_differs
-from grail.contract.declarations.invariants import explain_skipped_invariants, has_invariant
-from grail.contract.held import Pooled, actions_of, attributes_of
-from grail.contract.layout import Layout
+from grail.contract.datatypes.abi.types import prefix_errors
+from grail.contract.datatypes.declarations.invariants import (
+    explain_skipped_invariants,
+    has_invariant,
+)
+from grail.contract.execution import syntax
 from grail.display.progress import showing
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput

@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Self
 
-from grail.contract.abi.record import Record
-from grail.contract.abi.scalars import APP, TOKEN
-from grail.contract.abi.types import join_path
-from grail.contract.call import DEPLOY
-from grail.contract.description import SATS, CoinClass
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.compiled.description import SATS, CoinClass
+from grail.contract.datatypes.abi.record import Record
+from grail.contract.datatypes.abi.scalars import APP, TOKEN
+from grail.contract.datatypes.abi.types import join_path
 from grail.display.amounts import (
     NO_DECIMALS,
     SATS_DENOMINATION,

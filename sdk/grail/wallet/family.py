@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from grail.contract.description import Description
-from grail.contract.held import Pooled, get_app_fields
-from grail.contract.interfaces.signatures import find_child_classes
-from grail.contract.own_tokens.fields import MINTER
+from grail.contract.app_class.interfaces.signatures import find_child_classes
+from grail.contract.app_class.utxo_classes import Pooled, get_app_fields
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.own_tokens.fields import MINTER
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import element
 from grail.wallet.ledger import Ledger

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from grail.contract.abi.scalars import TOKEN
-from grail.contract.maps.journal import Column, MapShape, Numbers
+from grail.contract.datatypes.abi.scalars import TOKEN
+from grail.contract.datatypes.maps.journal import Column, MapShape, Numbers
 from grail.display.amounts import Denominations
 from grail.wallet.named_values import TokenName
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Self, TypeVar
 
-from grail.contract.held import Sats
-from grail.contract.values import NOBODY
+from grail.contract.app_class.utxo_classes import Sats
+from grail.contract.datatypes.values import NOBODY
 from grail.display.amounts import NO_DECIMALS, DenominatedDict
 from grail.display.plain_data import PlainScalar, register_yaml_representer
 from grail.protocol.charms.app import App, script_fe

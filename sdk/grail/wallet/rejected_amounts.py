@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from grail.contract.abi.scalars import APP, TOKEN
-from grail.contract.abi.types import Leaf, Scalar, join_path
-from grail.contract.call import DEPLOY
-from grail.contract.description import CoinClass, Description
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.compiled.description import CoinClass, Description
+from grail.contract.datatypes.abi.scalars import APP, TOKEN
+from grail.contract.datatypes.abi.types import Leaf, Scalar, join_path
 from grail.contract.language.failed_operation import IN_MAIN_UTXO, FailedOperation
 from grail.display.amounts import Denomination, amount
 from grail.errors import Unsatisfied, escaped

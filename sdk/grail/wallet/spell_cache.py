@@ -18,8 +18,8 @@ from pathlib import Path
 
 from grail import codec
 from grail.bitcoin.network import Network
-from grail.contract.compiler import compiler_digest
-from grail.contract.key_cache import Cache
+from grail.contract.circuits.compiler import compiler_digest
+from grail.contract.circuits.key_cache import Cache
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.charms.app import canonical
 from grail.protocol.charms.case import SpellCase, Verify

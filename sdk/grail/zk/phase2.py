@@ -2,7 +2,7 @@
 
 The first key follows from the circuit and from powers of tau. Each contributor mixes a secret into
 the key. Nobody can forge proofs if one contributor to each phase has forgotten his secret.
-`grail.contract.ceremony` runs these steps for all actions of an app.
+`grail.contract.circuits.ceremony` runs these steps for all actions of an app.
 """
 
 from __future__ import annotations

@@ -110,7 +110,7 @@ class Author:
         warning = next((line for line in deploy.stderr.splitlines() if WARNING in line), "")
         if not deploy.succeeded:
             return Observation([], warning, was_deployed=False)
-        self.run("from grail.contract.pooled_compiler import describe, trace_rules")
+        self.run("from grail.contract.pipeline.pooled_compiler import describe, trace_rules")
         name = self.notebook.name
         rules = (
             f"describe({name}).compiled.vk" if self.history.compares_ids else f"trace_rules({name})"

@@ -10,9 +10,10 @@ from itertools import count
 from textwrap import indent
 from types import ModuleType
 
+from grail.contract.pooled_compiler import describe
+
 import grail
 from compat.facts import attempt, facts_of
-from grail.contract.pooled_compiler import describe
 
 PRELUDE = """import functools, math, grail
 from grail import *

@@ -14,8 +14,8 @@ from unittest.mock import patch
 
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-
 from grail.contract.compiler import CompiledApp
+
 from grail.crypto.frost import GroupKey, Share
 from grail.crypto.schnorr import KeyPair
 from grail.types import XOnlyKey

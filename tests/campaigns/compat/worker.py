@@ -9,9 +9,10 @@ from contextlib import redirect_stderr, redirect_stdout
 from functools import partial
 from random import Random
 
+from grail.contract.key_cache import Cache
+
 from compat.facts import attempt
 from compat.fixed_keys import fixed_keys
-from grail.contract.key_cache import Cache
 from grail.storage.private_files import cache_root
 
 

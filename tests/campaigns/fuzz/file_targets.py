@@ -11,7 +11,7 @@ from pathlib import Path
 from fuzz.target import Target
 from grail.bitcoin.network import REGTEST
 from grail.client.deposits import Terms
-from grail.contract.compiler import Files, read_manifest
+from grail.contract.circuits.compiler import Files, read_manifest
 from grail.errors import GrailError, InvalidInput, SpellIncorrect
 from grail.payments.records import Outgoing, Sent
 from grail.protocol.charms.app import App

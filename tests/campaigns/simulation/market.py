@@ -18,7 +18,7 @@ from grail.apps.token.rules import Token
 from grail.apps.token.transactions import draft_issue
 from grail.apps.zkbtc.deposit import Deposit
 from grail.bitcoin.tx import Tx
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.protocol.charms.app import App, Contract

@@ -19,7 +19,7 @@ from grail.apps.token.rules import Token
 from grail.bitcoin import sizes
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.tx import Tx, TxIn
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Assembled, Context, Spend
 from grail.protocol.charms import rules
 from grail.protocol.charms.app import App, Contract, Data, identity_of

@@ -7,8 +7,8 @@ from drivers.programs import another
 
 from grail.apps.token.transactions import fresh_input
 from grail.connection.connection import Connection
-from grail.contract.compiler import compile_app
-from grail.contract.zkapp import Transaction, ZkApp, action
+from grail.contract.circuits.compiler import compile_app
+from grail.contract.circuits.zkapp import Transaction, ZkApp, action
 from grail.draft.assembled import Act
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.protocol.charms.app import Contract, identity_of

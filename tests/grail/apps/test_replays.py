@@ -14,8 +14,8 @@ from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
 from grail.apps.zkbtc.rules import NO_SUCCESSOR, ROWS, ZkBtc
 from grail.bitcoin.network import MAINNET, Network
-from grail.contract.guarded import PooledApp
-from grail.contract.zkapp import ZkApp
+from grail.contract.circuits.zkapp import ZkApp
+from grail.contract.pooled_app import PooledApp
 from grail.errors import ProofInvalid
 from grail.protocol.charms import spell as spells
 from grail.protocol.charms.app import Contract, blob_fe

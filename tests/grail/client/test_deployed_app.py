@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 import grail
-from grail.contract.guarded import SATS, Guarded, PooledApp, action
-from grail.contract.price import Price
-from grail.contract.values import U64, OracleKey, Owner, Token, where
+from grail.contract.datatypes.values import U64, OracleKey, Owner, Token, where
+from grail.contract.execution.price import Price
+from grail.contract.pooled_app import SATS, Guarded, PooledApp, action
 from grail.errors import (
     ChainFull,
     InsufficientFunds,

@@ -5,7 +5,7 @@ from sample_apps.private_actions import make_app
 
 import grail
 from grail.contract.language.private import PrivacyError
-from grail.contract.pooled_compiler import trace_trials
+from grail.contract.pipeline.pooled_compiler import trace_trials
 
 FUNDED = "def start(self, tx):\n    tx.pay_in(SATS, 50_000)"
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from grail.client.trade_limits import Quoted
-from grail.contract.bytes32.halves import HexBytes
-from grail.contract.maps.hashes import Digest
+from grail.contract.datatypes.bytes32.halves import HexBytes
+from grail.contract.datatypes.maps.hashes import Digest
 from grail.errors import Refused
 
 HEIGHT = 900_000

@@ -14,7 +14,7 @@ from scenarios.page_world import Served
 
 import grail
 from grail import U64, AmountOf, Map, Owner, Token, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.display.amounts import BTC, Denomination
 from grail.errors import InvalidInput
 from grail.wallet.amount_parser import parse_price

@@ -8,7 +8,7 @@ from concentrated_liquidity import Q96, RangePool
 import grail
 from grail import U64, Call, Token, action
 from grail.comparison.arbitrage import PRECISION
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 
 X = 10**12

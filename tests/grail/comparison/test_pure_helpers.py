@@ -9,8 +9,8 @@ import stable_swap
 import grail
 from grail.comparison import venue
 from grail.comparison.pure_helpers import _cache_results, cache_pure_helpers
-from grail.contract.plain.app import PlainApp
-from grail.contract.plain.numbers import Quotient, Signed, Unsigned
+from grail.contract.execution.plain.app import PlainApp
+from grail.contract.execution.plain.numbers import Quotient, Signed, Unsigned
 
 MODULE = """
 import random

@@ -230,7 +230,7 @@ from grail.bridge.deposit import Deposit
 from grail.bitcoin.rpc import Rpc
 from grail.charms.facts import chain, derive_facts
 from grail.contract.declaration import ActionSpec, FieldType, Kind, action
-from grail.contract.guarded import Held, Layout, PooledApp, fields_of
+from grail.contract.pooled_app import Held, Layout, PooledApp, fields_of
 from grail.display import STYLE, Html, html_table, tag
 from grail.zk.field import MODULUS, ONE, Field, inverse
 assert Rpc and grail.operators.frames.Frame and Session and signed.Vote and Pool and Deposit
@@ -244,5 +244,6 @@ def test_a_moved_module_is_an_attribute_of_its_old_package(old, monkeypatch) -> 
     package, _, module = name.rpartition(".")
     monkeypatch.delitem(sys.modules, name, raising=False)
     monkeypatch.delitem(vars(importlib.import_module(package)), module, raising=False)
-    with pytest.warns(DeprecationWarning, match=MODULES[name]):
-        assert getattr(sys.modules[package], module) is importlib.import_module(MODULES[name])
+    new_name = MODULES.get(MODULES[name], MODULES[name])
+    with pytest.warns(DeprecationWarning, match=new_name):
+        assert getattr(sys.modules[package], module) is importlib.import_module(new_name)

@@ -11,12 +11,12 @@ import pytest
 
 import grail
 from grail import U64, PooledApp, action
-from grail.contract.forms.enums import overrides_method
+from grail.contract.datatypes.composites.enums import overrides_method
+from grail.contract.execution.merging.running import call_app_function
+from grail.contract.execution.plain.numbers import defer_arithmetic
+from grail.contract.execution.tracer_checks.caught_errors import is_displaying
 from grail.contract.language.running import current_traced_call
-from grail.contract.merging.running import call_app_function
-from grail.contract.plain.numbers import defer_arithmetic
-from grail.contract.pooled_compiler import describe
-from grail.contract.watching.caught_errors import is_displaying
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import Unsatisfied
 
 

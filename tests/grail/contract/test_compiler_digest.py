@@ -10,9 +10,12 @@ import pytest
 
 import grail
 from grail.apps.token.rules import Token
-from grail.contract import app_cache, compiler, pooled_compiler, shipped_cache
-from grail.contract.ceremony import records
-from grail.contract.key_cache import Cache
+from grail.contract import shipped_cache
+from grail.contract.circuits import compiler
+from grail.contract.circuits.ceremony import records
+from grail.contract.circuits.key_cache import Cache
+from grail.contract.execution import app_cache
+from grail.contract.pipeline import pooled_compiler
 
 AUDIT = "grail.contract.audit"
 
@@ -22,7 +25,9 @@ sys.modules["{AUDIT}"] = None  # so that importing it fails
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
 from grail.apps.zkbtc.rules import ZkBtc
-from grail.contract import pooled_compiler, shipped_cache, zkapp
+from grail.contract.pipeline import pooled_compiler
+from grail.contract import shipped_cache
+from grail.contract.circuits import zkapp
 pooled_compiler.trace_rules(Pool)
 for app in (Token, ZkBtc):
     for action in app.actions():
@@ -53,7 +58,7 @@ def test_the_compiler_never_imports_the_files_that_its_digest_omits():
     omitted = set(package.glob("contract/**/*.py")) - hashed
     assert omitted == set(package.glob("contract/audit/**/*.py"))
     importers = filter(imports_audit, hashed - set(package.glob("apps/**/*.py")))
-    assert [path.name for path in importers] == ["guarded.py"]  # for `PooledApp.audit`
+    assert [path.name for path in importers] == ["pooled_app.py"]  # for `PooledApp.audit`
 
 
 class FakeInstallation:
@@ -62,7 +67,7 @@ class FakeInstallation:
     def __init__(self, folder, monkeypatch):
         self.folder = folder
         self._monkeypatch = monkeypatch
-        sources = "codec.py", "runtime/code_origin.py", "contract/values.py"
+        sources = "codec.py", "runtime/code_origin.py", "contract/datatypes/values.py"
         for name in (*sources, "_native.so", "contract/audit/new/check.py"):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text("old")
@@ -96,7 +101,8 @@ def sdk(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("name", "is_kept"), [("contract/audit/new/check.py", True), ("contract/values.py", False)]
+    ("name", "is_kept"),
+    [("contract/audit/new/check.py", True), ("contract/datatypes/values.py", False)],
 )
 def test_only_an_edit_of_the_audit_keeps_the_digest(sdk, name, is_kept):
     before = compiler.compiler_digest()
@@ -105,7 +111,7 @@ def test_only_an_edit_of_the_audit_keeps_the_digest(sdk, name, is_kept):
     assert (compiler.compiler_digest() == before) == is_kept
 
 
-@pytest.mark.parametrize("name", ["contract/values.py", "_native.so"])
+@pytest.mark.parametrize("name", ["contract/datatypes/values.py", "_native.so"])
 def test_a_process_that_imported_older_files_shares_its_digest_with_no_other(sdk, name):
     before = compiler.compiler_digest()
     sdk.restart()
@@ -128,9 +134,9 @@ def test_results_are_stored_only_while_the_files_are_unchanged(sdk, change, monk
     monkeypatch.setattr(shipped_cache, "manifest_name", lambda _: "counter.shipped")
     compiler.compiler_digest()
     if change == "edit":
-        sdk.edit("contract/values.py")
+        sdk.edit("contract/datatypes/values.py")
     elif change == "delete":
-        (sdk.folder / "contract/values.py").unlink()
+        (sdk.folder / "contract/datatypes/values.py").unlink()
     compiler.compile_app(Token)
     shipped_cache.load_or_compile(Counter)
     app_cache.mark_too_large("trace")

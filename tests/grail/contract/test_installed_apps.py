@@ -7,10 +7,10 @@ import sys
 import pytest
 
 import grail
-from grail.contract.held import collect_app_code
-from grail.contract.language.edition import Edition, use_edition
-from grail.contract.plain.app import PlainApp
-from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.contract.app_class.utxo_classes import collect_app_code
+from grail.contract.edition import Edition, use_edition
+from grail.contract.execution.plain.app import PlainApp
+from grail.contract.pipeline.pooled_compiler import describe, describe_as_released
 from grail.errors import RefusalKind, Unsatisfied
 
 COUNTER = """

@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
-from grail.contract.escrow import Escrow
-from grail.contract.guarded import SATS, Guarded, PooledApp, action
-from grail.contract.pooled_compiler import describe
-from grail.contract.price import Price
-from grail.contract.values import U64, OracleKey, Owner, Token
+from grail.contract.app_class.escrow import Escrow
+from grail.contract.datatypes.values import U64, OracleKey, Owner, Token
+from grail.contract.execution.price import Price
+from grail.contract.pipeline.pooled_compiler import describe
+from grail.contract.pooled_app import SATS, Guarded, PooledApp, action
 from grail.display.user_input import check_alphabet
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -403,7 +403,7 @@ def test_a_line_of_a_notebook_is_named_by_its_cell(monkeypatch: pytest.MonkeyPat
 def test_python_without_asserts_compiles_and_audits_no_app() -> None:
     code = """
 from grail.apps.lending.rules import Lending
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 for step in (describe, Lending.audit.__func__):
     try:

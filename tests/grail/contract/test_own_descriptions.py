@@ -5,7 +5,7 @@ import tracemalloc
 import pytest
 
 from grail import codec
-from grail.contract import compression
+from grail.contract.compiled import compression
 from grail.errors import DecodeError
 
 

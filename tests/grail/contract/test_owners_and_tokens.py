@@ -17,7 +17,7 @@ from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput, StepRejected
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
 from grail.page.api import arguments
 

@@ -6,7 +6,7 @@ import pytest
 
 import grail
 from grail import U64, OracleKey, PooledApp, Price, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 
 

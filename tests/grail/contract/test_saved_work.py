@@ -8,10 +8,12 @@ import pytest
 
 import grail
 from grail import U64, Map, action
-from grail.contract import branches, compiler, pooled_compiler
-from grail.contract.key_cache import Cache
-from grail.contract.pooled_compiler import describe
-from grail.contract.watching import watched_code
+from grail.contract.circuits import compiler
+from grail.contract.circuits.key_cache import Cache
+from grail.contract.execution import branches
+from grail.contract.execution.tracer_checks import watched_code
+from grail.contract.pipeline import pooled_compiler
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.crypto.schnorr import tagged_hash
 
 

@@ -8,10 +8,11 @@ import pytest
 
 from grail.apps.pool.rules import Pool
 from grail.apps.token.rules import Token
-from grail.contract import compression, shipped_cache
-from grail.contract.compiler import compile_app
-from grail.contract.key_cache import Cache
-from grail.contract.pooled_compiler import describe
+from grail.contract import shipped_cache
+from grail.contract.circuits.compiler import compile_app
+from grail.contract.circuits.key_cache import Cache
+from grail.contract.compiled import compression
+from grail.contract.pipeline.pooled_compiler import describe
 
 
 def test_an_app_that_was_kept_is_the_one_that_is_compiled(

@@ -26,9 +26,9 @@ from reference_models.two_meanings import (
     simulation_says,
 )
 
-from grail.contract.description import FailingPath
-from grail.contract.plain import numbers
-from grail.contract.plain.call import PlainCall
+from grail.contract.compiled.description import FailingPath
+from grail.contract.execution.plain import numbers
+from grail.contract.execution.plain.call import PlainCall
 from grail.errors import InvalidInput
 
 START = {"x": 7, "y": 9, "shares": 50, "opened": 3, "t": True, "name": "none", "votes": [1, 2, 3]}

@@ -8,11 +8,11 @@ from reference_models.two_meanings import Compiled
 from sample_apps.wide_apps import E18, RAY, Indexes
 
 import grail
-from grail.contract import branches
+from grail.contract.app_class.layout import Layout
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput, StepRejected
-from grail.contract.layout import Layout
+from grail.contract.execution import branches
 from grail.errors import InvalidInput, Unsatisfied
 
 

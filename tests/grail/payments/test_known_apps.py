@@ -6,9 +6,9 @@ import pytest
 from own_machines import own_stores
 
 import grail
-from grail.contract import pooled_compiler
-from grail.contract.guarded import PooledApp, action
-from grail.contract.values import U64, Token
+from grail.contract.datatypes.values import U64, Token
+from grail.contract.pipeline import pooled_compiler
+from grail.contract.pooled_app import PooledApp, action
 from grail.errors import InvalidInput
 from grail.payments.known_apps import KnownApps
 from grail.storage.store import MemoryStore

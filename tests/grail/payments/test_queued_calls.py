@@ -5,7 +5,7 @@ import sys
 import pytest
 
 import grail
-from grail.contract.compiler import CompiledCircuit
+from grail.contract.circuits.compiler import CompiledCircuit
 from grail.errors import InvalidInput, LimitMissed
 from grail.payments import send
 from grail.web.hints import rewrite_hint_for_api

@@ -31,7 +31,11 @@ STDLIB = sysconfig.get_path("stdlib")
         ("abc", "<frozen abc>", Origin.STANDARD_LIBRARY),
         ("builtins", "", Origin.BUILT_IN),
         ("grail", "", Origin.OTHER_SDK),
-        ("grail.contract.values", "/site-packages/grail/contract/values.py", Origin.COMPILER),
+        (
+            "grail.contract.datatypes.values",
+            "/site-packages/grail/contract/values.py",
+            Origin.COMPILER,
+        ),
         ("grail.apps.pool.rules", "/site-packages/grail/apps/pool/rules.py", Origin.SHIPPED_APP),
     ],
 )
@@ -46,7 +50,7 @@ OTHER_PURPOSES = {
     # These recognise one particular module of ours, and do not ask whose code something is.
     "cli.py": {"grail_devnet.cli"},
     "commands/shared_options.py": {"grail.connection.connection"},
-    "contract/declarations/type_hints.py": {"grail"},
+    "contract/datatypes/declarations/type_hints.py": {"grail"},
     "verification/objects.py": {"grail"},
 }
 
@@ -85,7 +89,7 @@ def test_a_decision_by_module_name_is_found(text):
 
 
 def test_no_other_file_decides_by_module_name():
-    """Ask `find_origin`, or `contract/source.py`, which builds on it."""
+    """Ask `find_origin`, or `contract/reflection/source.py`, which builds on it."""
     compared = {}
     for path in SDK.rglob("*.py"):
         name = path.relative_to(SDK).as_posix()

@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 import grail
 from grail import U64, Map, Owner, Token, action
 from grail.client.app_coins import CoinView, Positions
-from grail.contract.call import STATE
-from grail.contract.plain.app import PlainApp
+from grail.contract.app_class.call import STATE
+from grail.contract.execution.plain.app import PlainApp
 from grail.errors import InvalidInput
 from grail.simulation.views import Views
 

@@ -8,8 +8,10 @@ from reference_models.two_meanings import app_of
 
 import grail
 from grail import U64, Bytes32, DeployWarning, Map, action
-from grail.contract import branches, compression, pooled_compiler
 from grail.contract.checks import size_bounds
+from grail.contract.compiled import compression
+from grail.contract.execution import branches
+from grail.contract.pipeline import pooled_compiler
 from grail.errors import InvalidInput, TooLarge, Unsatisfied
 from grail.simulation import compiling
 

@@ -299,7 +299,9 @@ def test_a_replay_finds_a_difference(sim, alice, till, real, monkeypatch):
     alice.use(till.add(1_000))
     with monkeypatch.context() as planted:
         planted.setattr(
-            "grail.contract.plain.numbers.divmod", lambda a, b: divmod(a + b, b), raising=False
+            "grail.contract.execution.plain.numbers.divmod",
+            lambda a, b: divmod(a + b, b),
+            raising=False,
         )
         alice.use(till.take(3))
     with real.undo(), pytest.raises(SimulationDiffers):

@@ -6,7 +6,7 @@ import pytest
 
 import grail
 from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InsufficientFunds, InvalidInput, SimulationDiffers, Unsatisfied
 from grail.simulation.history import read_logged_call
 from grail.simulation.replayer import PICKLED_HINT
@@ -76,7 +76,7 @@ def plant_rounding(monkeypatch):
     """Make the simulation's divisions give one too little."""
     describe(Notes)  # else the compiler finds the fault, before any replay
     low = lambda a, b: divmod(int(a) - int(b), int(b))  # noqa: E731
-    monkeypatch.setattr("grail.contract.plain.numbers.divmod", low, raising=False)
+    monkeypatch.setattr("grail.contract.execution.plain.numbers.divmod", low, raising=False)
 
 
 def test_heights_ids_and_unnamed_apps_may_differ(sim, alice, net):

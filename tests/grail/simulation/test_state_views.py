@@ -11,7 +11,7 @@ import pytest
 import grail
 from grail import U64, Map, Owner, Token, action
 from grail.client.app_coins import CoinView
-from grail.contract.plain.app import PlainApp
+from grail.contract.execution.plain.app import PlainApp
 from grail.simulation.views import Views
 
 

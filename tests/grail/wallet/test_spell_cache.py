@@ -21,7 +21,7 @@ from generators.spellbook import NETWORK, TOKEN, ZKBTC, Draft, person
 import grail
 from grail import _IMPORT_TIME_NS, native
 from grail.bitcoin.network import SIGNET
-from grail.contract.key_cache import Cache
+from grail.contract.circuits.key_cache import Cache
 from grail.errors import ProofInvalid, SpellIncorrect
 from grail.payments.session import Session
 from grail.protocol.charms.roster_record import Record

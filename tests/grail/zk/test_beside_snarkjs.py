@@ -15,7 +15,7 @@ from generators.phase2_keys import chain, changed, mixed_circuit, powers, small_
 from harness.skips import lacks
 from sample_apps.sample_circuit import CIRCUIT, PUBLICS, R1CS, WITNESS, WTNS, keys, proved
 
-from grail.contract.ceremony import folder
+from grail.contract.circuits.ceremony import folder
 from grail.errors import CeremonyInvalid, DecodeError, ProofInvalid
 from grail.native import R
 from grail.zk import groth16, phase2, snarkjs

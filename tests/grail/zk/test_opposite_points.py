@@ -9,7 +9,7 @@ from sample_apps.sample_circuit import keys
 
 import grail
 from grail import U64, PooledApp, action, native
-from grail.contract.compiler import Files
+from grail.contract.circuits.compiler import Files
 from grail.draft.assembled import Assembled
 from grail.errors import DecodeError, Refused, SpellIncorrect
 from grail.protocol.charms import rules

@@ -10,7 +10,7 @@ import pytest
 
 import grail
 from grail import I64, SATS, U64, Map, PooledApp, Token, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import RefusalKind, Unsatisfied
 from grail.zk.refusal_kinds import classify_rule_message
 
@@ -150,10 +150,10 @@ SEARCHES = {"startswith", "endswith", "partition", "rpartition", "find", "remove
 ALLOWED = {
     "zk/refusal_kinds.py": "decodes the messages of descriptions",
     "thefts/attempt.py": "Bitcoin Core has one code for all rejections",
-    "contract/traced/refusals.py": "Python's own ValueError of list.index",
-    "contract/plain/refusal.py": "Python's own ValueError of list.index",
+    "contract/execution/traced/refusals.py": "Python's own ValueError of list.index",
+    "contract/execution/plain/refusal.py": "Python's own ValueError of list.index",
     "contract/audit/simulation.py": "Python's own errors about None",
-    "contract/debug/replay.py": "puts the values into a rule's message, for display",
+    "contract/execution/debug/replay.py": "puts the values into a rule's message, for display",
     "contract/measure/costs.py": "a call's claim has the callee's name in place of a message",
     "client/apps/stale_reads.py": "finds the names of values in the claims of 0.5.0",
     "zk/location.py": "removes the place that it has added, for display",
@@ -161,8 +161,8 @@ ALLOWED = {
     "web/api.py": "does not add a sentence to a hint twice",
     "wallet/rejected_amounts.py": "does not repeat the message in its hint",
     "simulation/compiling.py": "does not add a hint to a warning twice",
-    "contract/watching/duck_typing.py": "Python's own TypeError has only a text",
-    "contract/watching/type_errors.py": "Python's own TypeError has only a text",
+    "contract/execution/tracer_checks/duck_typing.py": "Python's own TypeError has only a text",
+    "contract/execution/tracer_checks/type_errors.py": "Python's own TypeError has only a text",
 }
 
 

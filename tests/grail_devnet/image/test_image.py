@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from scenarios.image_world import AUTHORITY, Copies, asked, first_of, flipped, image_in
 
-from grail.contract.key_cache import Cache
+from grail.contract.circuits.key_cache import Cache
 from grail.errors import AttestationInvalid, DecodeError, InvalidInput, Unavailable
 from grail.protocol.attestation.chain import Root
 from grail.protocol.attestation.pcr import CONFIGURATION, measured

@@ -24,8 +24,8 @@ from scenarios.enclave_world import (
 from scenarios.quorum import signed_by_quorum
 
 from grail.bitcoin.tx import Tx, TxOut, sign_key_path, verify_input
-from grail.contract.compiler import CompiledApp
-from grail.contract.zkapp import Transaction, ZkApp, action
+from grail.contract.circuits.compiler import CompiledApp
+from grail.contract.circuits.zkapp import Transaction, ZkApp, action
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import CARRIER, Draft, Payment
 from grail.errors import Incorrect, SpellIncorrect

@@ -11,7 +11,7 @@ from scenarios.enclave_world import ALICE, BOB, World, prove
 
 from grail.apps.token.rules import Token
 from grail.bitcoin.tx import Tx, TxIn
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Act, Context
 from grail.draft.draft import CARRIER, Draft, Payment
 from grail.protocol.charms.app import App, Contract, Data, identity_of

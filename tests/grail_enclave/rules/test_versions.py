@@ -11,8 +11,8 @@ from scenarios.enclave_world import MALLORY, RATE, rule, vote
 
 from grail import codec
 from grail.bitcoin import script
-from grail.contract.compiler import CompiledApp
-from grail.contract.zkapp import Transaction, ZkApp, action
+from grail.contract.circuits.compiler import CompiledApp
+from grail.contract.circuits.zkapp import Transaction, ZkApp, action
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import CARRIER, Draft, Payment
 from grail.protocol.charms.app import App, Contract, Data

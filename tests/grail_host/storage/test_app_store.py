@@ -17,7 +17,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scenarios.enclave_world import ALICE, World, zkbtc_app
 
-from grail.contract import app_bytes, compression
+from grail.contract.compiled import app_bytes, compression
 from grail.errors import DecodeError, InvalidInput, Refused
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests import apps

@@ -21,7 +21,7 @@ from sample_apps.savings_apps import (
 
 import grail
 from grail.apps.batch.rules import Exchange
-from grail.contract import pooled_compiler
+from grail.contract.pipeline import pooled_compiler
 from grail.errors import (
     InsufficientFunds,
     InvalidInput,

@@ -13,7 +13,7 @@ import grail
 from grail.apps.lending.bank import Bank
 from grail.apps.lending.rules import Lending
 from grail.contract.audit import extreme_samples, mutants, report, search
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 
 pytestmark = pytest.mark.nightly

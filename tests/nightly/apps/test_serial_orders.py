@@ -6,9 +6,9 @@ import pytest
 import serial_orders
 from harness.scale import is_full_size, scale_cases, scale_count
 
+from grail.contract.app_class.other_apps import reads
 from grail.contract.checks import same_meaning
-from grail.contract.other_apps import reads
-from grail.contract.traced import other_apps
+from grail.contract.execution.traced import other_apps
 from grail_enclave.rules import signing_rules
 
 pytestmark = pytest.mark.nightly

@@ -164,7 +164,7 @@ sys.path.append(sys.argv[1])
 from generators import ptau_file
 from generators.phase2_keys import small_app
 from sample_apps.sample_circuit import R1CS
-from grail.contract.ceremony import folder
+from grail.contract.circuits.ceremony import folder
 
 apps, keys, ptau = [small_app("Jar", put=R1CS)], Path("keys"), Path("small.ptau")
 ptau.write_bytes(ptau_file.quick(5))

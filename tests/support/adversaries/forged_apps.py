@@ -7,7 +7,8 @@ from dataclasses import replace
 from unittest.mock import AsyncMock, patch
 
 from grail.client.apps import related_apps
-from grail.contract import app_bytes, pooled_compiler
+from grail.contract.compiled import app_bytes
+from grail.contract.pipeline import pooled_compiler
 
 
 def with_bundle(described, **changes):

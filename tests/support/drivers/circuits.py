@@ -13,10 +13,10 @@ from functools import cache
 from grail.apps.token.rules import Token
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.contract import shipped_cache
-from grail.contract.compiler import CompiledApp, Private, compile_app
-from grail.contract.description import Description
-from grail.contract.guarded import PooledApp
-from grail.contract.zkapp import ZkApp
+from grail.contract.circuits.compiler import CompiledApp, Private, compile_app
+from grail.contract.circuits.zkapp import ZkApp
+from grail.contract.compiled.description import Description
+from grail.contract.pooled_app import PooledApp
 
 SHIPPED: tuple[type[ZkApp], ...] = (ZkBtc, Token)
 DIGEST = bytes(range(32))

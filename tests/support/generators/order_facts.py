@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from grail.contract.description import Description, Outcome
-from grail.contract.guarded import CARRIER
+from grail.contract.compiled.description import Description, Outcome
+from grail.contract.pooled_app import CARRIER
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name
 
 Facts = dict[Any, int]

@@ -8,7 +8,7 @@ from drivers.circuits import described
 
 from grail.apps.pool.quotes import PoolPort, Side
 from grail.apps.pool.rules import Pool
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
 from grail.draft.app_call import AppOnChain, Asked, draft_app_call
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Purse

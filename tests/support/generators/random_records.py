@@ -1,6 +1,6 @@
 """Random methods on records, enums and nested maps, judged by real dataclasses, enums and dicts.
 
-The simulation and the circuits share `grail.contract.forms`, so neither can judge the other. The
+The simulation and the circuits share `grail.contract.datatypes.composites`, so neither can judge the other. The
 judge runs the same text on a `SimpleNamespace`, with no code of the SDK.
 
     PYTHONPATH=tests/support python -m generators.random_records FIRST_SEED COUNT
@@ -18,14 +18,15 @@ from unittest.mock import patch
 
 from reference_models import unique_apps
 
-from grail.contract import branches, pooled_compiler
 from grail.contract.checks import sample_runs
 from grail.contract.checks.samples import MockAppResolver, Sample, SampledApp
-from grail.contract.merging.plan import plans_by_layout
-from grail.contract.plain.around import CallContext
-from grail.contract.plain.outline import describe_without_circuits
-from grail.contract.traced.other_apps import CompiledClass
-from grail.contract.traced_app import describe_view_paths
+from grail.contract.execution import branches
+from grail.contract.execution.merging.plan import plans_by_layout
+from grail.contract.execution.plain.around import CallContext
+from grail.contract.execution.plain.outline import describe_without_circuits
+from grail.contract.execution.traced.other_apps import CompiledClass
+from grail.contract.pipeline import pooled_compiler
+from grail.contract.pipeline.traced_app import describe_view_paths
 from grail.errors import InvalidInput
 
 SOURCE = """

@@ -14,7 +14,7 @@ import linecache
 import sys
 from pathlib import Path
 
-from grail.contract.guarded import PooledApp
+from grail.contract.pooled_app import PooledApp
 
 HERE = Path(__file__).parent
 

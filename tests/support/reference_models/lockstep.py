@@ -13,9 +13,9 @@ from random import Random
 from unittest import mock
 
 import grail
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.held import actions_of, coins_of, questions_of
-from grail.contract.parameters import parameters
+from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.utxo_classes import actions_of, coins_of, questions_of
+from grail.contract.datatypes.declarations.list_parameters import ListType
 from grail.errors import GrailError, Unsatisfied
 
 ORACLE = grail.Oracle(bytes(32))

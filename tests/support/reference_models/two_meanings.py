@@ -15,20 +15,21 @@ from typing import Any, NamedTuple
 
 import grail
 from grail import native
-from grail.contract import branches, pooled_compiler
-from grail.contract.description import ExecutionPath, FailingPath, Method, Outcome
-from grail.contract.guarded import PooledApp
-from grail.contract.held import CARRIER, maps_of
-from grail.contract.layout import Layout
-from grail.contract.maps.journal import WORD_BITS, EventShape
-from grail.contract.maps.tree import Tree
-from grail.contract.plain.app import PlainApp
-from grail.contract.plain.coins import ESCROW, Coin
-from grail.contract.plain.maps import get_map_writes
-from grail.contract.plain.refusal import Refusal
-from grail.contract.plain.stored import apply_map_writes
-from grail.contract.traced.path_data import describe_execution_path
-from grail.contract.values import text_number
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.utxo_classes import CARRIER, maps_of
+from grail.contract.compiled.description import ExecutionPath, FailingPath, Method, Outcome
+from grail.contract.datatypes.maps.journal import WORD_BITS, EventShape
+from grail.contract.datatypes.maps.tree import Tree
+from grail.contract.datatypes.values import text_number
+from grail.contract.execution import branches
+from grail.contract.execution.plain.app import PlainApp
+from grail.contract.execution.plain.coins import ESCROW, Coin
+from grail.contract.execution.plain.maps import get_map_writes
+from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.execution.plain.stored import apply_map_writes
+from grail.contract.execution.traced.path_data import describe_execution_path
+from grail.contract.pipeline import pooled_compiler
+from grail.contract.pooled_app import PooledApp
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OWN, Fact, Name
 from grail.zk.circuit import Field

@@ -10,8 +10,10 @@ from typing import NamedTuple
 
 import uniqueness
 
-from grail.contract import branches, pooled_compiler, zkapp
-from grail.contract.held import defaults_of, fields_of
+from grail.contract.app_class.utxo_classes import defaults_of, fields_of
+from grail.contract.circuits import zkapp
+from grail.contract.execution import branches
+from grail.contract.pipeline import pooled_compiler
 
 GIVEN = re.compile(
     r"""

@@ -11,7 +11,7 @@ from generators import ptau_file
 import grail
 from grail import SATS, U64, action
 from grail.apps.shipped import shipped
-from grail.contract.ceremony import folder
+from grail.contract.circuits.ceremony import folder
 from grail.payments.apps import Apps
 from grail.protocol.charms.bundle import Setup
 from grail.zk import phase2

@@ -7,10 +7,10 @@ ones are made of `grail.apps.batch.rules`, where a swap pays for no units that i
 from __future__ import annotations
 
 from grail.apps.pool.rules import SCALE, Pool
-from grail.contract.call import Call
-from grail.contract.escrow import Escrow
-from grail.contract.guarded import SATS, action
-from grail.contract.values import U64, mul_div, where
+from grail.contract.app_class.call import Call
+from grail.contract.app_class.escrow import Escrow
+from grail.contract.datatypes.values import U64, mul_div, where
+from grail.contract.pooled_app import SATS, action
 
 
 class Exchange(Pool):

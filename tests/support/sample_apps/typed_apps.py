@@ -19,7 +19,7 @@ from grail import (
 )
 from grail.client.lists.entries import read_list_field
 from grail.commands.app_arguments import parse_method_arguments as from_shell
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
 from grail.page.api.arguments import parse_json_arguments as from_api
 
 TYPES = {

@@ -24,7 +24,7 @@ from grail.bitcoin.network import REGTEST, Network
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.spv import Inclusion
 from grail.bitcoin.tx import Tx, TxIn, sighashes
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.crypto.frost import aggregate
 from grail.crypto.schnorr import NUMS, KeyPair
 from grail.draft.assembled import Act, Assembled, Context

@@ -17,11 +17,11 @@ minimum that its owner accepts.
 from __future__ import annotations
 
 from grail.apps.pool.rules import SCALE, Pool
+from grail.contract.app_class.call import Call
+from grail.contract.app_class.escrow import Escrow
 from grail.contract.audit.invariant import Step
-from grail.contract.call import Call
-from grail.contract.escrow import Escrow
-from grail.contract.guarded import SATS, action, invariant
-from grail.contract.values import U64, ceil_div, mul_div, where
+from grail.contract.datatypes.values import U64, ceil_div, mul_div, where
+from grail.contract.pooled_app import SATS, action, invariant
 
 
 class Exchange(Pool):

@@ -6,7 +6,7 @@ the same. Only the transaction that creates the token can issue units.
 
 from __future__ import annotations
 
-from grail.contract.zkapp import Transaction, ZkApp, action
+from grail.contract.circuits.zkapp import Transaction, ZkApp, action
 
 ISSUE = "issue"
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import Network
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import Draft, Purse
 from grail.errors import InvalidInput

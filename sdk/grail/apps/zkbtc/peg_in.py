@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from grail.apps.zkbtc.deposit import Deposit
 from grail.bitcoin import script
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.display import amount
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft

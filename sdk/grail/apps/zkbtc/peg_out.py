@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from grail.apps.zkbtc.peg_in import SETTLE
 from grail.bitcoin import script
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.display import amount
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, INPUT_VSIZE, Draft, Payment, Purse

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from grail.apps.zkbtc.rules import MAX_QUORUM
 from grail.bitcoin.addresses import Roster
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import Draft, Purse
 from grail.errors import InvalidInput

@@ -9,7 +9,7 @@ Z26).
 
 from __future__ import annotations
 
-from grail.contract.zkapp import Kind, Transaction, ZkApp, action
+from grail.contract.circuits.zkapp import Kind, Transaction, ZkApp, action
 from grail.protocol.charms.app import blob_fe
 from grail.protocol.charms.fact_list import OWN
 from grail.protocol.charms.roster_record import NO_SUCCESSOR

@@ -11,8 +11,8 @@ from weakref import WeakKeyDictionary
 from grail.calls.user_warnings import warn
 from grail.client.leaf_values import collect_numbers, iter_field_leaves
 from grail.client.name_clashes import AppWarning
-from grail.contract.abi.scalars import OWNER
-from grail.contract.bytes32.halves import join_field_pieces
+from grail.contract.datatypes.abi.scalars import OWNER
+from grail.contract.datatypes.bytes32.halves import join_field_pieces
 from grail.draft.app_call import Planned
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract

@@ -8,15 +8,15 @@ from dataclasses import replace
 import anyio
 
 from grail.client.apps.amount_declarations import read_declarations, store_declarations
-from grail.contract.description import Description
-from grail.contract.held import Pooled
-from grail.contract.interfaces.signatures import find_child_classes
+from grail.contract.app_class.interfaces.signatures import find_child_classes
+from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.compiled.description import Description
 from grail.payments.session import Session
 
 
 def describe_descendants(app: type[Pooled], factory: Description) -> list[Description]:
     """Return the descriptions of a factory's descendants, each child before its parent."""
-    from grail.contract.pooled_compiler import describe
+    from grail.contract.pipeline.pooled_compiler import describe
 
     by_vk: dict[bytes, Description] = {}
     for child in find_child_classes(app):
@@ -56,7 +56,7 @@ def link_child_vks(apps: Sequence[Description]) -> list[Description]:
 
 async def store_descriptions(session: Session, descriptions: Sequence[Description]) -> None:
     """Store bundles and descriptions, so that the wallet can hand them to the hosts."""
-    from grail.contract.pooled_compiler import packed_description
+    from grail.contract.pipeline.pooled_compiler import packed_description
 
     for description in descriptions:
         session.ledger.learn(description.compiled.bundle)

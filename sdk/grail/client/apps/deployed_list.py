@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.bundle import Bundle

@@ -12,11 +12,11 @@ from enum import Enum
 from typing import Any
 
 from grail.calls.user_warnings import EnumWarning
-from grail.contract.abi.author_classes import is_enum_like
-from grail.contract.abi.defined import EnumType
-from grail.contract.abi.results import parse_result_type
-from grail.contract.abi.types import Scalar
-from grail.contract.description import Description
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.abi.author_classes import is_enum_like
+from grail.contract.datatypes.abi.defined import EnumType
+from grail.contract.datatypes.abi.results import parse_result_type
+from grail.contract.datatypes.abi.types import Scalar
 
 
 def find_loaded_enums(description: Description) -> Iterator[type[Enum]]:

@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
-from grail.contract.declarations.methods import is_action, names_of
-from grail.contract.description import Description
-from grail.contract.held import INHERITED
+from grail.contract.app_class.utxo_classes import INHERITED
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.declarations.methods import is_action, names_of
 
 if TYPE_CHECKING:
-    from grail.contract.plain.app import PlainApp
+    from grail.contract.execution.plain.app import PlainApp
 
 
 def warn_of_field_assignment(description: Description, name: str) -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import hashlib
 
-from grail.contract.description import Description
-from grail.contract.description_checks import sales
-from grail.contract.language.edition import get_active_edition
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.description_checks import sales
+from grail.contract.edition import get_active_edition
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from grail.client.apps import local_trust
-from grail.contract import app_bytes
-from grail.contract.description import Description
-from grail.contract.keys.key_file import has_seeded_keys
-from grail.contract.own_tokens.fields import MINTER
+from grail.contract.circuits.keys.key_file import has_seeded_keys
+from grail.contract.compiled import app_bytes
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.own_tokens.fields import MINTER
 from grail.draft.app_call import AppOnChain
 from grail.payments.keys.acceptance import derive_seed_vk
 from grail.payments.session import Session

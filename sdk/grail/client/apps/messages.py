@@ -7,17 +7,17 @@ from collections.abc import Callable, Collection, Mapping
 from typing import Any, Protocol
 
 from grail.client.amount_tokens import AmountTokens
-from grail.contract.abi.composites import SignedMessageType
-from grail.contract.abi.flat_fields import flatten_value
-from grail.contract.abi.message_shape import MessageShape
-from grail.contract.abi.scalars import OWNER, TOKEN
-from grail.contract.abi.types import Leaf, Scalar, prefix_errors
-from grail.contract.description import Description
-from grail.contract.held import Pooled
-from grail.contract.maps.journal import Column
-from grail.contract.signed import text
-from grail.contract.signed.keys import derive_storable_key, hash_public_key
-from grail.contract.values import NOBODY
+from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.abi.composites import SignedMessageType
+from grail.contract.datatypes.abi.flat_fields import flatten_value
+from grail.contract.datatypes.abi.message_shape import MessageShape
+from grail.contract.datatypes.abi.scalars import OWNER, TOKEN
+from grail.contract.datatypes.abi.types import Leaf, Scalar, prefix_errors
+from grail.contract.datatypes.maps.journal import Column
+from grail.contract.datatypes.signed import text
+from grail.contract.datatypes.signed.keys import derive_storable_key, hash_public_key
+from grail.contract.datatypes.values import NOBODY
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
 

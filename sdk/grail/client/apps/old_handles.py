@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
 from grail.client.app_reader import AppReader
-from grail.contract.held import Pooled
-from grail.contract.plain.summary import summarize_class
+from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.execution.plain.summary import summarize_class
 from grail.display import notebook
 from grail.protocol.charms.app import App, Contract
 from grail.wallet.names import Labels

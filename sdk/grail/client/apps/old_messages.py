@@ -13,10 +13,10 @@ from dataclasses import replace
 from typing import TypeVar
 
 from grail.client.apps.related_apps import fetch_description
-from grail.contract import app_bytes
-from grail.contract.description import Claim, Description, ExecutionPath, FailingPath
-from grail.contract.held import Pooled, get_app_fields
-from grail.contract.interfaces.signatures import find_child_classes
+from grail.contract.app_class.interfaces.signatures import find_child_classes
+from grail.contract.app_class.utxo_classes import Pooled, get_app_fields
+from grail.contract.compiled import app_bytes
+from grail.contract.compiled.description import Claim, Description, ExecutionPath, FailingPath
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 
@@ -54,7 +54,7 @@ async def restore_family_messages(
 
 
 async def _restore_relative(session: Session, app: type[Pooled], vk: bytes) -> Description | None:
-    from grail.contract.pooled_compiler import describe
+    from grail.contract.pipeline.pooled_compiler import describe
 
     deployed = await fetch_description(session, Contract(bytes(32), vk), with_bundle=True)
     if deployed is None:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Any
 
 from grail.client.apps import lookalikes, own_tokens, related_apps
-from grail.contract.description import Description
+from grail.contract.compiled.description import Description
 from grail.draft.app_call import AppOnChain
 from grail.draft.interfaces import Opener
 from grail.errors import ChainFull, GrailError, InvalidInput, Unavailable

@@ -12,8 +12,8 @@ from dataclasses import replace
 
 from grail.client.app_arguments import Arguments
 from grail.client.apps.lookalikes import find_own_token_problems
-from grail.contract.description import Description
-from grail.contract.own_tokens.fields import list_own_token_fields
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.own_tokens.fields import list_own_token_fields
 from grail.draft.app_call import AppOnChain
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER, Draft, Purse

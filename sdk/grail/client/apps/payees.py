@@ -17,8 +17,8 @@ from grail.client.leaf_values import (
     read_state_fields,
 )
 from grail.client.name_clashes import AppWarning
-from grail.contract.abi.types import Leaf
-from grail.contract.own_tokens import identity
+from grail.contract.datatypes.abi.types import Leaf
+from grail.contract.datatypes.own_tokens import identity
 from grail.display import amount
 from grail.draft.app_call import AppOnChain, Called, Planned
 from grail.draft.assembled import Assembled

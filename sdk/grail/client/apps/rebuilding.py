@@ -18,10 +18,10 @@ from grail.client.app_reader import AppReader
 from grail.client.apps import children, local_trust, related_apps
 from grail.client.keys import folder
 from grail.client.maps import first_entries
-from grail.contract import compression
-from grail.contract.description import Description
-from grail.contract.held import Pooled, get_own_tokens
-from grail.contract.keys.zkeys import rekey_app
+from grail.contract.app_class.utxo_classes import Pooled, get_own_tokens
+from grail.contract.circuits.keys.zkeys import rekey_app
+from grail.contract.compiled import compression
+from grail.contract.compiled.description import Description
 from grail.errors import GrailError, InvalidInput, WrongArguments
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
@@ -98,7 +98,7 @@ async def _apply_ceremony_keys(
     app: type[Pooled], description: Description, path: Path
 ) -> list[Description]:
     """Return an app, its minters and its children with a folder's keys, as its deploy did."""
-    from grail.contract.pooled_compiler import describe
+    from grail.contract.pipeline.pooled_compiler import describe
 
     minters = [
         describe(minter_class)
@@ -167,7 +167,7 @@ async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
 
 
 async def _store_description(session: Session, app: Description) -> None:
-    from grail.contract.pooled_compiler import packed_description
+    from grail.contract.pipeline.pooled_compiler import packed_description
 
     if session.known_apps.get_description(app.compiled.vk) is None:
         packed = await anyio.to_thread.run_sync(packed_description, app)
@@ -178,8 +178,8 @@ async def _store_description(session: Session, app: Description) -> None:
 
 def _compile_editions(app: type[Pooled]) -> Iterator[Description]:
     """Yield what a class compiles to today, and then in earlier releases."""
-    from grail.contract.earlier_compilers import list_compilers
-    from grail.contract.pooled_compiler import describe, describe_as_released
+    from grail.contract.pipeline.earlier_compilers import list_compilers
+    from grail.contract.pipeline.pooled_compiler import describe, describe_as_released
 
     with suppress(InvalidInput):
         yield describe(app)

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec
 
-from grail.contract.abi.composites import ListOf
-from grail.contract.abi.defined import RecordType
-from grail.contract.abi.names import Resolver
-from grail.contract.abi.types import AbiType, Scalar
-from grail.contract.description import Description
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.abi.composites import ListOf
+from grail.contract.datatypes.abi.defined import RecordType
+from grail.contract.datatypes.abi.names import Resolver
+from grail.contract.datatypes.abi.types import AbiType, Scalar
 from grail.errors import InvalidInput
 from grail.storage.store import APPS, Store
 

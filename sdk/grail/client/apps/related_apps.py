@@ -14,10 +14,10 @@ import anyio
 
 from grail.client.apps import lookalikes, old_payments
 from grail.contract import shipped_cache
-from grail.contract.description import Description
-from grail.contract.held import Pooled
-from grail.contract.interfaces.signatures import check_app_offers, get_app_value_fields
-from grail.contract.other_apps.rules import MAX_COLLECTED
+from grail.contract.app_class.interfaces.signatures import check_app_offers, get_app_value_fields
+from grail.contract.app_class.other_apps.rules import MAX_COLLECTED
+from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.compiled.description import Description
 from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput

@@ -9,14 +9,14 @@ from typing import cast
 
 from grail.client.leaf_values import iter_field_leaves, iter_input_leaves
 from grail.client.maps.reads import iter_read_leaves
-from grail.contract.abi.composites import SignedMessageType
-from grail.contract.abi.results import join_pieces
-from grail.contract.abi.scalars import OWNER, TOKEN
-from grail.contract.abi.types import Leaf, Scalar
-from grail.contract.app_bytes import IMPLICIT_RESULT_TYPES
-from grail.contract.bytes32.halves import join_field_pieces, strip_piece_suffix
-from grail.contract.description import Description, Method, Outcome
-from grail.contract.own_tokens import identity
+from grail.contract.compiled.app_bytes import IMPLICIT_RESULT_TYPES
+from grail.contract.compiled.description import Description, Method, Outcome
+from grail.contract.datatypes.abi.composites import SignedMessageType
+from grail.contract.datatypes.abi.results import join_pieces
+from grail.contract.datatypes.abi.scalars import OWNER, TOKEN
+from grail.contract.datatypes.abi.types import Leaf, Scalar
+from grail.contract.datatypes.bytes32.halves import join_field_pieces, strip_piece_suffix
+from grail.contract.datatypes.own_tokens import identity
 from grail.protocol.charms.fact_list import Fact, Name
 
 _IDENTITY_TYPES: Mapping[str, Scalar] = {identity.ADDRESS: OWNER, identity.TOKEN: TOKEN}

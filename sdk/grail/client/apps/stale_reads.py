@@ -14,8 +14,8 @@ from contextlib import suppress
 from typing import NamedTuple, cast
 
 from grail.calls.user_warnings import warn
-from grail.contract.description import Description, ExecutionPath, Input, Terms
-from grail.contract.other_apps.reads import SAME_APP
+from grail.contract.app_class.other_apps.reads import SAME_APP
+from grail.contract.compiled.description import Description, ExecutionPath, Input, Terms
 from grail.draft.app_call import AppOnChain
 from grail.draft.other_apps import follow_route
 from grail.errors import GrailError

@@ -18,16 +18,16 @@ from grail.client.leaf_values import (
     iter_row_leaves,
 )
 from grail.client.name_clashes import AppWarning
-from grail.contract.abi.scalars import OWNER
-from grail.contract.bytes32.halves import join_field_pieces
-from grail.contract.maps.journal import EventShape, MapShape, Numbers, Shape
-from grail.contract.stored_payees import (
+from grail.contract.compiled.stored_payees import (
     Dependency,
     OwnerSlot,
     find_dependencies,
     list_owner_slots,
     list_paying_paths,
 )
+from grail.contract.datatypes.abi.scalars import OWNER
+from grail.contract.datatypes.bytes32.halves import join_field_pieces
+from grail.contract.datatypes.maps.journal import EventShape, MapShape, Numbers, Shape
 from grail.draft.app_call import Called, Planned
 from grail.errors import InvalidInput
 from grail.payments.session import Session

@@ -38,9 +38,9 @@ from grail.client.overview.series import (
     sum_app_holdings,
 )
 from grail.client.overview.units import ViewUnits
-from grail.contract.call import DEPLOY, STATE
+from grail.contract.app_class.call import DEPLOY, STATE
 from grail.contract.circuits.work import Allowance, OverBudget, charge_runs_to
-from grail.contract.description import Description
+from grail.contract.compiled.description import Description
 from grail.display.card_sections import (
     MethodHelp,
     format_preview,

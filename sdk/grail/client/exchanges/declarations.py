@@ -12,22 +12,22 @@ from fractions import Fraction
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from grail.contract import values
-from grail.contract.call import STATE
-from grail.contract.description_checks.sales import find_declared_trades
-from grail.contract.forms.references import release_records
+from grail.contract.app_class.call import STATE
+from grail.contract.compiled.description_checks.sales import find_declared_trades
+from grail.contract.datatypes import values
+from grail.contract.datatypes.composites.references import release_records
+from grail.contract.datatypes.list_fields import get_own_annotations
+from grail.contract.execution.plain.around import CallContext
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.maps import Content
+from grail.contract.execution.plain.numbers import NO, YES, Unsigned
+from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.language.trades import RESERVES_HINT, Trades
-from grail.contract.list_fields import get_own_annotations
-from grail.contract.plain.around import CallContext
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.maps import Content
-from grail.contract.plain.numbers import NO, YES, Unsigned
-from grail.contract.plain.refusal import Refusal
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:  # a wallet without the class need not load plain Python's evaluator
-    from grail.contract.plain.app import PlainApp
-    from grail.contract.plain.call import PlainCall
+    from grail.contract.execution.plain.app import PlainApp
+    from grail.contract.execution.plain.call import PlainCall
 
 FeeUnits = tuple[float, float]
 """A fee in units of the token that is paid, and of the token that is bought."""

@@ -19,9 +19,9 @@ from typing import Any, NamedTuple, NoReturn
 from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.apps.pool.rules import SCALE
 from grail.client.exchanges.declarations import ExchangeClass, find_stated_reserves
-from grail.contract.description import Description
-from grail.contract.description_checks.sales import Sale, resolve_pairs
-from grail.contract.held import CARRIER
+from grail.contract.app_class.utxo_classes import CARRIER
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.description_checks.sales import Sale, resolve_pairs
 from grail.contract.language.trades import EXAMPLE
 from grail.display import amount
 from grail.display.amounts import NO_DECIMALS, Denomination, Denominations, PriceScale, short_amount

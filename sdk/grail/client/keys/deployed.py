@@ -11,8 +11,8 @@ import anyio
 from grail.client.apps import related_apps
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.keys import folder, sending
-from grail.contract.compiler import CompiledApp
-from grail.contract.keys.key_file import get_zkey_hashes, has_seeded_keys
+from grail.contract.circuits.compiler import CompiledApp
+from grail.contract.circuits.keys.key_file import get_zkey_hashes, has_seeded_keys
 from grail.display import Cell, Id, Table
 from grail.errors import Incorrect, InvalidInput, Unavailable
 from grail.payments.checks import stored_apps

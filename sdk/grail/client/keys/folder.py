@@ -11,11 +11,11 @@ from pathlib import Path
 
 import anyio
 
-from grail.contract.ceremony.folder import verify
-from grail.contract.ceremony.keys import Keys
-from grail.contract.compiler import CompiledApp
-from grail.contract.description import Description
-from grail.contract.keys.zkeys import get_zkey_hashes, with_zkeys
+from grail.contract.circuits.ceremony.folder import verify
+from grail.contract.circuits.ceremony.keys import Keys
+from grail.contract.circuits.compiler import CompiledApp
+from grail.contract.circuits.keys.zkeys import get_zkey_hashes, with_zkeys
+from grail.contract.compiled.description import Description
 from grail.display import notebook
 from grail.display.user_input import as_given
 from grail.errors import GrailError, InvalidInput, TooLarge, WrongArguments

@@ -8,8 +8,8 @@ from typing import Self
 
 from grail.apps.shipped import network_apps
 from grail.client.keys.folder import attach_verified_keys
-from grail.contract.ceremony.folder import verify
-from grail.contract.ceremony.keys import Keys
+from grail.contract.circuits.ceremony.folder import verify
+from grail.contract.circuits.ceremony.keys import Keys
 from grail.errors import InvalidInput
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import anyio
 
-from grail.contract.keys.key_file import get_zkey_hashes
+from grail.contract.circuits.keys.key_file import get_zkey_hashes
 from grail.display import Cell, Table
 from grail.display.progress import show_transfer_progress
 from grail.errors import GrailError

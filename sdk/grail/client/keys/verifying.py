@@ -18,15 +18,15 @@ from grail.client.app_reader import AppReader
 from grail.client.apps import children, local_trust, lookalikes, related_apps
 from grail.client.keys import folder
 from grail.client.maps.first_entries import find_deploy_maps, replace_first_entries
-from grail.contract.ceremony import layout
-from grail.contract.ceremony.folder import verify
-from grail.contract.ceremony.keys import Keys
-from grail.contract.compiler import CompiledApp
-from grail.contract.description import Description
-from grail.contract.guarded import PooledApp
-from grail.contract.held import Pooled, get_own_tokens
-from grail.contract.keys.key_file import has_seeded_keys
-from grail.contract.pooled_compiler import describe
+from grail.contract.app_class.utxo_classes import Pooled, get_own_tokens
+from grail.contract.circuits.ceremony import layout
+from grail.contract.circuits.ceremony.folder import verify
+from grail.contract.circuits.ceremony.keys import Keys
+from grail.contract.circuits.compiler import CompiledApp
+from grail.contract.circuits.keys.key_file import has_seeded_keys
+from grail.contract.compiled.description import Description
+from grail.contract.pipeline.pooled_compiler import describe
+from grail.contract.pooled_app import PooledApp
 from grail.display import Cell, Html, Id, Table
 from grail.display.user_input import as_given
 from grail.errors import CeremonyInvalid, Incorrect, InvalidInput, Unavailable

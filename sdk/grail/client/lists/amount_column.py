@@ -20,8 +20,8 @@ from grail.client.lists.amounts import (
 )
 from grail.client.lists.schema import RowSchema
 from grail.client.maps.views import Read
-from grail.contract.abi.scalars import TOKEN, U64
-from grail.contract.maps.journal import Column
+from grail.contract.datatypes.abi.scalars import TOKEN, U64
+from grail.contract.datatypes.maps.journal import Column
 from grail.display.amounts import AmountText
 from grail.display.number_formats import (
     DECIMAL_MARKS,

@@ -32,8 +32,17 @@ from grail.client.lists.sources import (
     is_blank_cell,
     is_missing_cell,
 )
-from grail.contract.abi.defined import EnumType
-from grail.contract.abi.scalars import BOOL, HASH, OWNER, SEAL, TEXT, U64, Integer, TextType
+from grail.contract.datatypes.abi.defined import EnumType
+from grail.contract.datatypes.abi.scalars import (
+    BOOL,
+    HASH,
+    OWNER,
+    SEAL,
+    TEXT,
+    U64,
+    Integer,
+    TextType,
+)
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 

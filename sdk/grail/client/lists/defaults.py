@@ -8,11 +8,11 @@ from typing import Any
 
 from grail.client.lists.schema import Defaults, Position
 from grail.client.lists.sources import get_named_values
-from grail.contract.abi.defined import OptionalType
-from grail.contract.forms.packed import is_record
-from grail.contract.held import fields_of, maps_of
+from grail.contract.app_class.utxo_classes import fields_of, maps_of
+from grail.contract.datatypes.abi.defined import OptionalType
+from grail.contract.datatypes.composites.packed import is_record
+from grail.contract.datatypes.values import Number
 from grail.contract.reflection.dataclass_defaults import is_missing
-from grail.contract.values import Number
 
 
 def find_map_defaults(app: Any, name: str) -> Defaults:

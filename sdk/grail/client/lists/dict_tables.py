@@ -13,8 +13,8 @@ from grail.client.lists.column_names import KEY_WORDS, VALUE_WORDS, normalize_na
 from grail.client.lists.column_tables import ColumnTable
 from grail.client.lists.schema import RowSchema
 from grail.client.lists.sources import SAMPLE_ROWS
-from grail.contract.abi.scalars import TextType
-from grail.contract.secret import Secret
+from grail.contract.app_class.secret import Secret
+from grail.contract.datatypes.abi.scalars import TextType
 from grail.display.user_input import as_given
 
 

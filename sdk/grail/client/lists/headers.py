@@ -33,8 +33,8 @@ from grail.client.lists.sources import (
     InputRow,
     format_misread_header_warning,
 )
-from grail.contract.abi.defined import EnumType
-from grail.contract.abi.scalars import BOOL, OWNER, TextType
+from grail.contract.datatypes.abi.defined import EnumType
+from grail.contract.datatypes.abi.scalars import BOOL, OWNER, TextType
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 

@@ -18,7 +18,7 @@ from grail.client.lists.sources import (
     get_named_values,
     read_records,
 )
-from grail.contract.abi.defined import Compound
+from grail.contract.datatypes.abi.defined import Compound
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 

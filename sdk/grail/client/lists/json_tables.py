@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from grail.client.lists.column_tables import read_column_table
-from grail.contract.secret import Secret
+from grail.contract.app_class.secret import Secret
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 

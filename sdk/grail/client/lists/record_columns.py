@@ -15,7 +15,7 @@ from grail.client.lists.column_names import (
 )
 from grail.client.lists.schema import EntryField, RowSchema
 from grail.client.lists.sources import InputRow, get_cell
-from grail.contract.abi.scalars import BOOL, OWNER, Integer
+from grail.contract.datatypes.abi.scalars import BOOL, OWNER, Integer
 
 _AMOUNT_SYNONYMS = {"amount", "value", "unit", "quantity", "qty", "token", "sat", "balance"}
 

@@ -11,9 +11,9 @@ from typing import Any
 
 from grail.client.lists.column_names import normalize_name
 from grail.client.lists.sources import ABSENT, is_blank_cell
-from grail.contract.abi.defined import OptionalType
-from grail.contract.abi.types import Scalar, join_path
-from grail.contract.maps.journal import Column, MapShape
+from grail.contract.datatypes.abi.defined import OptionalType
+from grail.contract.datatypes.abi.types import Scalar, join_path
+from grail.contract.datatypes.maps.journal import Column, MapShape
 
 Position = tuple[int, ...]
 """The index of an entry's column, followed by the index of a field in each nested record."""

@@ -13,9 +13,9 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from grail import codec
-from grail.contract.description import Description
-from grail.contract.maps.journal import MapShape
-from grail.contract.maps.tree import Tree
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.maps.journal import MapShape
+from grail.contract.datatypes.maps.tree import Tree
 from grail.errors import DecodeError, GrailError, Unavailable
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session

@@ -7,7 +7,7 @@ from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: 
 from grail.calls.user_warnings import warn
 from grail.client.leaf_values import flatten_inputs
 from grail.client.maps.reads import reads_existing_hash_key
-from grail.contract.private_calls import classify_outcome
+from grail.contract.compiled.private_calls import classify_outcome
 from grail.draft.app_call import Planned
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session

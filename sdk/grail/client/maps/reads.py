@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 
 from grail.client.leaf_values import collect_numbers, iter_row_leaves
-from grail.contract.abi.defined import count_words
-from grail.contract.abi.scalars import HASH
-from grail.contract.abi.types import Leaf
-from grail.contract.bytes32.halves import count_elements, join_row
-from grail.contract.description import Outcome
-from grail.contract.maps.journal import MapShape, Numbers
-from grail.contract.maps.tree import compute_rank
-from grail.contract.maps.witness import Access, make_access_input_name
+from grail.contract.compiled.description import Outcome
+from grail.contract.datatypes.abi.defined import count_words
+from grail.contract.datatypes.abi.scalars import HASH
+from grail.contract.datatypes.abi.types import Leaf
+from grail.contract.datatypes.bytes32.halves import count_elements, join_row
+from grail.contract.datatypes.maps.journal import MapShape, Numbers
+from grail.contract.datatypes.maps.tree import compute_rank
+from grail.contract.datatypes.maps.witness import Access, make_access_input_name
 
 _RANK_INPUT, _FIRST_VALUE_INPUT = 1, 3
 """The positions of a leaf's rank and of its first value among the private inputs of a read."""

@@ -12,9 +12,9 @@ from grail.client.metrics.source import MetricSource
 from grail.client.metrics.specs import MetricSpec, Role, Subject
 from grail.client.metrics.values import Value
 from grail.client.prices.declarations import Pair
-from grail.contract.abi.composites import GuardedCoinsType
-from grail.contract.abi.types import prefix_errors
-from grail.contract.price import SignedPrice
+from grail.contract.datatypes.abi.composites import GuardedCoinsType
+from grail.contract.datatypes.abi.types import prefix_errors
+from grail.contract.execution.price import SignedPrice
 from grail.display.amounts import AmountText
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, WrongArguments

@@ -25,9 +25,9 @@ from grail.client.metrics.moments import CoinKey, Moment, PastAction, get_coin_k
 from grail.client.metrics.source import MetricSource
 from grail.client.metrics.specs import MetricSpec
 from grail.client.metrics.values import Value, to_value
-from grail.contract.debug.chain_context import to_plain_coin
-from grail.contract.declarations.metrics import collect_metrics
-from grail.contract.plain.coins import Coin
+from grail.contract.datatypes.declarations.metrics import collect_metrics
+from grail.contract.execution.debug.chain_context import to_plain_coin
+from grail.contract.execution.plain.coins import Coin
 from grail.draft.app_call import Asked
 from grail.errors import InvalidInput
 from grail.payments.block_state import charms_at

@@ -15,18 +15,22 @@ from grail.client.metrics.evaluator import Evaluator
 from grail.client.metrics.moments import NOW, Moment, read_call_prices, read_prices
 from grail.client.metrics.program import MetricProgram
 from grail.client.metrics.specs import Subject
-from grail.contract.debug.chain_context import read_call_context, read_main_utxo, to_plain_coin
-from grail.contract.held import fields_of
-from grail.contract.plain.around import ReplayResolver
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.stored import Snapshot, Stored
+from grail.contract.app_class.utxo_classes import fields_of
+from grail.contract.execution.debug.chain_context import (
+    read_call_context,
+    read_main_utxo,
+    to_plain_coin,
+)
+from grail.contract.execution.plain.around import ReplayResolver
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.stored import Snapshot, Stored
 from grail.draft.app_call import AppOnChain, Planned
 from grail.errors import GrailError
 from grail.protocol.charms.app import script_fe
 from grail.types import Txid
 
 if TYPE_CHECKING:
-    from grail.contract.plain.app import PlainApp
+    from grail.contract.execution.plain.app import PlainApp
 
 
 def find_metric_class(app: AppReader) -> PlainApp | None:

@@ -9,10 +9,10 @@ from grail.client.app_coins import CoinView, format_field_value, get_displayed_f
 from grail.client.maps.views import Show, format_subscripts, shown_value
 from grail.client.metrics.units import NO_UNIT, TokenUnits
 from grail.client.metrics.values import MetricValue
-from grail.contract.abi.record import Record
-from grail.contract.abi.scalars import OWNER
-from grail.contract.maps.journal import MapShape
-from grail.contract.plain.stored import Content
+from grail.contract.datatypes.abi.record import Record
+from grail.contract.datatypes.abi.scalars import OWNER
+from grail.contract.datatypes.maps.journal import MapShape
+from grail.contract.execution.plain.stored import Content
 from grail.wallet.amount_formatter import AmountFormatter, FormattedAmount
 
 

@@ -10,11 +10,11 @@ from typing import Any, NoReturn
 from grail.client.prices.declarations import Pair
 from grail.client.prices.feed import PriceFeed
 from grail.client.prices.records import PriceChange, count_changes_before
-from grail.contract.abi.composites import PriceType
-from grail.contract.description import Method
-from grail.contract.plain.around import CallContext
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.stored import Content
+from grail.contract.compiled.description import Method
+from grail.contract.datatypes.abi.composites import PriceType
+from grail.contract.execution.plain.around import CallContext
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.stored import Content
 from grail.errors import GrailError, InvalidInput
 from grail.types import Txid
 

@@ -17,7 +17,7 @@ from grail.client.metrics.holdings import iter_coin_holdings, iter_own_entries
 from grail.client.metrics.moments import CoinKey, Moment, PastAction, get_coin_key, iter_with_prices
 from grail.client.metrics.specs import Subject, list_declared_metrics
 from grail.client.metrics.values import MetricValue
-from grail.contract.plain.coins import Coin
+from grail.contract.execution.plain.coins import Coin
 from grail.errors import GrailError
 from grail.wallet.named_values import label_owner
 

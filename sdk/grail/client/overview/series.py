@@ -19,7 +19,7 @@ from grail.client.apps.callees import read_coin_changes
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.maps.views import Record
 from grail.client.overview.units import ViewUnits
-from grail.contract.abi.types import join_path
+from grail.contract.datatypes.abi.types import join_path
 from grail.display import Html
 from grail.display.chart import ChartPoint, render_history_chart
 from grail.display.key_figures import Figure, Unit, abbreviate_id, format_label, render_figure

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Annotated, Any, NamedTuple, get_args, get_origin
 
-from grail.contract.abi.composites import PriceType
-from grail.contract.abi.scalars import APP, TOKEN
-from grail.contract.description import SATS, Description, Method
+from grail.contract.compiled.description import SATS, Description, Method
+from grail.contract.datatypes.abi.composites import PriceType
+from grail.contract.datatypes.abi.scalars import APP, TOKEN
 from grail.contract.language.price_of import PriceOf
 from grail.errors import InvalidInput
 from grail.wallet.amount_formatter import SHARES, Declarations

@@ -12,14 +12,14 @@ from grail.client.prices.records import (
     make_file_name,
 )
 from grail.client.prices.signing import derive_signer, load_oracle_secret, sign_standing_price
-from grail.contract.description import Description
+from grail.contract.compiled.description import Description
 from grail.errors import InvalidInput, Unavailable, escaped
 from grail.payments.session import Session
 from grail.payments.teacher_apps import SharedPrice
 from grail.protocol.charms.app import Contract, fe
 
 if TYPE_CHECKING:
-    from grail.contract.price import Signer
+    from grail.contract.execution.price import Signer
 
 TEACHER = "@teacher"
 """Stands for the wallet of a price that `grail devnet share` signs. No wallet has such a name."""

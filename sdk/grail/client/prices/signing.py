@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING
 
 from grail.bitcoin.network import REGTEST, Chain
 from grail.client.prices.records import StandingPrice
-from grail.contract.abi.composites import PriceType
-from grail.contract.description import Description
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.abi.composites import PriceType
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.storage.store import WALLETS, Store
 from grail.wallet.account import Account
 from grail.wallet.oracle_cache import OracleCache
 
 if TYPE_CHECKING:
-    from grail.contract.price import SignedPrice, Signer
+    from grail.contract.execution.price import SignedPrice, Signer
 
 KEY_PURPOSE = "price oracle"
 """Stands for a class's name in `Account.message_secret`. No class has a space in its name."""
@@ -39,7 +39,8 @@ def load_oracle_secret(store: Store, chain: Chain, wallet: str) -> bytes:
 
 def derive_signer(cache: OracleCache, secret: bytes, app: Description) -> Signer:
     """Return a wallet's oracle for an app. If the app needs a group, the wallet plays all three."""
-    from grail.contract.price import Price  # it loads the tracer, which most commands do not need
+    # This loads the tracer, which most commands do not need.
+    from grail.contract.execution.price import Price
 
     types = (type_ for method in app.methods.values() for type_ in method.types.values())
     names = {type_.name for type_ in types if isinstance(type_, PriceType)}

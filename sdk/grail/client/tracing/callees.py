@@ -8,8 +8,8 @@ from typing import Any, cast
 
 from grail.client.app_results import find_spent_coins
 from grail.client.apps.past_calls import find_callers
-from grail.contract.any_token.amounts import Other, insert_before_sats
-from grail.contract.debug.recorded import Recorded
+from grail.contract.app_class.any_token.amounts import Other, insert_before_sats
+from grail.contract.execution.debug.recorded import Recorded
 from grail.draft.draft import CARRIER
 from grail.payments.session import Session
 from grail.protocol.charms import spell

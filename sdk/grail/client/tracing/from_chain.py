@@ -9,11 +9,11 @@ from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
 from grail.client.maps.index import load_trees_at
-from grail.contract.any_token.amounts import Other, TokenPosition
-from grail.contract.bytes32.halves import join_field_pieces
-from grail.contract.debug.circuit_records import ESCROW
-from grail.contract.debug.recorded import CoinNumbers, Effects, Recorded
-from grail.contract.maps.journal import EventShape, MapShape, Numbers
+from grail.contract.app_class.any_token.amounts import Other, TokenPosition
+from grail.contract.datatypes.bytes32.halves import join_field_pieces
+from grail.contract.datatypes.maps.journal import EventShape, MapShape, Numbers
+from grail.contract.execution.debug.circuit_records import ESCROW
+from grail.contract.execution.debug.recorded import CoinNumbers, Effects, Recorded
 from grail.draft.draft import CARRIER
 from grail.payments.session import Session
 from grail.protocol.charms import spell

@@ -10,8 +10,8 @@ from grail.calls.tracebacks import find_rejection
 from grail.client.app_reader import AppReader
 from grail.client.tracing.callees import attach_callees, flatten_call_tree
 from grail.client.tracing.from_chain import read_calls_in_tx
-from grail.contract.debug.recorded import Recorded
-from grail.contract.debug.trace import (
+from grail.contract.execution.debug.recorded import Recorded
+from grail.contract.execution.debug.trace import (
     CallTrace,
     CallTraceBuilder,
     Trace,

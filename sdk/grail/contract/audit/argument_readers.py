@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
+from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.secret import Secret
+from grail.contract.app_class.utxo_classes import coins_of, find_app_field_for_coin
 from grail.contract.audit.messages import SIGNER, MessageArgument
 from grail.contract.audit.named_values import NamedBytes
 from grail.contract.audit.steps import (
@@ -15,18 +18,15 @@ from grail.contract.audit.steps import (
     PriceArgument,
     StepRejected,
 )
-from grail.contract.bytes32.traced import Bytes32, constant_number
-from grail.contract.declarations.list_parameters import Items, ListType
-from grail.contract.escrow import escrows_of
-from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed
-from grail.contract.held import coins_of, find_app_field_for_coin
-from grail.contract.maps.hashes import Note
-from grail.contract.plain.coins import ESCROW, Coin
-from grail.contract.price import Price
-from grail.contract.secret import Secret
-from grail.contract.signed.parameter import MessageType
-from grail.contract.values import Condition, Number
+from grail.contract.datatypes.bytes32.traced import Bytes32, constant_number
+from grail.contract.datatypes.composites.enums import Choice
+from grail.contract.datatypes.composites.packed import Packed
+from grail.contract.datatypes.declarations.list_parameters import Items, ListType
+from grail.contract.datatypes.maps.hashes import Note
+from grail.contract.datatypes.signed.parameter import MessageType
+from grail.contract.datatypes.values import Condition, Number
+from grail.contract.execution.plain.coins import ESCROW, Coin
+from grail.contract.execution.price import Price
 
 Reader = Callable[[Any, Any, int], Any]
 """Makes an argument of `PlainApp.run` from a step's value, the state and the app's height."""

@@ -13,6 +13,7 @@ from itertools import combinations
 from textwrap import indent
 from typing import NamedTuple
 
+from grail.contract.app_class.utxo_classes import several_of
 from grail.contract.audit.counterexamples import format_step
 from grail.contract.audit.invariant import Step
 from grail.contract.audit.leaf_classes import flatten_types
@@ -20,8 +21,7 @@ from grail.contract.audit.redemptions import count_shares
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, StepInput, StepResult
 from grail.contract.audit.wording import get_display_text
-from grail.contract.held import several_of
-from grail.contract.values import Number, Signed, Wide
+from grail.contract.datatypes.values import Number, Signed, Wide
 
 MAX_RECORDS, MAX_TERMS = 14, 4
 """Number of an app's records that are tried, and of those in one equality."""

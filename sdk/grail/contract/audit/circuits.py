@@ -9,7 +9,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from grail.contract import branches
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.utxo_classes import CARRIER, actions_of, get_stored_types
 from grail.contract.audit.other_apps import ChainOfApps
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
@@ -20,19 +21,18 @@ from grail.contract.audit.steps import (
     list_escrows,
 )
 from grail.contract.audit.wording import Reworded
-from grail.contract.bytes32.halves import split_field_values
-from grail.contract.call import DEPLOY
-from grail.contract.declarations.list_parameters import Items
-from grail.contract.declarations.stored_names import get_stored_type_name
-from grail.contract.description import Method, Outcome
-from grail.contract.held import CARRIER, actions_of, get_stored_types
-from grail.contract.maps.journal import EventShape
-from grail.contract.maps.tree import Tree
-from grail.contract.own_tokens import identity
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.stored import apply_map_writes
-from grail.contract.pooled_compiler import compile_dependencies
-from grail.contract.traced_app import describe_view_paths
+from grail.contract.compiled.description import Method, Outcome
+from grail.contract.datatypes.bytes32.halves import split_field_values
+from grail.contract.datatypes.declarations.list_parameters import Items
+from grail.contract.datatypes.declarations.stored_names import get_stored_type_name
+from grail.contract.datatypes.maps.journal import EventShape
+from grail.contract.datatypes.maps.tree import Tree
+from grail.contract.datatypes.own_tokens import identity
+from grail.contract.execution import branches
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.stored import apply_map_writes
+from grail.contract.pipeline.pooled_compiler import compile_dependencies
+from grail.contract.pipeline.traced_app import describe_view_paths
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.fact_list import IN, OUT, Fact, Name
 

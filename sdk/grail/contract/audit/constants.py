@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterator
 from types import FunctionType
 from typing import Any
 
-from grail.contract import source
-from grail.contract.held import Pooled, collect_app_code
+from grail.contract.app_class.utxo_classes import Pooled, collect_app_code
+from grail.contract.datatypes.values import MAX_AMOUNT
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.values import MAX_AMOUNT
 
 _OPERATORS: dict[type, Callable[[int, int], int]] = {
     ast.Add: operator.add,

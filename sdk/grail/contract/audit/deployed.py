@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from grail.contract.app_class.utxo_classes import SATS, FieldClass
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.named_values import AppOwner, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState
 from grail.contract.audit.views import MapAttribute, View
-from grail.contract.held import SATS, FieldClass
-from grail.contract.plain.app import PlainApp
-from grail.contract.plain.coins import Coin
-from grail.contract.signed.keys import PublicKey
-from grail.contract.values import OracleKey, Owner, Token
+from grail.contract.datatypes.signed.keys import PublicKey
+from grail.contract.datatypes.values import OracleKey, Owner, Token
+from grail.contract.execution.plain.app import PlainApp
+from grail.contract.execution.plain.coins import Coin
 
 
 class DeployedChain(AuditChain):

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from grail.contract.abi.types import prefix_errors
+from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.secret import Secret
+from grail.contract.app_class.utxo_classes import actions_of, coins_of
 from grail.contract.audit.deploy_arguments import convert_list, convert_value
 from grail.contract.audit.named_values import NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import Example, Value
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.escrow import escrows_of
-from grail.contract.held import actions_of, coins_of
-from grail.contract.maps.hashes import Hash, Note
-from grail.contract.secret import Secret
-from grail.contract.signed.parameter import MessageType
-from grail.contract.values import Seal
+from grail.contract.datatypes.abi.types import prefix_errors
+from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.maps.hashes import Hash, Note
+from grail.contract.datatypes.signed.parameter import MessageType
+from grail.contract.datatypes.values import Seal
 from grail.errors import InvalidInput
 
 ExampleCalls = Sequence[tuple[str, Mapping[str, object]]]

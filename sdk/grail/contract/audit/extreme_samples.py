@@ -12,7 +12,7 @@ from functools import cache
 from random import Random
 from typing import Any
 
-from grail.contract import source
+from grail.contract.app_class.utxo_classes import FIELD_CLASSES, defaults_of, several_of
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.leaves import NUMBER_TYPES, build_stored, clamp_to_type
 from grail.contract.audit.messages import MessageArgument
@@ -27,14 +27,14 @@ from grail.contract.audit.steps import (
     Sample,
     StepInput,
 )
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.forms.enums import Choice
-from grail.contract.forms.packed import Packed
-from grail.contract.held import FIELD_CLASSES, defaults_of, several_of
-from grail.contract.maps.journal import Numbers
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.maps import Content
-from grail.contract.values import Condition, Number, Owner, Signed, Wide
+from grail.contract.datatypes.composites.enums import Choice
+from grail.contract.datatypes.composites.packed import Packed
+from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.maps.journal import Numbers
+from grail.contract.datatypes.values import Condition, Number, Owner, Signed, Wide
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.maps import Content
+from grail.contract.reflection import source
 
 EXTREME_SAMPLES = 1_500
 """Number of variants for one rule."""

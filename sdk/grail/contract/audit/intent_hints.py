@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from grail.contract.app_class.utxo_classes import Pooled, is_invariant
 from grail.contract.audit import collecting, locked_funds, losses, thief
 from grail.contract.audit.invariant import NO_LOCK, has_worth_method
 from grail.contract.audit.wording import Reworded, fill_template
-from grail.contract.declarations.invariants import has_invariant
-from grail.contract.description_checks.sales import find_declared_trades
-from grail.contract.held import Pooled, is_invariant
-from grail.contract.own_tokens.identity import TOKEN_NAMES
+from grail.contract.compiled.description_checks.sales import find_declared_trades
+from grail.contract.datatypes.declarations.invariants import has_invariant
+from grail.contract.datatypes.own_tokens.identity import TOKEN_NAMES
 
 _WORTH = Reworded(
     "if the shares own more or less than the pool holds, as with loans or fees, return their total "

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
-from grail.contract.forms.packed import Packed, list_leaf_classes
+from grail.contract.datatypes.composites.packed import Packed, list_leaf_classes
 
 
 @lru_cache(maxsize=1024)

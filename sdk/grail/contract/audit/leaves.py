@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.audit.named_values import NamedValue
 from grail.contract.audit.steps import StepInput, Value
-from grail.contract.forms.packed import Packed
-from grail.contract.values import Number, Signed, Wide
+from grail.contract.datatypes.composites.packed import Packed
+from grail.contract.datatypes.values import Number, Signed, Wide
 
 if TYPE_CHECKING:
     from grail.contract.audit.simulation import AuditChain

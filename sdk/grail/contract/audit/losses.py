@@ -13,6 +13,8 @@ from itertools import cycle, islice, pairwise
 from random import Random
 from typing import NamedTuple
 
+from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.secret import Secret
 from grail.contract.audit.computed_limits import make_limit_generator
 from grail.contract.audit.named_values import ZOE
 from grail.contract.audit.new_user import NewUser
@@ -22,14 +24,12 @@ from grail.contract.audit.sequences import GainSimplifier, Moves, replay_steps, 
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, SearchNode, StepInput, StepResult, is_gain
 from grail.contract.audit.thief import ExecutedStep
-from grail.contract.bytes32.traced import Bytes32
-from grail.contract.declarations.invariants import has_invariant
-from grail.contract.description_checks.sales import find_declared_trades
-from grail.contract.escrow import escrows_of
-from grail.contract.maps.hashes import Note
-from grail.contract.secret import Secret
-from grail.contract.signed.parameter import MessageType
-from grail.contract.values import Owner
+from grail.contract.compiled.description_checks.sales import find_declared_trades
+from grail.contract.datatypes.bytes32.traced import Bytes32
+from grail.contract.datatypes.declarations.invariants import has_invariant
+from grail.contract.datatypes.maps.hashes import Note
+from grail.contract.datatypes.signed.parameter import MessageType
+from grail.contract.datatypes.values import Owner
 
 UNPAID = "trades_are_paid_for"
 PROFIT = "strangers_gain_nothing"

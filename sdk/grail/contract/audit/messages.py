@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any
 
-from grail.contract.abi.message_shape import MessageShape
-from grail.contract.plain.messages import PlainSigned
-from grail.contract.plain.refusal import Refusal
-from grail.contract.signed.parameter import WRONG_KEY
+from grail.contract.datatypes.abi.message_shape import MessageShape
+from grail.contract.datatypes.signed.parameter import WRONG_KEY
+from grail.contract.execution.plain.messages import PlainSigned
+from grail.contract.execution.plain.refusal import Refusal
 
 SIGNER = "signed by"
 """The name of the key among a simulated message's numbers."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from grail.contract.plain.brought import PlainPrice
-from grail.contract.price import UNIT
+from grail.contract.execution.plain.brought import PlainPrice
+from grail.contract.execution.price import UNIT
 
 
 class MetricPrice(NamedTuple):

@@ -12,6 +12,14 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, cast
 
+from grail.contract.app_class.interfaces.signatures import uses_app_values
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.utxo_classes import (
+    Pooled,
+    collect_app_code,
+    fields_of,
+    get_app_fields,
+)
 from grail.contract.audit.named_values import (
     APP,
     FIRST_FOREIGN_TOKEN,
@@ -28,19 +36,16 @@ from grail.contract.audit.steps import (
     StepResult,
 )
 from grail.contract.audit.unknown_apps import WorstCaseApps
-from grail.contract.held import Pooled, collect_app_code, fields_of, get_app_fields
-from grail.contract.interfaces.signatures import uses_app_values
-from grail.contract.layout import Layout
-from grail.contract.plain.around import (
+from grail.contract.datatypes.values import Token
+from grail.contract.execution.plain.around import (
     CallContext,
     ResolvedApp,
     add_pending_payment,
     remove_collected_payments,
 )
-from grail.contract.plain.call import PlainCall
-from grail.contract.pooled_compiler import compile_dependencies
+from grail.contract.execution.plain.call import PlainCall
+from grail.contract.pipeline.pooled_compiler import compile_dependencies
 from grail.contract.reflection import traced_code
-from grail.contract.values import Token
 
 
 class CallWithoutPayments(StepInput):

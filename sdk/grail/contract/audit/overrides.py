@@ -11,14 +11,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from textwrap import indent
 from typing import Any, NamedTuple
 
+from grail.contract.app_class.utxo_classes import attributes_of
 from grail.contract.audit import losses
 from grail.contract.audit.invariant import Step, has_worth_method
 from grail.contract.audit.search import Search
 from grail.contract.audit.steps import SearchNode, StepInput
 from grail.contract.audit.violations import InvariantChecker
-from grail.contract.description_checks.sales import find_declared_trades
-from grail.contract.held import attributes_of
-from grail.contract.values import Owner
+from grail.contract.compiled.description_checks.sales import find_declared_trades
+from grail.contract.datatypes.values import Owner
 
 MIN_FIXED_PAYOUTS = 10
 """If at least this many payouts were seen, and all are equal, their amount becomes a limit."""

@@ -10,8 +10,8 @@ from grail.contract.audit.books import Books, ObservedCall, format_field
 from grail.contract.audit.redemptions import read_stated_reserves
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import SearchNode, StepInput
-from grail.contract.description_checks.sales import find_declared_trades
-from grail.contract.values import Number, Token, Wide
+from grail.contract.compiled.description_checks.sales import find_declared_trades
+from grail.contract.datatypes.values import Number, Token, Wide
 
 SAMPLE = 100
 """The calls of each action that are looked at. An equality is tested on all calls."""

@@ -10,6 +10,7 @@ from operator import attrgetter
 from types import SimpleNamespace
 from typing import Any
 
+from grail.contract.app_class.utxo_classes import actions_of
 from grail.contract.audit.invariant import has_worth_method
 from grail.contract.audit.leaves import NUMBER_TYPES
 from grail.contract.audit.named_values import ZOE
@@ -23,10 +24,9 @@ from grail.contract.audit.steps import (
     is_gain,
 )
 from grail.contract.audit.views import get_state_view
-from grail.contract.description_checks.sales import find_declared_trades
-from grail.contract.held import actions_of
+from grail.contract.compiled.description_checks.sales import find_declared_trades
+from grail.contract.datatypes.values import Owner, Token
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.values import Owner, Token
 
 
 def count_shares(chain: AuditChain, state: AuditState) -> int:

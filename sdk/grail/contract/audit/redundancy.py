@@ -17,7 +17,8 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
-from grail.contract import source
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.utxo_classes import Pooled, actions_of, collect_app_code, questions_of
 from grail.contract.audit.boundaries import find_rejection
 from grail.contract.audit.extreme_samples import ExtremeSampler
 from grail.contract.audit.mutants import REPLAYED, MutantSearch
@@ -28,8 +29,7 @@ from grail.contract.audit.search import DEPLOYMENT_SAMPLES, Search
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, Sample, StepInput, StepRejected, StepResult
 from grail.contract.audit.violations import Violation
-from grail.contract.call import DEPLOY
-from grail.contract.held import Pooled, actions_of, collect_app_code, questions_of
+from grail.contract.reflection import source
 from grail.contract.reflection.traced_code import CodeReplacements
 from grail.zk import location
 

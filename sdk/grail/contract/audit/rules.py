@@ -16,13 +16,19 @@ from pathlib import PurePath
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple, TypeVar
 
-from grail.contract import source
-from grail.contract.debug import printing
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import Pooled, actions_of, collect_app_code, maps_of, questions_of
+from grail.contract.app_class.utxo_classes import (
+    Pooled,
+    actions_of,
+    collect_app_code,
+    maps_of,
+    questions_of,
+)
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.execution.debug import printing
+from grail.contract.execution.tracer_checks import endless_loops
+from grail.contract.reflection import source
 from grail.contract.reflection.source_text import differs_from_file, format_reload_hint
 from grail.contract.reflection.traced_code import CodeReplacements
-from grail.contract.watching import endless_loops
 from grail.errors import InvalidInput
 
 T = TypeVar("T")

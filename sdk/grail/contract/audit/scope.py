@@ -11,10 +11,10 @@ from grail.contract.audit.invariant import NO_LOCK
 from grail.contract.audit.new_user import CALLS
 from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import AuditChain
-from grail.contract.declarations.invariants import has_invariant
-from grail.contract.description_checks.sales import find_declared_trades
-from grail.contract.signed.parameter import MessageType
-from grail.contract.values import Owner
+from grail.contract.compiled.description_checks.sales import find_declared_trades
+from grail.contract.datatypes.declarations.invariants import has_invariant
+from grail.contract.datatypes.signed.parameter import MessageType
+from grail.contract.datatypes.values import Owner
 
 
 def describe_checks(search: Search) -> tuple[str, ...]:

@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from itertools import accumulate, starmap
 from typing import Any, cast
 
-from grail.contract.abi.flat_fields import nest_value
-from grail.contract.abi.record import Record
+from grail.contract.app_class.parameters import format_keywords
+from grail.contract.app_class.secret import Secret
+from grail.contract.app_class.utxo_classes import several_of
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import (
@@ -32,12 +33,11 @@ from grail.contract.audit.steps import (
     StepInput,
 )
 from grail.contract.audit.thief import ExecutedStep, PriceTheft
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.held import several_of
-from grail.contract.parameters import format_keywords
-from grail.contract.price import Price
-from grail.contract.secret import Secret
-from grail.contract.values import Condition
+from grail.contract.datatypes.abi.flat_fields import nest_value
+from grail.contract.datatypes.abi.record import Record
+from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.values import Condition
+from grail.contract.execution.price import Price
 
 DEPTH = 200
 """The pool beside the app holds at least this multiple of the thief's largest swap."""

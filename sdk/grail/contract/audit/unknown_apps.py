@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from grail.contract.plain.around import (
+from grail.contract.datatypes.values import MAX_AMOUNT, Condition
+from grail.contract.execution.plain.around import (
     CallContext,
     CalleeStub,
     InterfaceReply,
     InterfaceRequest,
     ResolvedApp,
 )
-from grail.contract.values import MAX_AMOUNT, Condition
 
 _RESULTS = (0, 30, MAX_AMOUNT)
 _CHILD = 9_001

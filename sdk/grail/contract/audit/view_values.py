@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from grail.contract.abi.scalars import get_scalar
 from grail.contract.audit.named_values import NamedBytes, NamedId
 from grail.contract.audit.simulation import AuditChain
-from grail.contract.forms.packed import Packed
+from grail.contract.datatypes.abi.scalars import get_scalar
+from grail.contract.datatypes.composites.packed import Packed
+from grail.contract.datatypes.values import Id, Number, Text, text_number
 from grail.contract.language.texts import MAX_LONG_TEXT
-from grail.contract.values import Id, Number, Text, text_number
 
 
 class TextValue(str):

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from grail.contract.app_class.call import DEPLOY
 from grail.contract.audit.boundaries import get_number_argument, replace_argument
 from grail.contract.audit.exemptions import EXEMPTIONS, Exemption, FlaggedStep
 from grail.contract.audit.invariant import Invariant, Step, list_invariants
@@ -19,8 +20,7 @@ from grail.contract.audit.steps import (
     StepRejected,
     StepResult,
 )
-from grail.contract.call import DEPLOY
-from grail.contract.declarations.invariants import has_invariant
+from grail.contract.datatypes.declarations.invariants import has_invariant
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ from grail.contract.audit.sequences import Moves, try_step
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, StepInput
 from grail.contract.audit.thief import ExecutedStep
-from grail.contract.values import MAX_AMOUNT, Number
+from grail.contract.datatypes.values import MAX_AMOUNT, Number
 
 IDLE_STEPS = 100
 """An attempt ends after this many steps without a sizable payout."""

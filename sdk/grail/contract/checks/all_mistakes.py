@@ -12,10 +12,10 @@ from contextlib import contextmanager, suppress
 from types import FunctionType
 from typing import Any
 
-from grail.contract import source, syntax
-from grail.contract.call import DEPLOY, STATE
-from grail.contract.checks import ignored_code, limits
-from grail.contract.held import (
+from grail.contract.app_class.call import DEPLOY, STATE
+from grail.contract.app_class.layout import find_reserved_names
+from grail.contract.app_class.parameters import list_parameter_names, resolve_parameter_type
+from grail.contract.app_class.utxo_classes import (
     Guarded,
     Held,
     Pooled,
@@ -26,10 +26,10 @@ from grail.contract.held import (
     given_defaults,
     questions_of,
 )
-from grail.contract.layout import find_reserved_names
-from grail.contract.list_fields import Several, get_own_annotations
-from grail.contract.parameters import list_parameter_names, resolve_parameter_type
-from grail.contract.reflection import class_lines
+from grail.contract.checks import ignored_code, limits
+from grail.contract.datatypes.list_fields import Several, get_own_annotations
+from grail.contract.execution import syntax
+from grail.contract.reflection import class_lines, source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.zk import location

@@ -10,11 +10,10 @@ from contextlib import contextmanager, nullcontext
 from types import FrameType
 from typing import Any
 
-from grail.contract import source
-from grail.contract.held import Pooled, collect_app_code
-from grail.contract.reflection import debuggers
+from grail.contract.app_class.utxo_classes import Pooled, collect_app_code
+from grail.contract.execution.tracer_checks.endless_loops import find_unbounded_loops
+from grail.contract.reflection import debuggers, source
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.watching.endless_loops import find_unbounded_loops
 from grail.zk.circuit import Circuit, size_check
 
 _STATEMENTS_WORK = 2_500

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from grail.contract.checks.pitfalls import Finding
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.values import Number
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.values import Number
 
 
 def has_unrounded_constant(code: AppCode) -> bool:

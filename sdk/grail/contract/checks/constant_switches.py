@@ -10,9 +10,9 @@ import ast
 from enum import Enum
 from types import FunctionType
 
-from grail.contract import source
 from grail.contract.checks.guarding_tests import iter_guards
 from grail.contract.checks.source_index import MAX_DEPTH, UNKNOWN, SourceIndex, walk_source
+from grail.contract.reflection import source
 
 _COLLECTIONS = str, bytes, tuple, list, dict, set, frozenset, range
 _ORDERINGS = ast.Lt, ast.LtE, ast.Gt, ast.GtE

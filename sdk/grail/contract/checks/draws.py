@@ -8,11 +8,11 @@ from contextlib import suppress
 from random import Random
 from typing import Any
 
-from grail.contract import values
-from grail.contract.bytes32.traced import Bytes32
-from grail.contract.declarations.app_values import AppId
-from grail.contract.maps.declared import Root, Size
-from grail.contract.maps.hashes import Hash
+from grail.contract.datatypes import values
+from grail.contract.datatypes.bytes32.traced import Bytes32
+from grail.contract.datatypes.declarations.app_values import AppId
+from grail.contract.datatypes.maps.declared import Root, Size
+from grail.contract.datatypes.maps.hashes import Hash
 from grail.errors import InvalidInput
 
 Genes = dict[Hashable, tuple[Any, int]]

@@ -9,11 +9,11 @@ from contextlib import suppress
 from inspect import getattr_static
 from types import FunctionType, NoneType
 
-from grail.contract import source
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.declarations.type_hints import resolve_type_hints
-from grail.contract.forms.packed import is_record
-from grail.contract.values import Signed
+from grail.contract.datatypes.composites.packed import is_record
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
+from grail.contract.datatypes.values import Signed
+from grail.contract.reflection import source
 from grail.errors import InvalidInput
 
 Types = Mapping[str, object]

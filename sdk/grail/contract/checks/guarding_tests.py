@@ -6,7 +6,7 @@ import ast
 from collections.abc import Iterator
 from types import FunctionType
 
-from grail.contract import source
+from grail.contract.reflection import source
 
 _JUMPS = ast.Return, ast.Continue, ast.Break
 

@@ -12,15 +12,15 @@ from collections.abc import Collection, Iterator
 from types import FunctionType
 from typing import Any, TypeGuard
 
-from grail.contract import source
+from grail.contract.app_class import key_removal
+from grail.contract.app_class.utxo_classes import attributes_of, is_action, is_invariant, place
 from grail.contract.checks import signed_targets, unsigned_differences, wrapping_differences
 from grail.contract.checks.departures.finder import find_departures
-from grail.contract.debug import printing
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import attributes_of, is_action, is_invariant, place
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.edition import Correction
+from grail.contract.execution.debug import printing
 from grail.contract.language.doubts import Doubt
-from grail.contract.language.edition import Correction
-from grail.contract.maps import key_removal
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.zk import location

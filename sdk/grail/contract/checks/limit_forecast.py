@@ -10,18 +10,19 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator, Sequence
 
-from grail.contract import branches, source
-from grail.contract.branches import TracedPaths, list_successful_calls
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.utxo_classes import actions_of, place
 from grail.contract.checks import limits, size_bounds
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.held import actions_of, place
-from grail.contract.layout import Layout
-from grail.contract.maps.journal import MapShape
-from grail.contract.maps.recorder import build_journal
-from grail.contract.merging.plan import plans_by_layout
-from grail.contract.parameters import parameters
-from grail.contract.traced.call import TracedCall
+from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.maps.journal import MapShape
+from grail.contract.datatypes.maps.recorder import build_journal
+from grail.contract.execution import branches
+from grail.contract.execution.branches import TracedPaths, list_successful_calls
+from grail.contract.execution.merging.plan import plans_by_layout
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.reflection import source
 from grail.errors import InvalidInput, TooLarge
 from grail.protocol.charms.bundle import MAX_ACTIONS
 

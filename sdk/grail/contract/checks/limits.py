@@ -7,10 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 
-from grail.contract.action_spec import ActionSpec
-from grail.contract.any_token.rejections import make_escrow_error
-from grail.contract.bytes32.halves import list_high_field_names
-from grail.contract.held import (
+from grail.contract.app_class.any_token.rejections import make_escrow_error
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.utxo_classes import (
     Held,
     Pooled,
     coins_in,
@@ -20,9 +19,10 @@ from grail.contract.held import (
     place,
     several_of,
 )
-from grail.contract.layout import Layout
-from grail.contract.traced.call import TracedCall
-from grail.contract.traced.other_apps import CompiledClass
+from grail.contract.circuits.action_spec import ActionSpec
+from grail.contract.datatypes.bytes32.halves import list_high_field_names
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.execution.traced.other_apps import CompiledClass
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.bundle import (
     MAX_ACTIONS,

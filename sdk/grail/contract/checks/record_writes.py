@@ -8,9 +8,9 @@ from dataclasses import is_dataclass
 from types import FunctionType
 from typing import TypeGuard
 
-from grail.contract import source
+from grail.contract.app_class.layout import Layout
 from grail.contract.language.doubts import Doubt
-from grail.contract.layout import Layout
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 
 _CONSTRUCTORS = frozenset({"__new__", "__init__", "__post_init__", "__setattr__"})

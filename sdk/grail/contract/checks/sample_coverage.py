@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from grail.contract.checks.draws import ComparisonHint
 from grail.contract.checks.sample_runs import REJECTED, CircuitRun
-from grail.contract.description import Claim, ExecutionPath, Method, Outcome, Terms
+from grail.contract.compiled.description import Claim, ExecutionPath, Method, Outcome, Terms
+from grail.contract.execution.merging.flow import Log
 from grail.contract.language.running import BRANCH_MESSAGE
-from grail.contract.merging.flow import Log
 from grail.errors import RefusalKind
 from grail.zk import location
 

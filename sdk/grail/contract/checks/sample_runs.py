@@ -7,29 +7,29 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple, cast
 
-from grail.contract.abi.results import Results, iter_leaves, parse_result_type
-from grail.contract.abi.scalars import I64
-from grail.contract.any_token import rejections
-from grail.contract.bytes32.halves import split_field_values, strip_piece_suffix
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.any_token import rejections
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.other_apps.links import Child, Invoke, Request, Use
+from grail.contract.app_class.utxo_classes import CARRIER, find_app_field_for_coin, get_own_tokens
 from grail.contract.checks.draws import ComparisonHint, NoSample
 from grail.contract.checks.samples import MockAppResolver, Route, Sample, SampledApp
-from grail.contract.debug import python_records
-from grail.contract.debug.circuit_records import CircuitCallRecorder
-from grail.contract.debug.recorded import Effects
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.description import ExecutionPath, FactKey, Method, Outcome
-from grail.contract.held import CARRIER, find_app_field_for_coin, get_own_tokens
-from grail.contract.maps.tree import Tree
-from grail.contract.maps.witness import OtherAppAccesses
-from grail.contract.other_apps.links import Child, Invoke, Request, Use
-from grail.contract.own_tokens import identity
-from grail.contract.plain.app import PlainApp
-from grail.contract.plain.around import ResolvedApp
-from grail.contract.plain.call import PlainCall
-from grail.contract.plain.coins import ESCROW, Coin
-from grail.contract.plain.refusal import AMOUNT_OVERFLOW, Refusal
-from grail.contract.values import BIAS
+from grail.contract.compiled.description import ExecutionPath, FactKey, Method, Outcome
+from grail.contract.datatypes.abi.results import Results, iter_leaves, parse_result_type
+from grail.contract.datatypes.abi.scalars import I64
+from grail.contract.datatypes.bytes32.halves import split_field_values, strip_piece_suffix
+from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.maps.tree import Tree
+from grail.contract.datatypes.maps.witness import OtherAppAccesses
+from grail.contract.datatypes.own_tokens import identity
+from grail.contract.datatypes.values import BIAS
+from grail.contract.execution.debug import python_records
+from grail.contract.execution.debug.circuit_records import CircuitCallRecorder
+from grail.contract.execution.debug.recorded import Effects
+from grail.contract.execution.plain.app import PlainApp
+from grail.contract.execution.plain.around import ResolvedApp
+from grail.contract.execution.plain.call import PlainCall
+from grail.contract.execution.plain.coins import ESCROW, Coin
+from grail.contract.execution.plain.refusal import AMOUNT_OVERFLOW, Refusal
 from grail.errors import AmountTooLarge
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name, pool_facts
 from grail.zk.r1cs import MODULUS

@@ -8,38 +8,43 @@ from functools import cache, lru_cache
 from itertools import count
 from typing import Any, NamedTuple
 
-from grail.contract import values
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.secret import SEALED, Secret
+from grail.contract.app_class.utxo_classes import (
+    FIELD_CLASSES,
+    coins_of,
+    find_app_field_for_coin,
+    get_own_tokens,
+)
 from grail.contract.checks.draws import FIRST_ID, FIRST_TOKEN, Genes, NoSample, ValueGenerator
-from grail.contract.declarations.app_values import AppId
-from grail.contract.declarations.list_parameters import Items, ListType
-from grail.contract.description import ExecutionPath, Method
-from grail.contract.escrow import escrows_of
-from grail.contract.forms.enums import Choice, Flags
-from grail.contract.forms.packed import Packed, list_leaf_classes
-from grail.contract.held import FIELD_CLASSES, coins_of, find_app_field_for_coin, get_own_tokens
-from grail.contract.language.edition import Correction
-from grail.contract.maps.declared import Declared
-from grail.contract.maps.hashes import NOTE_PART, Hash, Note
-from grail.contract.maps.journal import ID_BITS, Numbers
-from grail.contract.own_tokens.fields import make_supply_field_name
-from grail.contract.plain.app import PlainApp
-from grail.contract.plain.around import (
+from grail.contract.compiled.description import ExecutionPath, Method
+from grail.contract.datatypes import values
+from grail.contract.datatypes.composites.enums import Choice, Flags
+from grail.contract.datatypes.composites.packed import Packed, list_leaf_classes
+from grail.contract.datatypes.declarations.app_values import AppId
+from grail.contract.datatypes.declarations.list_parameters import Items, ListType
+from grail.contract.datatypes.maps.declared import Declared
+from grail.contract.datatypes.maps.hashes import NOTE_PART, Hash, Note
+from grail.contract.datatypes.maps.journal import ID_BITS, Numbers
+from grail.contract.datatypes.own_tokens.fields import make_supply_field_name
+from grail.contract.datatypes.signed.keys import PublicKey, derive_storable_key, hash_public_key
+from grail.contract.datatypes.signed.parameter import MessageType
+from grail.contract.edition import Correction
+from grail.contract.execution.plain.app import PlainApp
+from grail.contract.execution.plain.around import (
     CallContext,
     CalleeStub,
     InterfaceReply,
     InterfaceRequest,
     ResolvedApp,
 )
-from grail.contract.plain.brought import PlainPrice
-from grail.contract.plain.coins import ESCROW, Coin, Kind, compute_escrow_mark
-from grail.contract.plain.messages import PlainSigned
-from grail.contract.price import Price
+from grail.contract.execution.plain.brought import PlainPrice
+from grail.contract.execution.plain.coins import ESCROW, Coin, Kind, compute_escrow_mark
+from grail.contract.execution.plain.messages import PlainSigned
+from grail.contract.execution.price import Price
+from grail.contract.execution.traced.other_apps import CompiledClass
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.secret import SEALED, Secret
-from grail.contract.signed.keys import PublicKey, derive_storable_key, hash_public_key
-from grail.contract.signed.parameter import MessageType
-from grail.contract.traced.other_apps import CompiledClass
 from grail.crypto.babyjub import SigningKey
 from grail.crypto.poseidon import poseidon
 from grail.protocol.charms.fact_list import Name

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from grail.contract.call import DEPLOY
-from grail.contract.held import Held, several_of
-from grail.contract.layout import Layout
-from grail.contract.list_fields import Cells, get_loaded_lists
-from grail.contract.traced.call import TracedCall
-from grail.contract.watching.outside import ExternalContainers
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.utxo_classes import Held, several_of
+from grail.contract.datatypes.list_fields import Cells, get_loaded_lists
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.execution.tracer_checks.outside import ExternalContainers
 from grail.errors import InvalidInput
 from grail.zk import location
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 
-from grail.contract import source
 from grail.contract.checks.function_values import (
     FunctionValues,
     collect_field_types,
@@ -22,9 +21,10 @@ from grail.contract.checks.unsigned_differences import (
     format_signed_difference,
     get_subtraction_lines,
 )
-from grail.contract.declarations.app_code import AppCode
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.values import Number, Signed, Wide
 from grail.contract.language.doubts import Doubt
-from grail.contract.values import Number, Signed, Wide
+from grail.contract.reflection import source
 
 
 def find_unsigned_differences(code: AppCode) -> Iterator[Doubt]:

@@ -11,13 +11,13 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import NamedTuple
 
-from grail.contract import compression
-from grail.contract.branches import TracedPaths
+from grail.contract.app_class.utxo_classes import Pooled, place
 from grail.contract.checks.size_limits import SHOWN_LINES
 from grail.contract.circuits import compact
-from grail.contract.description import FailingPath
-from grail.contract.held import Pooled, place
-from grail.contract.maps.journal import ARITY
+from grail.contract.compiled import compression
+from grail.contract.compiled.description import FailingPath
+from grail.contract.datatypes.maps.journal import ARITY
+from grail.contract.execution.branches import TracedPaths
 from grail.errors import TooLarge
 from grail.zk.circuit import Circuit, size_check
 from grail.zk.gadgets.poseidon import poseidon

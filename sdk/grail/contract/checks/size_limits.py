@@ -15,12 +15,12 @@ from functools import cache, cached_property
 from itertools import pairwise
 
 from grail import codec
-from grail.contract import compression
-from grail.contract.app_bytes import MIN_CLAIM_ITEMS
+from grail.contract.app_class.utxo_classes import Pooled, collect_app_code
 from grail.contract.circuits import compact
-from grail.contract.held import Pooled, collect_app_code
+from grail.contract.compiled import compression
+from grail.contract.compiled.app_bytes import MIN_CLAIM_ITEMS
+from grail.contract.execution.tracer_checks import endless_loops
 from grail.contract.language.running import record_error
-from grail.contract.watching import endless_loops
 from grail.errors import TooLarge
 from grail.zk import location
 from grail.zk.circuit import Circuit, size_check

@@ -6,9 +6,9 @@ import inspect
 from functools import lru_cache
 from types import CodeType, FunctionType
 
-from grail.contract import source
-from grail.contract.declarations.methods import is_action, is_invariant
-from grail.contract.plain.constants import is_plain_data, make_comparable_copy
+from grail.contract.datatypes.declarations.methods import is_action, is_invariant
+from grail.contract.execution.plain.constants import is_plain_data, make_comparable_copy
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import normalize
 from grail.contract.reflection.source_text import unwrap_code
 

@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterator, Sequence
 from types import FunctionType
 from typing import Any
 
-from grail.contract import source
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import fields_of, maps_of
+from grail.contract.app_class.utxo_classes import fields_of, maps_of
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.reflection import source
 
 UNKNOWN = object()
 

@@ -6,10 +6,10 @@ import ast
 from collections.abc import Iterable, Iterator
 from weakref import WeakKeyDictionary
 
-from grail.contract import source
-from grail.contract.declarations.app_code import AppCode
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.values import Signed
 from grail.contract.language.doubts import Doubt
-from grail.contract.values import Signed
+from grail.contract.reflection import source
 from grail.errors import RefusalKind
 from grail.zk.circuit import Circuit
 from grail.zk.refusal_kinds import classify_rule_message

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, cast
 
-from grail.contract import source
+from grail.contract.app_class.utxo_classes import fields_of, is_action
 from grail.contract.checks.earlier_checks import (
     EarlierChecks,
     get_required_condition,
@@ -29,10 +29,10 @@ from grail.contract.checks.unsigned_differences import (
     format_signed_difference,
     get_subtraction_lines,
 )
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import fields_of, is_action
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.values import Number, Wide
 from grail.contract.language.doubts import Doubt
-from grail.contract.values import Number, Wide
+from grail.contract.reflection import source
 
 _MAX_CALL_DEPTH = 3
 """So many levels of a helper's callers are searched for a check."""

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeGuard
 
-from grail.contract.language.edition import Edition, get_active_edition
+from grail.contract.edition import Edition, get_active_edition
 from grail.contract.language.running import current_traced_call, misused
 from grail.contract.reflection.source_text import read_line
 from grail.runtime.code_origin import is_compiler_class

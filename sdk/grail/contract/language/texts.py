@@ -7,7 +7,7 @@ import sys
 from dataclasses import dataclass
 from typing import NoReturn
 
-from grail.contract.language.edition import Correction
+from grail.contract.edition import Correction
 from grail.contract.language.running import branch_decider, current_flow, record_error
 from grail.errors import InvalidInput
 from grail.zk import location

@@ -9,15 +9,15 @@ from itertools import pairwise
 from textwrap import shorten
 from typing import Any
 
-from grail.contract.call import DEPLOY
-from grail.contract.description import ExecutionPath
-from grail.contract.guarded import PooledApp
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.other_apps.links import Child, Invoke
+from grail.contract.compiled.description import ExecutionPath
 from grail.contract.measure.other_apps import iter_callee_proofs, iter_used_apps
 from grail.contract.measure.proof_time import measure_proof_seconds
 from grail.contract.measure.sizes import SIZE_ASSUMPTIONS, TxSizeEstimator
 from grail.contract.measure.traces import PathTracer
-from grail.contract.other_apps.links import Child, Invoke
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
+from grail.contract.pooled_app import PooledApp
 from grail.contract.reflection.source_text import read_line
 from grail.display import Cell, Html, Table, frame, html_table, text_table
 from grail.display.progress import showing

@@ -17,9 +17,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from grail.contract.call import DEPLOY, STATE
-from grail.contract.description import Claim, ExecutionPath, FailingPath, Method
-from grail.contract.guarded import PooledApp
+from grail.contract.app_class.call import DEPLOY, STATE
+from grail.contract.compiled.description import Claim, ExecutionPath, FailingPath, Method
+from grail.contract.execution.merging.guards import Guard
 from grail.contract.measure.recording import (
     AppFingerprint,
     CallOutcome,
@@ -27,8 +27,8 @@ from grail.contract.measure.recording import (
     format_class_origin,
 )
 from grail.contract.measure.traces import PathTracer, SourceLine, Trace
-from grail.contract.merging.guards import Guard
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
+from grail.contract.pooled_app import PooledApp
 from grail.contract.reflection.class_lines import find_class_line
 from grail.contract.reflection.source_text import read_line
 from grail.display import Cell, text_table

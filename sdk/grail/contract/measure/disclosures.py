@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
+from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.utxo_classes import coins_of
 from grail.contract.checks.privacy.dataflow import (
     HIDES,
     SHOWS,
@@ -13,12 +16,9 @@ from grail.contract.checks.privacy.dataflow import (
     get_parameter_name,
 )
 from grail.contract.checks.privacy.forks import find_varying_lists, iter_forks
-from grail.contract.escrow import escrows_of
-from grail.contract.guarded import PooledApp
-from grail.contract.held import coins_of
-from grail.contract.parameters import parameters
-from grail.contract.pooled_compiler import compile_to_trace
-from grail.contract.traced.call import TracedCall
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.pipeline.pooled_compiler import compile_to_trace
+from grail.contract.pooled_app import PooledApp
 from grail.display import Listed
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from grail.contract.call import DEPLOY
-from grail.contract.description import Description, ExecutionPath, FailingPath
-from grail.contract.held import get_app_fields
-from grail.contract.interfaces.signatures import find_child_classes
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.interfaces.signatures import find_child_classes
+from grail.contract.app_class.utxo_classes import get_app_fields
+from grail.contract.compiled.description import Description, ExecutionPath, FailingPath
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.execution.traced.settling import compute_sender_amount
 from grail.contract.measure.recording import CallOutcome, fingerprint_app, format_class_origin
-from grail.contract.pooled_compiler import describe
-from grail.contract.traced.call import TracedCall
-from grail.contract.traced.settling import compute_sender_amount
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.protocol.charms.fact_list import AppRef
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 
-from grail.contract.description import Description, Method, Outcome
+from grail.contract.compiled.description import Description, Method, Outcome
 from grail.contract.language.running import BRANCH_MESSAGE
 from grail.errors import Unsatisfied
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
 from grail.contract.measure.costs import Costs, span
 from grail.display.user_input import decode_json_file
 from grail.errors import InvalidInput

@@ -15,13 +15,13 @@ from typing import Any
 from grail.bitcoin import sizes
 from grail.bitcoin.addresses import MAX_RECOVERY
 from grail.bitcoin.tx import Tx, TxIn
-from grail.contract.call import DEPLOY
-from grail.contract.description import Description
-from grail.contract.held import Held, units_of
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.other_apps.rules import MAX_COLLECTED
+from grail.contract.app_class.utxo_classes import Held, units_of
+from grail.contract.compiled.description import Description
+from grail.contract.execution.traced.call import TracedCall
 from grail.contract.measure.other_apps import iter_used_apps
 from grail.contract.measure.traces import Trace
-from grail.contract.other_apps.rules import MAX_COLLECTED
-from grail.contract.traced.call import TracedCall
 from grail.protocol.charms.app import App, Contract, Data
 from grail.protocol.charms.fact_list import IN, OWN, AppRef, Name
 from grail.protocol.charms.public_inputs import Inputs, Row

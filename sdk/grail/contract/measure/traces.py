@@ -9,17 +9,18 @@ from collections.abc import Collection
 from types import CodeType, FrameType
 from typing import Any
 
-from grail.contract import branches, source
-from grail.contract.description import OPPOSITE, Description
-from grail.contract.escrow import Escrow
-from grail.contract.held import Pooled, TokenRef, units_of
+from grail.contract.app_class.escrow import Escrow
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.utxo_classes import Pooled, TokenRef, units_of
+from grail.contract.compiled.description import OPPOSITE, Description
+from grail.contract.datatypes.values import Condition, Number
+from grail.contract.execution import branches
+from grail.contract.execution.merging.guards import Guard
+from grail.contract.execution.traced.call import TracedCall
 from grail.contract.language.formula_text import simplify_formula
 from grail.contract.language.running import current_flow
-from grail.contract.layout import Layout
-from grail.contract.merging.guards import Guard
-from grail.contract.pooled_compiler import compile_dependencies, get_last_attempt_methods
-from grail.contract.traced.call import TracedCall
-from grail.contract.values import Condition, Number
+from grail.contract.pipeline.pooled_compiler import compile_dependencies, get_last_attempt_methods
+from grail.contract.reflection import source
 from grail.zk import location
 
 SourceLine = tuple[str, int]

@@ -1,1 +1,1 @@
-"""Introspection for the compiler: functions' source and bytecode, debuggers and reloads."""
+"""Introspection for the compiler: functions' source and bytecode, notebooks' cells and reloads."""

@@ -15,7 +15,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.on_chain import list_markets
 from grail.client.find_app import find_app
 from grail.client.maps.views import MapView, shown_key
-from grail.contract.call import DEPLOY, STATE
+from grail.contract.app_class.call import DEPLOY, STATE
 from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.arguments import Parameter, describe_parameters, parse_json_arguments

@@ -9,7 +9,7 @@ from msgspec import Struct
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.metrics.chain_source import ChainSource
 from grail.client.metrics.values import MetricValue
-from grail.contract.abi.types import prefix_errors
+from grail.contract.datatypes.abi.types import prefix_errors
 from grail.page.api.apps import open_requested_app
 from grail.page.api.values import Input, WalletName, collect_warnings, open_local_wallet
 from grail.web.api import ApiCall

@@ -8,10 +8,16 @@ from typing import Annotated, Literal
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from grail.client.apps.record_defaults import RecordDefaults
-from grail.contract.abi.composites import ListOf
-from grail.contract.abi.defined import EnumType, FlagType, OptionalType, RecordType, TupleType
-from grail.contract.abi.scalars import OWNER
-from grail.contract.abi.types import Kind, Scalar
+from grail.contract.datatypes.abi.composites import ListOf
+from grail.contract.datatypes.abi.defined import (
+    EnumType,
+    FlagType,
+    OptionalType,
+    RecordType,
+    TupleType,
+)
+from grail.contract.datatypes.abi.scalars import OWNER
+from grail.contract.datatypes.abi.types import Kind, Scalar
 
 
 class Schema(Struct):

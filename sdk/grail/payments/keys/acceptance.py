@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from grail.contract.compiler import CompiledApp, CompiledCircuit, KnownFiles
-from grail.contract.keys.key_file import make_seed_setup
+from grail.contract.circuits.compiler import CompiledApp, CompiledCircuit, KnownFiles
+from grail.contract.circuits.keys.key_file import make_seed_setup
 from grail.draft.assembled import Assembled
 from grail.errors import KeysRefused
 from grail.payments.send_context import SendContext

@@ -7,7 +7,7 @@ from operator import attrgetter
 
 import anyio
 
-from grail.contract.compiler import CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
 from grail.display import notebook
 from grail.draft.assembled import Act
 from grail.errors import CeremonyInvalid, Unavailable

@@ -10,9 +10,9 @@ from typing import NamedTuple, cast
 from grail.apps.pool.rules import Pool
 from grail.client.apps import related_apps
 from grail.client.find_app import OldCompiler, find_app_class, get_earlier_vks
-from grail.contract.description import Description
-from grail.contract.guarded import PooledApp
-from grail.contract.pooled_compiler import describe_as_released
+from grail.contract.compiled.description import Description
+from grail.contract.pipeline.pooled_compiler import describe_as_released
+from grail.contract.pooled_app import PooledApp
 from grail.errors import GrailError
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
@@ -22,7 +22,7 @@ _SHIPPED_MODULES = {
     "Bank": "grail.apps.lending.bank",
     "Exchange": "grail.apps.batch.rules",
     "Lending": "grail.apps.lending.rules",
-    "OwnTokenMinter": "grail.contract.own_tokens.minter",
+    "OwnTokenMinter": "grail.contract.minter",
 }
 """The SDK's classes, which a user need not import."""
 

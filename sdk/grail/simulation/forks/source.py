@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from grail.contract.plain.stored import Content
+from grail.contract.execution.plain.stored import Content
 from grail.wallet.account import Account
 
 

@@ -9,6 +9,8 @@ from itertools import islice
 from types import FunctionType
 from typing import Any
 
+from grail.contract.app_class.call import STATE
+from grail.contract.app_class.utxo_classes import actions_of
 from grail.contract.audit.deployed import DeployedChain
 from grail.contract.audit.steps import (
     AuditState,
@@ -20,18 +22,16 @@ from grail.contract.audit.steps import (
     iter_coin_refs,
 )
 from grail.contract.audit.vacuity.monitor import InvariantMonitor
-from grail.contract.call import STATE
-from grail.contract.held import actions_of
-from grail.contract.plain.around import CallContext
-from grail.contract.plain.call import PlainCall
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.maps import get_map_writes
-from grail.contract.plain.refusal import Refusal
-from grail.contract.plain.stored import Content
-from grail.contract.price import Price
+from grail.contract.datatypes.signed.parameter import MessageType
+from grail.contract.datatypes.values import Owner, Token
+from grail.contract.execution.plain.around import CallContext
+from grail.contract.execution.plain.call import PlainCall
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.maps import get_map_writes
+from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.execution.plain.stored import Content
+from grail.contract.execution.price import Price
 from grail.contract.reflection.instructions import find_first_strings
-from grail.contract.signed.parameter import MessageType
-from grail.contract.values import Owner, Token
 from grail.errors import InvalidInput
 from grail.simulation.invariants.errors import NotCheckable
 from grail.simulation.invariants.overlays import PendingMap

@@ -15,10 +15,10 @@ from io import StringIO
 from types import FunctionType
 from typing import Any
 
-from grail.contract import source
 from grail.contract.audit.evaluation.evaluator import InvariantEvaluator
 from grail.contract.audit.invariant import call_invariant
 from grail.contract.audit.views import to_builtin_value
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_own_bytecode
 from grail.errors import InvalidInput
 from grail.simulation.invariants.errors import InvariantBroken

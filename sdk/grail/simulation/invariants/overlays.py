@@ -6,7 +6,7 @@ from collections import ChainMap
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any, TypeVar
 
-from grail.contract.plain.stored import Content, Snapshot, Stored
+from grail.contract.execution.plain.stored import Content, Snapshot, Stored
 
 K = TypeVar("K")
 V = TypeVar("V")

@@ -8,6 +8,9 @@ from copy import copy
 from dataclasses import dataclass, field
 from typing import Any, cast
 
+from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.secret import Secret
+from grail.contract.app_class.utxo_classes import FIELD_CLASSES, coins_of, find_app_field_for_coin
 from grail.contract.audit.invariant import AGuarded, Step
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import UNTRUSTED_KEY
@@ -22,17 +25,14 @@ from grail.contract.audit.steps import (
 )
 from grail.contract.audit.vacuity.deploys import ExecutedDeploy
 from grail.contract.audit.views import LeftView, View
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.escrow import escrows_of
-from grail.contract.held import FIELD_CLASSES, coins_of, find_app_field_for_coin
-from grail.contract.maps.hashes import NOTE_PART, Note
-from grail.contract.plain.brought import PlainPrice
-from grail.contract.plain.coins import Coin
-from grail.contract.plain.maps import get_map_reads
-from grail.contract.price import AgreedPrice, Price
-from grail.contract.secret import Secret
-from grail.contract.signed.parameter import MessageType
-from grail.contract.values import Owner
+from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
+from grail.contract.datatypes.signed.parameter import MessageType
+from grail.contract.datatypes.values import Owner
+from grail.contract.execution.plain.brought import PlainPrice
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.maps import get_map_reads
+from grail.contract.execution.price import AgreedPrice, Price
 from grail.crypto.poseidon import poseidon
 from grail.simulation.invariants.chain import SimulatedChain, VisibleState
 from grail.simulation.invariants.overlays import ConvertedValues, add_layer

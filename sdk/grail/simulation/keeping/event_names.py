@@ -6,9 +6,9 @@ from contextlib import suppress
 from contextvars import Context
 
 from grail.calls.user_warnings import warn
-from grail.contract.pooled_compiler import trace_event_names
+from grail.contract.execution.tracer_checks.stand_ins import preserve_random_state
+from grail.contract.pipeline.pooled_compiler import trace_event_names
 from grail.contract.reflection.instructions import find_first_strings
-from grail.contract.watching.stand_ins import preserve_random_state
 from grail.errors import GrailError
 from grail.keeper.backend import make_unknown_event_error
 from grail.simulation.compiling import is_edited

@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 
 from grail.apps.batch.book import Offer, Reserves
 from grail.apps.batch.rules import Exchange
-from grail.contract.description import Description
-from grail.contract.guarded import CARRIER
-from grail.contract.pooled_compiler import describe
+from grail.contract.compiled.description import Description
+from grail.contract.pipeline.pooled_compiler import describe
+from grail.contract.pooled_app import CARRIER
 from grail.errors import Unsatisfied
 
 FIELDS = {"last_block": 0, "shares": 10**6, "opened": 0, "asset_a": 77, "asset_b": 88}

@@ -19,7 +19,7 @@ from grail.apps.lending.rules import Lending
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import CoinRef, PriceArgument, StepInput, StepRejected, StepResult
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
 from grail_enclave.rules.final_rules import HEIGHT_WINDOW
 

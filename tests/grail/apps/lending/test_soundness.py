@@ -8,9 +8,9 @@ import pytest
 from generators.app_facts import after, altered, as_a_cheat, before, holds
 
 from grail.apps.lending.bank import ONE, Bank
-from grail.contract.description import Description, ExecutionPath
-from grail.contract.pooled_compiler import describe
-from grail.contract.price import MedianPrice, Oracle, OracleGroup
+from grail.contract.compiled.description import Description, ExecutionPath
+from grail.contract.execution.price import MedianPrice, Oracle, OracleGroup
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import Unsatisfied
 from grail.protocol.charms.fact_list import Fact, Name
 

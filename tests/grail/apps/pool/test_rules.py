@@ -9,11 +9,11 @@ from drivers.circuits import DIGEST, described
 from generators.order_facts import facts_of, prove, transaction
 
 from grail.apps.pool.rules import LOCKED, Pool
+from grail.contract.app_class.call import Call
 from grail.contract.audit.search import Search
-from grail.contract.call import Call
-from grail.contract.description import Outcome
-from grail.contract.guarded import action
-from grail.contract.values import U64, mul_div
+from grail.contract.compiled.description import Outcome
+from grail.contract.datatypes.values import U64, mul_div
+from grail.contract.pooled_app import action
 from grail.errors import Unsatisfied
 from grail.protocol.charms.fact_list import OUT, Fact, Name
 

@@ -12,7 +12,7 @@ from grail.apps.shipped import shipped
 from grail.apps.zkbtc.deploy import draft_deploy
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import MAINNET, REGTEST, SIGNET, Network
-from grail.contract.keys.zkeys import with_bundle_keys
+from grail.contract.circuits.keys.zkeys import with_bundle_keys
 from grail.crypto.schnorr import KeyPair
 from grail.draft.draft import Purse
 from grail.errors import SpellIncorrect

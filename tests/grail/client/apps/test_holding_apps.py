@@ -13,14 +13,14 @@ from sample_apps.holding_apps import Collection, Fund, Market, Router, Treasury
 
 import grail
 from grail import U64, Escrow, Guarded, Owner, PooledApp, Token, action
-from grail.contract import branches
+from grail.contract.app_class.other_apps.rules import ONE_ACTION_HINT
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.other_apps import create_chain
 from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.steps import StepInput, StepRejected
-from grail.contract.other_apps.rules import ONE_ACTION_HINT
-from grail.contract.own_tokens import identity
-from grail.contract.pooled_compiler import describe
+from grail.contract.datatypes.own_tokens import identity
+from grail.contract.execution import branches
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.draft.app_call import AppOnChain
 from grail.errors import InvalidInput, SpellIncorrect, Unsatisfied
 from grail.protocol.charms.app import script_fe

@@ -17,8 +17,8 @@ import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, Set, Token, action, codec
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges import on_chain
-from grail.contract import app_bytes
-from grail.contract.pooled_compiler import describe
+from grail.contract.compiled import app_bytes
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import DecodeError, GrailError
 from grail.page.api.apps import to_api_app
 

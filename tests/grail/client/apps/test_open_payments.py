@@ -9,9 +9,9 @@ import pytest
 import grail
 from grail import SATS, U64, Interface, Owner, PooledApp, Token, action
 from grail.client.apps.old_payments import OpenPaymentWarning, _has_unconstrained_payment
-from grail.contract.language import edition
-from grail.contract.language.edition import Edition
-from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.contract import edition
+from grail.contract.edition import Edition
+from grail.contract.pipeline.pooled_compiler import describe, describe_as_released
 from grail.draft.draft import CARRIER, Draft
 from grail.errors import Unsatisfied
 

@@ -16,8 +16,8 @@ from sample_apps.ordered_apps import Bank, Middle
 
 import grail
 from grail import U64, PooledApp, Token, action
-from grail.contract.language import edition
-from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.contract import edition
+from grail.contract.pipeline.pooled_compiler import describe, describe_as_released
 from grail.draft import other_apps
 from grail.errors import InvalidInput, Refused, Unsatisfied
 from grail.protocol.charms.call_rules import reads_in_no_order

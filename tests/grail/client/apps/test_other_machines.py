@@ -9,7 +9,7 @@ from sample_apps.open_apps import Lender, funded
 
 import grail
 from grail import NOBODY, PooledApp, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import QuorumNotReached
 from grail.payments import signing
 from grail.protocol.charms.bundle import vk_of

@@ -12,8 +12,8 @@ import grail
 from grail import SATS, U64, Owner, OwnToken, PooledApp, Token, action
 from grail.client import app_calls
 from grail.client.apps import own_tokens
-from grail.contract.own_tokens.minter import OwnTokenMinter
-from grail.contract.pooled_compiler import describe
+from grail.contract.minter import OwnTokenMinter
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import ChainFull, InsufficientFunds, InvalidInput, Unavailable, Unsatisfied
 
 

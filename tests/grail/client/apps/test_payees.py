@@ -4,9 +4,9 @@ import pytest
 from sample_apps.signed_apps import Cheques
 
 import grail
-from grail.contract.abi.parsing import parse_message_shape
-from grail.contract.signed import text
-from grail.contract.signed.keys import derive_storable_key
+from grail.contract.datatypes.abi.parsing import parse_message_shape
+from grail.contract.datatypes.signed import text
+from grail.contract.datatypes.signed.keys import derive_storable_key
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.protocol.charms.app import fe
 

@@ -7,8 +7,8 @@ import pytest
 
 import grail
 from grail import U64, Guarded, Map, PooledApp, action
-from grail.contract.language.edition import Edition
-from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.contract.edition import Edition
+from grail.contract.pipeline.pooled_compiler import describe, describe_as_released
 
 
 class Box(PooledApp):

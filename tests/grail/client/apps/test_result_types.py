@@ -8,7 +8,7 @@ import grail
 from grail import U64, Length, Map, Owner, PooledApp, Token, action
 from grail.bitcoin.addresses import to_address
 from grail.client.async_app import AsyncDeployedApp
-from grail.contract import app_bytes
+from grail.contract.compiled import app_bytes
 
 UNUSED = [to_address(b"\x00\x14" + bytes([n]) * 20, "bcrt") for n in range(5)]
 """Addresses that a wallet cannot recognize from the chain."""

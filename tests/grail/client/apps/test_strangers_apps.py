@@ -13,7 +13,7 @@ import grail
 from grail import SATS, U64, Guarded, Map, Owner, PooledApp, PublicKey, Signed, action, codec
 from grail.client.apps import local_trust, payees, related_apps
 from grail.client.name_clashes import AppWarning
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, LimitMissed
 from grail.protocol.charms import fact_list
 from grail.protocol.charms.bundle import Setup

@@ -8,8 +8,8 @@ from scenarios.page_world import Served
 import grail
 from grail import U64, PooledApp, Set, Token, action
 from grail.client.exchanges import budget, on_chain, paths
-from grail.contract.description import ExecutionPath
-from grail.contract.maps.tree import Tree
+from grail.contract.compiled.description import ExecutionPath
+from grail.contract.datatypes.maps.tree import Tree
 from grail.errors import InvalidInput
 
 MILLION = 10**6

@@ -16,7 +16,7 @@ from grail.client.apps import related_apps
 from grail.client.exchanges import dry_runs, listing, on_chain
 from grail.client.name_clashes import AppWarning
 from grail.contract import shipped_cache
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.payments.known_apps import KnownApps
 from grail.storage.store import MemoryStore

@@ -18,11 +18,12 @@ from grail.apps.shipped import network_apps, shipped
 from grail.bitcoin.addresses import to_address
 from grail.bitcoin.network import SIGNET
 from grail.client.keys import folder as key_folder
-from grail.contract import pooled_compiler, shipped_cache
-from grail.contract.ceremony import folder
-from grail.contract.compiler import Files
-from grail.contract.keys.zkeys import get_zkey_hashes, with_bundle_keys, with_zkeys
-from grail.contract.pooled_compiler import describe
+from grail.contract import shipped_cache
+from grail.contract.circuits.ceremony import folder
+from grail.contract.circuits.compiler import Files
+from grail.contract.circuits.keys.zkeys import get_zkey_hashes, with_bundle_keys, with_zkeys
+from grail.contract.pipeline import pooled_compiler
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import (
     CeremonyInvalid,
     Incorrect,

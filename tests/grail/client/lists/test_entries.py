@@ -20,7 +20,7 @@ from hypothesis import strategies as st
 from grail.client.app_arguments import ArgumentReader
 from grail.client.lists import sources
 from grail.client.lists.entries import read_entries, read_list_field
-from grail.contract.maps.journal import Column, MapShape
+from grail.contract.datatypes.maps.journal import Column, MapShape
 from grail.errors import InvalidInput, TooLarge
 
 PEOPLE = ["alice", "bob", "carol", "owner", *(f"bcrt1q{digit * 38}" for digit in "0234")]

@@ -17,7 +17,7 @@ import grail
 from grail import I64, U64, Map, Owner, PooledApp, Set, action
 from grail.client.lists.defaults import find_map_defaults
 from grail.client.lists.entries import read_entries
-from grail.contract.held import maps_of
+from grail.contract.app_class.utxo_classes import maps_of
 from grail.errors import InvalidInput
 
 

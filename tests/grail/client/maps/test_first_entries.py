@@ -12,7 +12,7 @@ from grail import SATS, U64, Map, Owner, PooledApp, Set, action
 from grail.bitcoin.addresses import to_address
 from grail.client.name_clashes import AppWarning
 from grail.commands.map_arguments import resolve_file_arguments
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 
 
 def test_an_airdrop_a_poll_and_a_private_pool_with_real_proofs():

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 from sample_apps.map_apps import Airdrop, Ledger, elsewhere, operators_say, planned
 
-from grail.contract.maps.tree import Tree
+from grail.contract.datatypes.maps.tree import Tree
 from grail.errors import DecodeError, Unavailable
 from grail.protocol.charms.app import script_fe
 from grail.storage.store import MemoryStore

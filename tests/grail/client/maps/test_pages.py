@@ -8,7 +8,7 @@ import pytest
 from page_outputs import ROOT, run_page
 
 import grail
-from grail.contract.maps import declared
+from grail.contract.datatypes.maps import declared
 
 
 @pytest.mark.docs

@@ -24,9 +24,9 @@ from grail import U64, Owner, Price, Token, action, metric
 from grail.apps.lending.bank import Bank
 from grail.client.metrics.changes import format_metric_rows
 from grail.client.metrics.units import NO_UNIT, PERCENT, MetricUnit, format_number
-from grail.contract.declarations.metrics import collect_metrics
-from grail.contract.plain.summary import summarize_class
-from grail.contract.pooled_compiler import describe
+from grail.contract.datatypes.declarations.metrics import collect_metrics
+from grail.contract.execution.plain.summary import summarize_class
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.simulation import coin_log
 

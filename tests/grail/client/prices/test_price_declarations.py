@@ -12,7 +12,7 @@ import grail
 from grail import U64, AgreedPrice, MedianPrice, OracleKey, Price, PriceOf, Token, action
 from grail.client.prices.records import PriceChange, StandingPrice, decode_changes, encode_changes
 from grail.client.prices.signing import derive_signer
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import DecodeError, InvalidInput
 from grail.wallet.oracle_cache import OracleCache
 

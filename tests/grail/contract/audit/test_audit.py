@@ -27,12 +27,12 @@ from grail import (
 from grail.apps.lending.bank import Bank
 from grail.apps.lending.rules import Lending
 from grail.apps.pool.rules import Pool
+from grail.contract.app_class.utxo_classes import actions_of, questions_of
 from grail.contract.audit import report, search
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.search import Search
 from grail.contract.audit.steps import CoinRef, StepInput, StepRejected
-from grail.contract.held import actions_of, questions_of
-from grail.contract.values import ceil_div
+from grail.contract.datatypes.values import ceil_div
 from grail.errors import InvalidInput
 from grail.starter import fund as starter
 

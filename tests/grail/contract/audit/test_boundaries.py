@@ -4,11 +4,11 @@ from unittest.mock import Mock
 
 from sample_apps.proved_apps import written
 
+from grail.contract.app_class.call import DEPLOY
 from grail.contract.audit import boundaries
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput
-from grail.contract.call import DEPLOY
 
 
 def list_boundary_arguments(action):

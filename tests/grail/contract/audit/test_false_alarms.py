@@ -15,7 +15,7 @@ from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput
 from grail.contract.audit.views import View
-from grail.contract.plain import numbers
+from grail.contract.execution.plain import numbers
 
 ALICE, BOB, *_ = OWNERS
 

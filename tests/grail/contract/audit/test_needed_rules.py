@@ -8,13 +8,13 @@ import pytest
 
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, action
+from grail.contract.app_class.call import DEPLOY
 from grail.contract.audit.mutants import MutantSearch
 from grail.contract.audit.named_values import OWNERS, NamedText
 from grail.contract.audit.rules import find_rules
 from grail.contract.audit.search import Search
 from grail.contract.audit.steps import CoinRef, SearchNode, StepInput
 from grail.contract.audit.violations import Violation
-from grail.contract.call import DEPLOY
 
 
 class Gauge(PooledApp):

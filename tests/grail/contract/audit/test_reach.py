@@ -8,6 +8,7 @@ from random import Random
 
 import grail
 from grail import NOBODY, SATS, U64, Owner, PooledApp, action
+from grail.contract.app_class.call import DEPLOY
 from grail.contract.audit.mutants import MutantSearch
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.random_steps import StepGenerator
@@ -16,7 +17,6 @@ from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput
 from grail.contract.audit.violations import Violation
-from grail.contract.call import DEPLOY
 
 KINDS = ("rent", "wage")
 

@@ -11,7 +11,7 @@ from grail.contract.audit import mutants, report, search
 from grail.contract.audit.intent_hints import list_intent_hints
 from grail.contract.audit.invariant import BUILT_IN_INVARIANTS
 from grail.contract.audit.wording import Reworded
-from grail.contract.declarations.invariants import skip_if_overridden
+from grail.contract.datatypes.declarations.invariants import skip_if_overridden
 from grail.errors import InvalidInput
 
 FEES = """usd: Token

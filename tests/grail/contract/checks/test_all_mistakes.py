@@ -7,7 +7,7 @@ import runpy
 import pytest
 
 import grail
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 
 HEAD = """

@@ -8,7 +8,7 @@ from textwrap import indent
 import pytest
 
 import grail
-from grail.contract import pooled_compiler
+from grail.contract.pipeline import pooled_compiler
 
 FILES = count()
 

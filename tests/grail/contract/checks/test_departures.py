@@ -10,9 +10,9 @@ import pytest
 from merged_methods import class_of
 
 import grail
-from grail.contract import pooled_compiler
+from grail.contract.app_class.utxo_classes import collect_app_code
 from grail.contract.checks.departures.finder import find_departures
-from grail.contract.held import collect_app_code
+from grail.contract.pipeline import pooled_compiler
 from grail.simulation import compiling
 
 HEAD = """

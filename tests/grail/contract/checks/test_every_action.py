@@ -7,10 +7,10 @@ import pytest
 from merged_methods import class_of
 
 import grail
-from grail.contract import values
+from grail.contract import edition
 from grail.contract.checks.same_meaning import MeaningDiffers
-from grail.contract.language import edition
-from grail.contract.pooled_compiler import describe
+from grail.contract.datatypes import values
+from grail.contract.pipeline.pooled_compiler import describe
 
 HEAD = """import functools, typing, grail
 from grail import *

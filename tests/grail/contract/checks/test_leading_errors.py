@@ -7,7 +7,7 @@ from runpy import run_path
 import pytest
 
 import grail
-from grail.contract.pooled_compiler import check_without_keys, describe
+from grail.contract.pipeline.pooled_compiler import check_without_keys, describe
 from grail.errors import InvalidInput, RefusalKind, Unsatisfied
 
 APP = """from __future__ import annotations

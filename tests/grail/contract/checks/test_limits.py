@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from reference_models.two_meanings import app_of
 
-from grail.contract.pooled_compiler import _Compilation
+from grail.contract.pipeline.pooled_compiler import _Compilation
 from grail.errors import InvalidInput
 
 

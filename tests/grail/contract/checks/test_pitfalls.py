@@ -8,7 +8,7 @@ import pytest
 from reference_models.two_meanings import HEAD, app_of
 
 from grail.contract.checks import pitfalls
-from grail.contract.pooled_compiler import _Compilation, describe
+from grail.contract.pipeline.pooled_compiler import _Compilation, describe
 
 
 def source_of(body: str) -> str:

@@ -6,7 +6,7 @@ import warnings
 import pytest
 
 import grail
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 
 SOURCE = """
 from dataclasses import dataclass, replace

@@ -7,10 +7,10 @@ import pytest
 from grail import U64, Guarded, Map, Owner, PooledApp, Token, action
 from grail.contract.checks import same_meaning
 from grail.contract.checks.same_meaning import MeaningDiffers
-from grail.contract.language.edition import Edition
-from grail.contract.pooled_compiler import describe, describe_as_released
-from grail.contract.traced.call import TracedCall
-from grail.contract.watching import watched_code
+from grail.contract.edition import Edition
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.execution.tracer_checks import watched_code
+from grail.contract.pipeline.pooled_compiler import describe, describe_as_released
 
 
 @pytest.fixture(autouse=True)

@@ -10,10 +10,11 @@ from hypothesis import strategies as st
 
 import grail
 from grail import U64, Hash, Map, PooledApp, action, codec
-from grail.contract import app_bytes, compression, pooled_compiler
 from grail.contract.checks.size_limits import count_cbor_items
 from grail.contract.circuits import compact
-from grail.contract.compiler import Files
+from grail.contract.circuits.compiler import Files
+from grail.contract.compiled import app_bytes, compression
+from grail.contract.pipeline import pooled_compiler
 from grail.errors import DecodeError, TooLarge
 
 

@@ -8,9 +8,9 @@ import pytest
 from merged_methods import class_of
 
 import grail
+from grail.contract.app_class.utxo_classes import collect_app_code
 from grail.contract.checks.wrapping_differences import find_unchecked_differences
-from grail.contract.held import collect_app_code
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import Unsatisfied
 
 HEAD = """

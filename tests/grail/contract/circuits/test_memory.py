@@ -8,11 +8,12 @@ import pytest
 
 import grail
 from grail import U64, Map, PooledApp, action
-from grail.contract import app_bytes, compression, pooled_compiler
 from grail.contract.checks import size_limits
 from grail.contract.circuits import memory
-from grail.contract.key_cache import Cache
-from grail.contract.pooled_compiler import describe, packed_description
+from grail.contract.circuits.key_cache import Cache
+from grail.contract.compiled import app_bytes, compression
+from grail.contract.pipeline import pooled_compiler
+from grail.contract.pipeline.pooled_compiler import describe, packed_description
 from grail.zk.circuit import Circuit
 
 

@@ -16,14 +16,14 @@ from uniqueness.deduction import is_bit_row
 from uniqueness.r1cs import ONE, P
 
 import grail
-from grail.contract.maps import entries
+from grail.contract.datatypes.maps import entries
 from grail.errors import InvalidInput
 
 SHIPPED = (
     "grail.apps.batch.rules",
     "grail.apps.lending.rules",
     "grail.apps.pool.rules",
-    "grail.contract.own_tokens.minter",
+    "grail.contract.minter",
     "grail.starter.fund",
 )
 

@@ -17,7 +17,7 @@ from reference_models.two_meanings import (
 
 import grail
 from grail import U64, PooledApp, action
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.zk.circuit import Circuit
 from grail.zk.gadgets.bitwise import apply_bitwise

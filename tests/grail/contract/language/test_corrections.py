@@ -4,8 +4,8 @@ import pytest
 from reference_models.two_meanings import app_of
 
 import grail
-from grail.contract.language import edition
-from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.contract import edition
+from grail.contract.pipeline.pooled_compiler import describe, describe_as_released
 from grail.errors import InvalidInput
 
 

@@ -15,9 +15,9 @@ from scenarios.page_world import Served
 
 import grail
 from grail import U64, Map, Owner, PooledApp, Set, action
-from grail.contract import branches
-from grail.contract.plain.app import PlainApp
-from grail.contract.pooled_compiler import describe, trace_if_needed
+from grail.contract.execution import branches
+from grail.contract.execution.plain.app import PlainApp
+from grail.contract.pipeline.pooled_compiler import describe, trace_if_needed
 from grail.errors import InvalidInput, Unsatisfied
 
 MAPS = "    m: Map[U64, U64] = Map(capacity=7)\n    s: Set[U64] = Set(capacity=7)\n"

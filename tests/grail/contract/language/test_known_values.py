@@ -9,7 +9,7 @@ from merged_methods import class_of
 
 import grail
 from grail import ceil_div, isqrt, mul_div, where
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 
 UNARY = (
     *(str, repr, int, float, abs, round, hash, bool, range, hex, math.ceil, operator.neg),

@@ -15,7 +15,7 @@ from reference_models.two_meanings import (
     some_state,
 )
 
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 
 STATEMENTS = [

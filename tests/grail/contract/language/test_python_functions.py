@@ -15,10 +15,10 @@ import pytest
 from merged_methods import Traced, class_of, compare
 
 import grail
-from grail.contract import branches, syntax
-from grail.contract.layout import Layout
-from grail.contract.plain.refusal import Refusal
-from grail.contract.values import BIAS
+from grail.contract.app_class.layout import Layout
+from grail.contract.datatypes.values import BIAS
+from grail.contract.execution import branches, syntax
+from grail.contract.execution.plain.refusal import Refusal
 from grail.errors import InvalidInput, RefusalKind, Unsatisfied
 
 APP = """import math

@@ -10,9 +10,9 @@ from scenarios.page_world import Served
 
 import grail
 from grail import I64, SATS, U64, Guarded, Owner, PooledApp, Token, action
-from grail.contract import app_bytes
-from grail.contract.abi.results import parse_result_type
-from grail.contract.pooled_compiler import describe
+from grail.contract.compiled import app_bytes
+from grail.contract.datatypes.abi.results import parse_result_type
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import DecodeError, InvalidInput, Unsatisfied
 
 

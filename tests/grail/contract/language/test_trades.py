@@ -11,10 +11,10 @@ import grail
 from grail import U64, Call, Token, Trades, action, codec
 from grail.apps.batch.rules import Exchange
 from grail.apps.pool.rules import Pool
-from grail.contract import app_bytes, compression
-from grail.contract.description_checks.sales import resolve_first_pair
-from grail.contract.layout import Layout
-from grail.contract.pooled_compiler import describe, describe_without_circuits
+from grail.contract.app_class.layout import Layout
+from grail.contract.compiled import app_bytes, compression
+from grail.contract.compiled.description_checks.sales import resolve_first_pair
+from grail.contract.pipeline.pooled_compiler import describe, describe_without_circuits
 from grail.errors import DecodeError, InvalidInput
 
 

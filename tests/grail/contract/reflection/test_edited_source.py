@@ -18,10 +18,11 @@ from sample_apps.edited_app import APP, EDITS, UNPATCHABLE, save, save_modules
 
 import grail
 from grail.client.apps.old_handles import DeployedClass
-from grail.contract import source, syntax
 from grail.contract.audit.rules import find_rules
 from grail.contract.checks.edited_source import warn_if_source_differs
-from grail.contract.pooled_compiler import describe, trace_rules
+from grail.contract.execution import syntax
+from grail.contract.pipeline.pooled_compiler import describe, trace_rules
+from grail.contract.reflection import source
 from grail.contract.reflection.source_text import read_line
 from grail.errors import InvalidInput, Unsatisfied
 from grail.simulation.compiling import Checked
@@ -398,9 +399,12 @@ def test_an_app_that_was_deployed_without_its_rule_still_opens(load, monkeypatch
     with grail.local(1, 1, proofs=False, automine=True) as net:
         with monkeypatch.context() as release:  # which checked another text
             release.setattr(syntax, "check_app", lambda _: [])
-            release.setattr("grail.contract.traced_app.TracedApp.watch_methods", lambda _: None)
             release.setattr(
-                "grail.contract.pooled_compiler._Compilation.compare_with_python", lambda *_: None
+                "grail.contract.pipeline.traced_app.TracedApp.watch_methods", lambda _: None
+            )
+            release.setattr(
+                "grail.contract.pipeline.pooled_compiler._Compilation.compare_with_python",
+                lambda *_: None,
             )
             with pytest.warns(UserWarning, match=r"tap\.py:22: "):  # the rule reaches no circuit
                 net.wallet("alice").deploy(app, name="TAP")

@@ -13,10 +13,12 @@ from IPython.extensions.autoreload import AutoreloadMagics, superreload
 
 import grail
 from grail import U64, PooledApp, action
-from grail.contract import app_bytes, branches, pooled_compiler
 from grail.contract.circuits import memory
-from grail.contract.compiler import Files
-from grail.contract.pooled_compiler import describe, packed_description
+from grail.contract.circuits.compiler import Files
+from grail.contract.compiled import app_bytes
+from grail.contract.execution import branches
+from grail.contract.pipeline import pooled_compiler
+from grail.contract.pipeline.pooled_compiler import describe, packed_description
 from grail.errors import InvalidInput, Unsatisfied
 
 TILL = """

@@ -15,7 +15,7 @@ from sample_apps.edited_app import EDITS, UNPATCHABLE, save
 SETUP = """
 import importlib, json, sys, warnings
 import grail
-from grail.contract.declarations.methods import is_invariant
+from grail.contract.datatypes.declarations.methods import is_invariant
 
 alice = grail.local(1, 1, proofs=False, automine=True).wallet("alice")
 

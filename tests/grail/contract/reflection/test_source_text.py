@@ -22,9 +22,9 @@ import cloudpickle
 import pytest
 
 import grail
-from grail.contract.held import actions_of, coins_in, collect_app_code
-from grail.contract.language.edition import Edition, list_distinct_editions
-from grail.contract.pooled_compiler import describe, describe_as_released
+from grail.contract.app_class.utxo_classes import actions_of, coins_in, collect_app_code
+from grail.contract.edition import Edition, list_distinct_editions
+from grail.contract.pipeline.pooled_compiler import describe, describe_as_released
 from grail.contract.reflection.wrapped_values import instrument_values
 
 TEXT = """
@@ -44,7 +44,7 @@ class Counter(grail.PooledApp):
         self.n += amount + _FEE
 """
 SHOW_ID = """
-from grail.contract.pooled_compiler import describe
+from grail.contract.pipeline.pooled_compiler import describe
 print(describe(Counter).compiled.vk.hex())
 """
 

@@ -9,8 +9,8 @@ from sample_apps import corrected_apps
 
 import grail
 from grail import U64, action
-from grail.contract import pooled_compiler
-from grail.contract.language import edition
+from grail.contract import edition
+from grail.contract.pipeline import pooled_compiler
 from grail.errors import InvalidInput
 from grail.simulation.forks import classes
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from types import CodeType
 
-from grail.contract import source
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import can_return_value, has_assert
 from grail.contract.reflection.source_match import is_rewritten_by_pytest
 from grail.contract.reflection.source_text import find_source

@@ -9,7 +9,6 @@ from operator import attrgetter, inv, invert
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
 from typing import Any
 
-from grail.contract import source
 from grail.contract.audit.evaluation.operands import (
     LOOKUP_METHODS,
     CheckedMethod,
@@ -25,8 +24,9 @@ from grail.contract.audit.views import (
     find_descriptor,
     to_builtin_value,
 )
+from grail.contract.datatypes.values import Condition, Number, Signed, Wide, as_condition, where
+from grail.contract.reflection import source
 from grail.contract.reflection.bytecode_hooks import HookSite, Operation, insert_hooks
-from grail.contract.values import Condition, Number, Signed, Wide, as_condition, where
 from grail.runtime.code_origin import (
     APP_CODE,
     Origin,

@@ -10,13 +10,13 @@ from numbers import Number
 from types import BuiltinFunctionType, FunctionType, GeneratorType, MethodType, SimpleNamespace
 from typing import Any
 
-from grail.contract import source
+from grail.contract.app_class.utxo_classes import Sats
 from grail.contract.audit.named_values import AppOwner, NamedBytes, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.view_values import TextValue
 from grail.contract.audit.views import LeftView, View, is_app_view
-from grail.contract.held import Sats
-from grail.contract.values import MAX_AMOUNT, NOBODY, Owner, Token
+from grail.contract.datatypes.values import MAX_AMOUNT, NOBODY, Owner, Token
+from grail.contract.reflection import source
 from grail.protocol.charms.app import App
 
 NUMBER = "a number"

@@ -18,10 +18,10 @@ from grail.contract.audit.vacuity import results
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.audit.view_values import decode_view_value
 from grail.contract.audit.views import View, is_changed_coin, is_required_field
+from grail.contract.datatypes.values import NOBODY, Owner, Token
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection.bytecode_hooks import HookSite, Operation
 from grail.contract.reflection.source_text import read_line
-from grail.contract.values import NOBODY, Owner, Token
 
 _KEY_METHODS = frozenset({"get", "has", "count", "index"})
 _SET_METHODS = frozenset({"isdisjoint", "issubset", "issuperset", "intersection", "difference"})

@@ -9,12 +9,12 @@ from functools import lru_cache
 from types import FunctionType
 from typing import Any
 
-from grail.contract import source
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.utxo_classes import Pooled, attributes_of, is_invariant
 from grail.contract.audit.vacuity.names import find_reachable_values
 from grail.contract.checks.ignored_code import find_lost_decorators
-from grail.contract.held import Pooled, attributes_of, is_invariant
 from grail.contract.language.doubts import Doubt
-from grail.contract.layout import Layout
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_match import get_first_line, parse_text
 from grail.contract.reflection.source_text import text_of

@@ -8,11 +8,11 @@ from __future__ import annotations
 from copy import copy
 from typing import NamedTuple
 
+from grail.contract.app_class.utxo_classes import actions_of
 from grail.contract.audit.invariant import Invariant, Step
 from grail.contract.audit.named_values import NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, StepInput, StepResult
-from grail.contract.held import actions_of
 from grail.contract.reflection.instructions import summarize_bytecode
 
 PROBLEM = (

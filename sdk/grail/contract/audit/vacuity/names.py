@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from types import FunctionType, ModuleType
 from typing import Any, Self
 
-from grail.contract import source
 from grail.contract.audit.view_values import TextValue
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 
 

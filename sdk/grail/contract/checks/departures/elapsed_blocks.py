@@ -6,6 +6,7 @@ import ast
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from typing import Any
 
+from grail.contract.app_class.utxo_classes import fields_of, maps_of
 from grail.contract.checks.departures.operations import (
     Invocation,
     Opcode,
@@ -14,8 +15,7 @@ from grail.contract.checks.departures.operations import (
     collect_inputs,
     collect_reachable,
 )
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import fields_of, maps_of
+from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.language.doubts import Doubt
 from grail.zk import location
 

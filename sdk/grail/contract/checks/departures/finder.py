@@ -7,7 +7,7 @@ import inspect
 from collections.abc import Iterator
 from typing import Any
 
-from grail.contract import source
+from grail.contract.app_class.utxo_classes import actions_of, attributes_of, questions_of
 from grail.contract.checks.departures import elapsed_blocks, quotients
 from grail.contract.checks.departures.operations import (
     Opcode,
@@ -17,11 +17,11 @@ from grail.contract.checks.departures.operations import (
 )
 from grail.contract.checks.departures.source_paths import Trees, list_source_paths
 from grail.contract.checks.function_values import collect_field_types, read_declared_types
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import actions_of, attributes_of, questions_of
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.values import Signed
 from grail.contract.language.doubts import Doubt
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.values import Signed
 
 
 def find_departures(code: AppCode) -> Iterator[Doubt]:

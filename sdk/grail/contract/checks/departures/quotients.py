@@ -9,7 +9,6 @@ from collections.abc import Collection, Iterator
 from itertools import combinations
 from types import FunctionType
 
-from grail.contract import source
 from grail.contract.checks.departures.operations import (
     Invocation,
     Opcode,
@@ -18,8 +17,9 @@ from grail.contract.checks.departures.operations import (
     collect_inputs,
     collect_reachable,
 )
+from grail.contract.datatypes.values import I64, U64, U128
 from grail.contract.language.doubts import Doubt
-from grail.contract.values import I64, U64, U128
+from grail.contract.reflection import source
 from grail.zk import location
 
 _CONSTANT_TERM = -1

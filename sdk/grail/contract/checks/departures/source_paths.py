@@ -16,7 +16,7 @@ from enum import Enum, EnumType
 from types import FunctionType
 from typing import Any, cast
 
-from grail.contract import source
+from grail.contract.app_class.utxo_classes import fields_of, is_action, maps_of, several_of
 from grail.contract.checks.departures.operations import (
     BranchSite,
     Invocation,
@@ -24,9 +24,9 @@ from grail.contract.checks.departures.operations import (
     Operation,
     SourcePath,
 )
-from grail.contract.debug import printing
-from grail.contract.declarations.app_code import AppCode
-from grail.contract.held import fields_of, is_action, maps_of, several_of
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.execution.debug import printing
+from grail.contract.reflection import source
 
 Trees = Mapping[FunctionType, source.FunctionNode]
 

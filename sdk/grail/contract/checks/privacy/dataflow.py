@@ -7,10 +7,10 @@ from collections.abc import Collection, Hashable, Iterable, Mapping
 from functools import cached_property
 from typing import Final, Literal, NamedTuple
 
+from grail.contract.app_class.other_apps.links import Child, Terms, Use
 from grail.contract.checks.privacy.outputs import Output, identify_key, iter_outputs
-from grail.contract.maps.hashes import list_digest_wires
-from grail.contract.other_apps.links import Child, Terms, Use
-from grail.contract.traced.call import TracedCall
+from grail.contract.datatypes.maps.hashes import list_digest_wires
+from grail.contract.execution.traced.call import TracedCall
 from grail.zk.circuit import Field
 from grail.zk.program import Op
 

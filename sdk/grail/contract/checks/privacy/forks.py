@@ -7,7 +7,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from grail.contract.checks.privacy.dataflow import Dataflow, Sources
-from grail.contract.traced.call import TracedCall
+from grail.contract.execution.traced.call import TracedCall
 
 
 class Fork(NamedTuple):

@@ -5,16 +5,23 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator, Sequence
 
-from grail.contract import source
-from grail.contract.call import DEPLOY
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.parameters import find_private_parameters
+from grail.contract.app_class.utxo_classes import (
+    Pooled,
+    defaults_of,
+    fields_of,
+    maps_of,
+    place,
+    several_of,
+)
 from grail.contract.checks.privacy.dataflow import Dataflow, list_shown_parameters
 from grail.contract.checks.privacy.forks import find_varying_lists, iter_forks
 from grail.contract.checks.privacy.outputs import Output
-from grail.contract.held import Pooled, defaults_of, fields_of, maps_of, place, several_of
+from grail.contract.execution.traced.call import TracedCall
 from grail.contract.language.private import PrivacyError
-from grail.contract.layout import Layout
-from grail.contract.parameters import find_private_parameters
-from grail.contract.traced.call import TracedCall
+from grail.contract.reflection import source
 from grail.zk import location
 
 SourceLine = tuple[str, int]

@@ -9,10 +9,8 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable, Iterator
 from typing import NamedTuple
 
-from grail.contract.bytes32.halves import count_elements, list_high_field_names
-from grail.contract.bytes32.traced import Split
-from grail.contract.declarations.chosen_tokens import Units
-from grail.contract.held import (
+from grail.contract.app_class.other_apps.links import Invoke, Links, Terms
+from grail.contract.app_class.utxo_classes import (
     SATS,
     Held,
     elements_of,
@@ -22,9 +20,11 @@ from grail.contract.held import (
     several_of,
     units_of,
 )
-from grail.contract.maps.journal import MapShape
-from grail.contract.other_apps.links import Invoke, Links, Terms
-from grail.contract.traced.call import TracedCall
+from grail.contract.datatypes.bytes32.halves import count_elements, list_high_field_names
+from grail.contract.datatypes.bytes32.traced import Split
+from grail.contract.datatypes.declarations.chosen_tokens import Units
+from grail.contract.datatypes.maps.journal import MapShape
+from grail.contract.execution.traced.call import TracedCall
 from grail.zk.circuit import Field
 
 

@@ -7,9 +7,14 @@ from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, S
 from contextlib import suppress
 from typing import Any
 
-from grail.contract.abi.defined import count_words
-from grail.contract.bytes32.halves import list_piece_input_names
-from grail.contract.bytes32.traced import Bytes32
+from grail.contract.app_class.parameters import (
+    find_private_parameters,
+    is_declared_private,
+    list_parameter_names,
+    parameters,
+)
+from grail.contract.app_class.secret import Secret
+from grail.contract.app_class.utxo_classes import Pooled, actions_of, collect_app_code
 from grail.contract.checks.privacy.dataflow import (
     HASHES,
     SHOWS,
@@ -19,20 +24,15 @@ from grail.contract.checks.privacy.dataflow import (
     list_shown_parameters,
 )
 from grail.contract.checks.privacy.forks import iter_forks
-from grail.contract.declarations.list_parameters import ListType
-from grail.contract.forms.packed import Packed, list_leaf_classes
-from grail.contract.held import Pooled, actions_of, collect_app_code
-from grail.contract.list_fields import get_own_annotations
-from grail.contract.maps.hashes import NOTE_PART, Hash, Note
-from grail.contract.parameters import (
-    find_private_parameters,
-    is_declared_private,
-    list_parameter_names,
-    parameters,
-)
-from grail.contract.secret import Secret
-from grail.contract.signed.parameter import MessageType
-from grail.contract.traced.call import TracedCall
+from grail.contract.datatypes.abi.defined import count_words
+from grail.contract.datatypes.bytes32.halves import list_piece_input_names
+from grail.contract.datatypes.bytes32.traced import Bytes32
+from grail.contract.datatypes.composites.packed import Packed, list_leaf_classes
+from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.list_fields import get_own_annotations
+from grail.contract.datatypes.maps.hashes import NOTE_PART, Hash, Note
+from grail.contract.datatypes.signed.parameter import MessageType
+from grail.contract.execution.traced.call import TracedCall
 from grail.zk.r1cs import ONE
 
 SourceLine = tuple[str, int]

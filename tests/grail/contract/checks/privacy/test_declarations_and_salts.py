@@ -10,7 +10,7 @@ from sample_apps.private_actions import find_marked_place, make_app
 
 from grail.contract.checks.privacy.suspects import find_likely_leaks
 from grail.contract.language.private import PrivacyError
-from grail.contract.pooled_compiler import trace_trials
+from grail.contract.pipeline.pooled_compiler import trace_trials
 
 
 def list_warned_places(app):

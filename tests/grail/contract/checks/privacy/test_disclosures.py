@@ -8,7 +8,7 @@ from sample_apps.private_actions import MAP, SET, find_marked_place, make_app
 
 import grail
 from grail.contract.checks.privacy.suspects import find_likely_leaks
-from grail.contract.pooled_compiler import trace_trials
+from grail.contract.pipeline.pooled_compiler import trace_trials
 from grail.errors import InvalidInput
 
 

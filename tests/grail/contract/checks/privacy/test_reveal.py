@@ -10,7 +10,7 @@ from reference_models.unique_apps import choices
 from sample_apps.private_actions import make_app
 
 import grail
-from grail.contract.pooled_compiler import trace_trials
+from grail.contract.pipeline.pooled_compiler import trace_trials
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field
 

@@ -1,0 +1,267 @@
+"""Reads the parameters of an app's methods, with their types."""
+
+from __future__ import annotations
+
+import inspect
+import typing
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from functools import partial
+from types import SimpleNamespace
+from typing import Any, NamedTuple
+
+from grail.contract.app_class.utxo_classes import (
+    Guarded,
+    Held,
+    Pooled,
+    attributes_of,
+    coins_in,
+    coins_of,
+    find_app_field_for_coin,
+    is_static,
+    is_view_method,
+)
+from grail.contract.datatypes.abi.types import prefix_errors
+from grail.contract.datatypes.composites.packed import (
+    check_record_constructors,
+    is_structured_type,
+)
+from grail.contract.datatypes.declarations.app_values import is_app_type
+from grail.contract.datatypes.declarations.list_parameters import (
+    Length,
+    build_list_type,
+    find_length_annotations,
+    read_length_range,
+)
+from grail.contract.datatypes.declarations.methods import (
+    names_of,
+    place,
+)
+from grail.contract.datatypes.declarations.positions import Position, type_of
+from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
+from grail.contract.datatypes.field_classes import FIELD_CLASSES, FIELD_TYPES
+from grail.contract.datatypes.list_fields import get_own_annotations
+from grail.contract.datatypes.signed import parameter as messages
+from grail.contract.language.private import PrivacyError, is_private
+from grail.errors import InvalidInput
+
+
+class ParameterGroup(NamedTuple):
+    """A parameter that is a tuple or a list of prices or of signed messages.
+
+    Each item is a parameter of its own, such as `prices_0`, except to the method and its callers.
+    """
+
+    container: Any
+    types: tuple[Any, ...]
+
+    def name_items(self, name: str) -> dict[str, Any]:
+        """Return the type of each item, by the name of its parameter."""
+        return {f"{name}_{index}": type_ for index, type_ in enumerate(self.types)}
+
+
+def find_parameter_groups(
+    method: Callable[..., object], app: type[Pooled], flat_names: Collection[str]
+) -> dict[str, ParameterGroup]:
+    """Return a method's groups by name. `flat_names` has the names of its `parameters`."""
+    declared = names_of(method)
+    if all(name in declared for name in flat_names):
+        return {}
+    names = (name for name in list_parameter_names(method, app) if name not in flat_names)
+    return {name: resolve_parameter_type(method, app, name) for name in names}
+
+
+def group_arguments(
+    groups: Mapping[str, ParameterGroup], arguments: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Return the arguments as their method takes them, with the items of each group joined."""
+    grouped = dict(arguments)
+    for name, group in groups.items():
+        grouped[name] = group.container(grouped.pop(item) for item in group.name_items(name))
+    return grouped
+
+
+def format_keywords(groups: Mapping[str, ParameterGroup], values: Mapping[str, str]) -> list[str]:
+    """Return `name=value` for formatted arguments, with each group at its first item's place."""
+    keywords = {name: f"{name}={value}" for name, value in values.items()}
+    for name, group in groups.items():
+        first, *others = group.name_items(name)
+        items = ", ".join(values[item] for item in (first, *others))
+        if group.container is list:
+            keywords[first] = f"{name}=[{items}]"
+        else:
+            keywords[first] = f"{name}=({items})" if others else f"{name}=({items},)"
+        for item in others:
+            del keywords[item]
+    return list(keywords.values())
+
+
+def _is_coin_type(hint: object) -> bool:
+    if typing.get_origin(hint) is messages.Signed:
+        return False
+    types = typing.get_args(hint) or (hint,)
+    return all(isinstance(t, type) and issubclass(t, Held) and not is_app_type(t) for t in types)
+
+
+def parameters(method: Callable[..., object], app: type[Pooled]) -> Iterator[tuple[str, Any]]:
+    """Yield the parameters that a caller gives, with their types. `self` and `tx` are left out.
+
+    The type of a list of values is a `ListType`, and that of a signed message a `MessageType`.
+    A `ParameterGroup` is replaced by its items.
+    """
+    names = list_parameter_names(method, app)
+    for name in names:
+        type_ = resolve_parameter_type(method, app, name)
+        if not isinstance(type_, ParameterGroup):
+            yield name, type_
+            continue
+        items = type_.name_items(name)
+        if duplicates := items.keys() & names:
+            raise InvalidInput(
+                f"{place(method)}: {min(duplicates)} is both a parameter and an item of {name}",
+                hint="rename one of them",
+            )
+        yield from items.items()
+
+
+def list_parameter_names(method: Callable[..., object], app: type[Pooled]) -> Sequence[str]:
+    """Return the names of a method's `parameters`. Raises `InvalidInput` if it lacks `tx`."""
+    names = names_of(method)
+    types = get_own_annotations(method)
+    is_view = is_view_method(method.__name__, getattr(app, method.__name__, None))
+    if is_view and is_static(app, method.__name__):
+        return names
+    implicit_count = 1 if is_view else 2  # `self`, and an action's `tx`
+    if len(names) < implicit_count or types.get(names[implicit_count - 1]) in FIELD_TYPES:
+        raise InvalidInput(
+            f"{place(method)}: {method.__name__} has no parameter for its transaction",
+            hint=f"write def {method.__name__}(self, tx, ..)",
+        )
+    return names[implicit_count:]
+
+
+def find_private_parameters(method: Callable[..., object], app: type[Pooled]) -> list[str]:
+    """Return the names of the `parameters` that are declared `Private`."""
+    names: list[str] = []
+    for name in list_parameter_names(method, app):
+        if is_declared_private(method, app, name):
+            type_ = resolve_parameter_type(method, app, name)
+            if _is_coin_type(type_):
+                raise PrivacyError(
+                    f"{place(method)}: {name} is private, but all coins and escrows are public",
+                    hint="leave out Private, or keep the hash of a note in a Set",
+                )
+            names += type_.name_items(name) if isinstance(type_, ParameterGroup) else [name]
+    return names
+
+
+def is_declared_private(function: Callable[..., object], app: type[Pooled], name: str) -> bool:
+    """Return whether the annotation of a parameter has `Private`. Raises `InvalidInput`."""
+    if isinstance(get_own_annotations(function).get(name), type):  # the usual case, and quick
+        return False
+    return is_private(_evaluate_annotation(function, app, name, include_extras=True))
+
+
+def _evaluate_annotation(
+    method: Callable[..., object], app: type[Pooled], name: str, *, include_extras: bool = False
+) -> Any:
+    types = get_own_annotations(method)
+    if name not in types:
+        raise InvalidInput(
+            f"{place(method)}: {method.__name__}: {name} has no type",
+            hint=f"write {name}: U64, or another type that apps support",
+        )
+    # evaluate types one by one, since the type of `tx` may be imported for type checkers only
+    label = f"{place(method)}: parameter {name}"
+    holder = SimpleNamespace(__name__=label, __annotations__={name: types[name]})
+    namespaces = inspect.unwrap(method).__globals__, attributes_of(app)
+    return resolve_type_hints(holder, *namespaces, include_extras=include_extras)[name]
+
+
+def resolve_parameter_type(method: Callable[..., object], app: type[Pooled], name: str) -> Any:
+    """Return the type of one of a method's `parameters`. Raises `InvalidInput`."""
+    label = f"{place(method)}: parameter {name}"
+    evaluate = partial(_evaluate_annotation, method, app, name)
+    hint = evaluate()
+    if isinstance(hint, typing.TypeVar) and is_declared_private(method, app, name):
+        raise InvalidInput(f"{label} is Private, but has no type", hint="write Private[U64]")
+    lengths = []
+    if (typing.get_origin(hint) or hint) is list:
+        lengths = find_length_annotations(evaluate(include_extras=True))
+    if not _is_coin_type(hint):
+        return _resolve_value_type(label, hint, lengths)
+    if lengths:
+        raise InvalidInput(f"{label} is a list of coins, which takes no Length")
+    if method.__name__ == "start" and not find_app_field_for_coin(app, hint):
+        raise InvalidInput(
+            f"{place(method)}: start takes {name}, but a new app has no coins or orders yet",
+            hint="take them in an action; start makes a coin with tx.open",
+        )
+    _check_coin_parameter(f"{place(method)}: {method.__name__}: {name}", hint, app)
+    return hint
+
+
+def _resolve_value_type(label: str, hint: Any, lengths: Sequence[Length] = ()) -> Any:
+    """Return the type of a parameter that is no coin. Raises `InvalidInput`."""
+    origin = typing.get_origin(hint) or hint
+    if origin is messages.Signed:
+        return messages.build_message_type(label, hint, FIELD_CLASSES)
+    if origin in (tuple, list) and any(map(_is_signed_type, typing.get_args(hint))):
+        return _resolve_group(label, hint, lengths)
+    if origin is list:
+        list_type = build_list_type(label, hint, lengths, FIELD_CLASSES)
+        check_record_constructors(list_type.parts)
+        return list_type
+    if is_structured_type(hint):
+        with prefix_errors(label):
+            check_record_constructors([FIELD_CLASSES[hint]])
+    elif hint not in FIELD_CLASSES and hasattr(hint, "given"):  # a price, a secret or a note
+        return hint
+    class_ = type_of(hint, Position.PARAMETER, label, FIELD_CLASSES)
+    # A description records `int`, `bool` and `str` under these names, which are part of its id.
+    return hint if hint in (int, bool, str) else class_
+
+
+def _is_signed_type(hint: object) -> bool:
+    """Return whether an annotation is a price or a signed message."""
+    return is_price_type(hint) or (typing.get_origin(hint) or hint) is messages.Signed
+
+
+def is_price_type(hint: object) -> bool:
+    """Return whether a parameter's type is `Price`, or one of its subclasses."""
+    return isinstance(hint, type) and hasattr(hint, "passed_on")
+
+
+def _resolve_group(label: str, hint: Any, lengths: Sequence[Length]) -> ParameterGroup:
+    container = typing.get_origin(hint)
+    items = typing.get_args(hint)
+    is_fixed = all(map(_is_signed_type, items))
+    if container is list:
+        minimum, maximum = read_length_range(label, lengths)
+        is_fixed = minimum == maximum and len(items) == 1
+        items *= maximum
+    if not is_fixed:
+        raise InvalidInput(
+            f"{label} has prices or signed messages, expected a fixed number of them and no "
+            "other values",
+            hint="write tuple[Price, Price], or Annotated[list[Price], Length(2)]",
+        )
+    return ParameterGroup(container, tuple(_resolve_value_type(label, item) for item in items))
+
+
+def _check_coin_parameter(label: str, hint: object, app: type[Pooled]) -> None:
+    """Raise `InvalidInput` if a parameter's type is a coin of another app."""
+    if find_app_field_for_coin(app, hint):
+        return
+    for type_ in typing.get_args(hint) or (hint,):
+        if isinstance(type_, type) and issubclass(type_, Guarded) and type_ not in coins_in(app):
+            raise InvalidInput(
+                f"{label} is a {type_.__name__}, which is not a coin of {app.__name__}",
+                hint="define the coin's class inside the app's class; a single coin of another "
+                "app needs exactly one field that names that app",
+            )
+    if typing.get_origin(hint) is list and coins_of(typing.get_args(hint)[0]):
+        coin = typing.get_args(hint)[0].__name__
+        raise InvalidInput(
+            f"{label} is a list of {coin}, but a method takes a fixed number of guarded coins",
+            hint=f"write tuple[{coin}, {coin}] for two coins",
+        )

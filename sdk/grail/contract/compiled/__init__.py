@@ -1,0 +1,6 @@
+"""A compiled app as data, with which a wallet uses the app without its class.
+
+- `description`, `execution_paths`, `claims`, `stored_payees`: methods, paths and rules as data.
+- `private_calls`: which calls should hide their caller.
+- `app_bytes`, `compression`: their encoding. `description_checks`: checks of untrusted ones.
+"""

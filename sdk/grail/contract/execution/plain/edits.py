@@ -1,0 +1,158 @@
+"""Tells whether a class was edited between the deploy of an app and the load of its pickle.
+
+A pickle names a class, and has no copy of it. Bytecode is the best evidence, since it is what has
+run. But each version of Python has its own, so between versions the syntax trees are compared.
+"""
+
+from __future__ import annotations
+
+import ast
+import hashlib
+import sys
+from collections.abc import Iterable, Iterator
+from types import FunctionType
+from typing import NamedTuple
+
+from grail.calls.user_warnings import warn_once
+from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.circuits.compiler import compiler_digest
+from grail.contract.execution.plain.frozen import Code, Constants
+from grail.contract.execution.plain.summary import ClassSummary
+from grail.contract.reflection import source
+from grail.contract.reflection.source_match import (
+    get_first_line,
+    list_functions_at,
+    match_source,
+    parse_text,
+)
+from grail.contract.reflection.source_text import unwrap_code
+from grail.runtime.code_origin import (
+    Origin,
+    find_origin,
+)
+
+PYTHON_VERSION = sys.version_info[:2]
+
+
+class Rules(NamedTuple):
+    """The class, constants and code hashes that rebuild a `PlainApp` in another process."""
+
+    app: type[Pooled]
+    constants: Constants
+    code: bytes
+    python: tuple[int, int] | None = None
+    """The version that has compiled `code`. Pickles of 0.5.0 do not say."""
+    syntax: bytes | None = None
+    """Only pickles have it, and only if all functions have their source."""
+    summary: ClassSummary | None = None
+    """The summary of the deployed copy. Only pickles have it, from 0.11.0 on."""
+    compiler: bytes | None = None
+    """The hash of the SDK that has made `summary`, whose code part names the SDK's functions."""
+
+
+class RulesWarning(UserWarning):
+    """An app that was rebuilt from its class may have other rules than it was deployed with."""
+
+
+def hash_bytecode(code: Code) -> bytes:
+    """Hash the bytecode of an app's functions, ignoring line numbers."""
+    summaries = []
+    for function in _list_hashed_functions(code):
+        for part in source.iter_code_objects(function.__code__):
+            constants = [value for value in part.co_consts if isinstance(value, int | str | tuple)]
+            summaries.append((part.co_code, part.co_names, constants))
+    return _hash_unordered(summaries)
+
+
+def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
+    """Hash the functions' syntax trees, alike on all Python versions. None without source."""
+    serialized_trees = []
+    for code in codes:
+        for function in filter(_is_portable, _list_hashed_functions(code)):
+            running = unwrap_code(function.__code__)
+            verified = match_source(running, code.texts[running.co_filename])
+            if verified is None:
+                return None
+            # Released pickles have hashed the first of several lambdas on a line.
+            tree = list_functions_at(parse_text(verified.text), get_first_line(verified.tree))[0]
+            serialized_trees.append(list(_serialize_syntax_tree(tree)))
+    return _hash_unordered(serialized_trees)
+
+
+def _list_hashed_functions(code: Code) -> list[FunctionType]:
+    """Leave out the invariants that a release has added to a shipped app: they are no edit."""
+    return [function for function in code.functions if not hasattr(function, "follows_from")]
+
+
+def _is_portable(function: FunctionType) -> bool:
+    """Return False for code that differs between versions, such as a dataclass's `__repr__`."""
+    module = function.__globals__.get("__name__", "")
+    file = function.__code__.co_filename
+    return not source.is_generated(function) and not source.is_foreign(module, file)
+
+
+def _serialize_syntax_tree(node: object) -> Iterator[object]:
+    """Yield a syntax tree without its empty parts, of which later versions of Python have more."""
+    if isinstance(node, ast.Constant):
+        if node.value != "":
+            yield ascii(node.value)
+    elif isinstance(node, ast.AST):
+        yield type(node).__name__
+        for name, part in ast.iter_fields(node):
+            if tokens := list(_serialize_syntax_tree(part)):
+                yield name, tokens
+    elif isinstance(node, list):
+        for child in node:
+            yield from _serialize_syntax_tree(child)
+    elif node is not None:
+        yield node
+
+
+def _hash_unordered(parts: Iterable[object]) -> bytes:
+    return hashlib.sha256("".join(sorted(map(repr, parts))).encode()).digest()
+
+
+def warn_if_edited(saved: Rules, current: Rules, *, has_debug_code: bool = False) -> bool:
+    """Warn of rules whose bytecode differs, unless the version of Python is the only cause.
+
+    If the app `has_debug_code`, its bytecode also depends on which prints a release has guarded.
+    Returns whether it has warned.
+    """
+    if find_origin(current.app.__module__) is Origin.SHIPPED_APP:
+        return False  # users do not edit it, and a release may only restate its invariants
+    is_same_python = saved.python == current.python
+    may_differ = has_debug_code or not is_same_python
+    if may_differ and saved.syntax is not None and saved.syntax == current.syntax:
+        return False
+    is_certain = is_same_python or None not in (saved.syntax, current.syntax)
+    caveat = "" if is_certain else ", or pickled by another version of Python"
+    message = (
+        f"{current.app.__name__} was edited after it was deployed{caveat}: its new methods run here"
+    )
+    warn_once(RulesWarning(message), stacklevel=4)
+    return True
+
+
+def warn_if_summary_differs(saved: Rules, current: Rules, summary: ClassSummary) -> None:
+    """Warn of what the hashes of bytecode miss: types, bases, and constants that are not saved."""
+    if saved.summary is None or find_origin(saved.app.__module__) is Origin.SHIPPED_APP:
+        return
+    name = saved.app.__name__
+    has_same_bytecode = (saved.python, saved.code) == (current.python, current.code)
+    is_code_comparable = has_same_bytecode and saved.compiler == compiler_digest()
+    hint = "Hint: keep such a value in a field, or in a global int, str, list or dict"
+    if changed := summary.list_changed_constants(saved.summary):
+        message = (
+            f"{name} was deployed with another value of {', '.join(changed)}, which cannot be "
+            f"restored: it runs here with the current value. {hint}"
+        )
+    elif is_code_comparable and saved.summary.code != summary.code:
+        message = f"{name} was edited after it was deployed: its new code and types apply here"
+    elif summary.unknown:
+        message = (
+            f"{name} reads {', '.join(summary.unknown)}, which cannot be compared with its value "
+            f"at the deploy: the app may have other rules here. {hint}"
+        )
+    else:
+        return
+    warn_once(RulesWarning(message), stacklevel=4)

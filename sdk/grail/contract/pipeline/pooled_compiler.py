@@ -1,0 +1,860 @@
+"""Compiles a `PooledApp` to a `ZkApp`. Each execution path of a method becomes an action.
+
+`pipeline.traced_app` finds the execution paths. The paths are compiled like the actions of a
+handwritten `ZkApp`. The compiler adds a constraint for each field, each token and the sats of every
+guarded output.
+
+A class may have been edited since its last compilation, or a constant that it reads. So every
+compilation traces the class, and only then looks into the caches (`execution.app_cache`).
+"""
+
+from __future__ import annotations
+
+import gc
+import warnings
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext, suppress
+from contextvars import Context
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
+from weakref import ref as weak
+
+from grail.contract import edition
+from grail.contract.app_class import key_removal
+from grail.contract.app_class.call import DEPLOY, STATE, check_asserts
+from grail.contract.app_class.interfaces import signatures
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.method_cache import MethodCache
+from grail.contract.app_class.other_apps import rules as other_apps
+from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.utxo_classes import (
+    Pooled,
+    actions_of,
+    collect_app_code,
+    get_app_fields,
+    get_unused_token_names,
+    place,
+    questions_of,
+    refresh_class_caches,
+)
+from grail.contract.checks import (
+    all_mistakes,
+    ignored_code,
+    limits,
+    pitfalls,
+    record_writes,
+    size_bounds,
+)
+from grail.contract.checks.budget import OutOfBudget
+from grail.contract.checks.constant_quotients import find_rounded_up_constants
+from grail.contract.checks.edited_source import warn_if_source_differs
+from grail.contract.checks.limit_forecast import LimitForecast
+from grail.contract.checks.size_limits import CircuitSizeLimiter, count_cbor_items
+from grail.contract.circuits import zkapp
+from grail.contract.circuits.action_spec import ActionSpec
+from grail.contract.circuits.circuit_bytes import TracedBytes
+from grail.contract.circuits.compiler import DEVNET_SETUP, Files, assemble_app
+from grail.contract.circuits.key_cache import Cache
+from grail.contract.circuits.view import Transaction
+from grail.contract.circuits.zkapp import ZkApp
+from grail.contract.compiled import compression
+from grail.contract.compiled.app_bytes import compress_description, serialize_in_parts
+from grail.contract.compiled.description import (
+    Description,
+    ExecutionPath,
+    FailingPath,
+    Input,
+    Method,
+)
+from grail.contract.compiled.description_checks.sales import attach_trades, find_declared_trades
+from grail.contract.datatypes.bytes32.halves import strip_piece_suffix
+from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.own_tokens import identity
+from grail.contract.datatypes.values import mark_used
+from grail.contract.execution import app_cache, branches, syntax
+from grail.contract.execution.app_cache import (
+    CachedApp,
+    CompiledPath,
+    SearchResult,
+    SourceLine,
+    UnreachedGoals,
+)
+from grail.contract.execution.merging.plan import Plan, plans_by_layout
+from grail.contract.execution.plain.leftovers import remove_simulated_values
+from grail.contract.execution.plain.outline import (
+    describe_method,
+    get_app_field_class_names,
+)
+from grail.contract.execution.plain.outline import (
+    describe_without_circuits as describe_without_circuits,  # noqa: PLC0414
+)
+from grail.contract.execution.plain.summary import ClassSummary, summarize_class
+from grail.contract.execution.traced import results
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.execution.traced.interfaces import OpenApps
+from grail.contract.execution.traced.other_apps import CompiledClass
+from grail.contract.execution.traced.path_actions import constrain_outcome, declare_action
+from grail.contract.execution.traced.path_data import add_payment_claim, describe_execution_path
+from grail.contract.execution.tracer_checks.endless_loops import LoopTooLong
+from grail.contract.execution.tracer_checks.outside import ExternalContainers
+from grail.contract.pipeline.traced_app import (
+    TracedApp,
+    copy_plans,
+    is_readable_by_apps,
+    make_path_name,
+    open_method_cache,
+    record_circuit_size,
+    select_traced_code,
+    summarize_version,
+)
+from grail.contract.reflection import debuggers
+from grail.errors import GrailError, InvalidInput, TooLarge
+from grail.zk import location
+from grail.zk.circuit import Circuit
+
+_compiled_apps: dict[object, CachedApp] = {}
+"""The apps that this process has compiled, by what was traced. The last one was used last."""
+
+
+@contextmanager
+def _pause_garbage_collector() -> Iterator[None]:
+    """Pause the garbage collector. It would take a tenth of the time, and a trace leaves little."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
+def _trace_app(app: type[Pooled]) -> _Compilation:
+    """Trace a class, with all checks that need no full circuit."""
+    compilation = _trace_unwatched(app)
+    compilation.watch_methods()
+    return compilation
+
+
+def _trace_unwatched(app: type[Pooled], method_cache: MethodCache | None = None) -> _Compilation:
+    """Trace a class. Traces it twice if it needs hidden fields, or maps that remove keys."""
+    refresh_class_caches(app)
+    limits.check_classes(app)
+    trace = partial(_Compilation, app, method_cache=method_cache)
+    compilation = identity.trace_with_token_names(
+        collect_app_code(app), get_unused_token_names(app), partial(trace, own=None)
+    )
+    key_removal.record_trace(app, compilation.recorders)
+    if compilation.must_remove or compilation.layout.wanted or compilation.layout.holds_own:
+        return trace(compilation.must_remove, compilation.layout.wanted)
+    return compilation
+
+
+def trace_if_needed(app: type[Pooled]) -> None:
+    """Trace a class before concrete execution, if its semantics depend on the trace."""
+    trace = branches.retry_merged_if_too_large(_trace_app)
+    refresh_class_caches(app)
+    key_removal.trace_if_deleting(app, _trace_deletes)
+    if identity.needs_trace(collect_app_code(app), get_unused_token_names(app)):
+        with suppress(GrailError):  # a simulation also runs what does not compile
+            Context().run(trace, app)
+
+
+@branches.retry_merged_if_too_large
+def _trace_deletes(app: type[Pooled]) -> None:
+    """Record which maps remove keys. Usually the methods that delete are enough to tell."""
+    limits.check_classes(app)
+    code = collect_app_code(app)
+    if not identity.needs_trace(code, get_unused_token_names(app)):
+        ignored_code.raise_first_mistake(code)
+        syntax.check_app(app)
+        methods = {DEPLOY: "start", STATE: "before"}
+        methods |= {name: name for name in (*actions_of(app), *questions_of(app))}
+        deleting = key_removal.find_deleting_methods(code, methods.values())
+        skipped = [name for name, method in methods.items() if method not in deleting]
+        with suppress(InvalidInput), _pause_garbage_collector():  # the whole class may still work
+            runs = _Compilation(app, own=None, skipped=skipped).recorders
+            if not key_removal.has_soft_deletes(runs):
+                key_removal.record_trace(app, runs)
+                return
+    _trace_app(app)
+
+
+class _Result(NamedTuple):
+    compilation: _Compilation
+    cached: CachedApp
+    unreached: UnreachedGoals
+
+
+def _compile_callee(app: type[Pooled]) -> CompiledClass:
+    compilation, cached, _ = _compile_cached(app)
+    return CompiledClass(compilation.layout, cached.description, compilation.others)
+
+
+def _compile_cached(app: type[Pooled], method_cache: MethodCache | None = None) -> _Result:
+    check_asserts()
+    if (result := _retrace_without_search(app, method_cache)) is not None:
+        return result
+    # A method that merges in both attempts has the same paths in both, so they share them.
+    attempt = partial(_attempt_compilation, known_paths={}, method_cache=method_cache)
+    return branches.retry_merged_if_too_large(attempt)(app)
+
+
+def _retrace_without_search(app: type[Pooled], method_cache: MethodCache | None) -> _Result | None:
+    """Trace and watch an unchanged class with its known choices. None if anything differs."""
+    matches = [(key, cached) for key, cached in [*_compiled_apps.items()] if app in cached.searches]
+    if not matches:
+        return None
+    key, cached = matches[-1]
+    search = cached.searches.pop(app, None)
+    if search is None or (search.used_method_cache and method_cache is None):
+        return None
+    if search.version != summarize_version(app):
+        return None
+    summary = summarize_class(app)
+    if not summary.matches(cached.warned_classes.get(app)):
+        return None
+    try:
+        compilation = _Compilation(
+            app,
+            search.removing_maps,
+            search.identity_fields,
+            plans=search.plans,
+            method_cache=method_cache,
+        )
+    except GrailError:
+        return None  # the search may avoid this error, or report a better one
+    if compilation.key() != key:
+        return None
+    compilation.watch_methods()
+    cached.searches[app] = search
+    _mark_most_recent(key, cached, is_new=False)
+    return _Result(compilation, cached, _compare_once(compilation, cached, summary))
+
+
+def _compare_once(
+    compilation: _Compilation, cached: CachedApp, summary: ClassSummary
+) -> UnreachedGoals:
+    """Run a class's sample calls. Those of a check do not count for a deploy."""
+    method_cache = compilation.layout.method_cache
+    version = summary, method_cache is not None
+    results = cached.comparisons.setdefault(compilation.layout.app, {})
+    if summary.unknown or version not in results:
+        description = cached.provisional if method_cache else cached.description
+        results[version] = compilation.compare_with_python(description)
+    return results[version]
+
+
+def _remember_search(compilation: _Compilation, cached: CachedApp) -> None:
+    layout = compilation.layout
+    plans = plans_by_layout.get(layout, {})
+    has_discarded_traces = bool(plans) or layout.identity is not None
+    # A class's version does not cover its callees, whose branches its own methods run.
+    if has_discarded_traces and not compilation.others and not compilation.children:
+        cached.searches[layout.app] = SearchResult(
+            summarize_version(layout.app),
+            compilation.removing_maps,
+            layout.identity,
+            copy_plans(plans),
+            used_method_cache=layout.method_cache is not None,
+        )
+
+
+def _mark_most_recent(key: object, cached: CachedApp, *, is_new: bool) -> None:
+    _compiled_apps.pop(key, None)
+    app_cache.evict_old_apps(_compiled_apps, cached, is_new=is_new)
+    _compiled_apps[key] = cached
+
+
+def _attempt_compilation(
+    app: type[Pooled], known_paths: dict[str, CompiledPath], method_cache: MethodCache | None
+) -> _Result:
+    compilation = _trace_unwatched(app, method_cache)
+    key = compilation.key()
+    cached = _compiled_apps.get(key)
+    is_new = cached is None
+    if cached is None:
+        _update_known_paths(known_paths, compilation)
+        cached = _compile_and_watch(compilation, known_paths)
+    else:
+        compilation.watch_methods()
+    _mark_most_recent(key, cached, is_new=is_new)
+    summary = summarize_class(app)
+    unreached = _compare_once(compilation, cached, summary)
+    if not summary.matches(cached.warned_classes.get(app)):
+        cached.warn_about_size()
+        pitfalls.warn_about_pitfalls(
+            app, compilation.runs, [*compilation.type_queries, *compilation.doubts]
+        )
+        pitfalls.issue_warnings(record_writes.find_lost_writes(compilation.layout))
+        pitfalls.issue_warnings(compilation.find_dead_rules())
+        ignored_code.warn_about_suspect_code(compilation.layout.code)
+        pitfalls.issue_warnings(find_rounded_up_constants(compilation.layout.code))
+        cached.warned_classes[app] = summary
+    _remember_search(compilation, cached)
+    return _Result(compilation, cached, unreached)
+
+
+def _update_known_paths(known_paths: dict[str, CompiledPath], compilation: _Compilation) -> None:
+    """Add the paths of the apps in memory, and release all that this compilation cannot use."""
+    for other in list(_compiled_apps.values()):
+        known_paths.update((path.fingerprint.key, path) for path in other.paths)
+    needed_keys = {fingerprint.key for fingerprint in compilation.fingerprints.values()}
+    for key in known_paths.keys() - needed_keys:
+        del known_paths[key]
+
+
+def _compile_and_watch(
+    compilation: _Compilation, known_paths: dict[str, CompiledPath]
+) -> CachedApp:
+    """Compile a traced class. A trace that gives way to a merged one is not watched."""
+    if not branches.can_merge(compilation.layout.app):
+        compilation.watch_methods()
+        return compilation.done(known_paths)
+    digest = compilation.hash_trace()
+    if digest and app_cache.is_marked_too_large(digest):
+        raise TooLarge("its branches must merge")
+    try:
+        compiled = compilation.done(known_paths)
+    except Exception as error:
+        if not isinstance(error, TooLarge) or isinstance(error, LoopTooLong):
+            compilation.watch_methods()  # its error would name the cause of this one
+        elif digest:
+            app_cache.mark_too_large(digest)
+        raise
+    compilation.watch_methods()
+    return compiled
+
+
+def describe(app: type[Pooled], *, warns: bool = True) -> Description:
+    """Trace an app's class as it is now, and compile the execution paths that no cache has.
+
+    Raises `InvalidInput` with the lines that cannot work, and `TooLarge` with the costliest lines.
+    With `warns=False`, the class and its callees get their warnings at the next call instead.
+    """
+    with nullcontext() if warns else _postpone_warnings():
+        if warns:
+            warn_if_source_differs(app)
+        return _compile_with_all_errors(app, None).cached.description
+
+
+def compile_to_trace(app: type[Pooled]) -> TracedApp:
+    """Return the trace that a deploy would use. Only the full circuits tell which branches merge.
+
+    Raises and warns as `describe` does.
+    """
+    warn_if_source_differs(app)
+    return _compile_with_all_errors(app, None).compilation
+
+
+@branches.retry_merged_if_too_large
+def trace_trials(app: type[Pooled]) -> TracedApp:
+    """Trace a class on trial circuits, which checks its `Private` parameters. Compiles callees."""
+    check_asserts()
+    with _pause_garbage_collector(), debuggers.suspend_breakpoints():
+        return _trace_unwatched(app)
+
+
+@contextmanager
+def _postpone_warnings() -> Iterator[None]:
+    warned = {cached: cached.warned_classes.copy() for cached in list(_compiled_apps.values())}
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            yield
+    finally:
+        for cached in list(_compiled_apps.values()):
+            cached.warned_classes = warned.get(cached, WeakKeyDictionary())
+
+
+class CheckResult(NamedTuple):
+    """What `check_class` has found. It has no description, so that nobody can deploy it."""
+
+    circuit_count: int
+    unreached: UnreachedGoals
+
+
+def check_class(
+    app: type[Pooled], check_description: Callable[[Description], object] | None = None
+) -> CheckResult:
+    """Raise and warn as `packed_description` does, but skip what an edit has not changed.
+
+    A method's samples lack the literals of other methods, and a compressed size that is well within
+    the limit is only estimated. The class is not compared with its files.
+    """
+    # The trials take much memory, so they are dropped at once.
+    cached, unreached = _compile_with_all_errors(app, open_method_cache(app))[1:]
+    if cached.packed is None and not cached.fits_by_estimate:
+        cached.fits_by_estimate = app_cache.store_if_small(cached)
+        if not cached.fits_by_estimate:
+            packed_description(cached.description)
+    if check_description is not None:
+        check_description(cached.description)
+    return CheckResult(len(cached.paths), unreached)
+
+
+def _compile_with_all_errors(app: type[Pooled], method_cache: MethodCache | None) -> _Result:
+    with _pause_garbage_collector(), debuggers.suspend_breakpoints():
+        try:
+            return _compile_cached(app, method_cache)
+        except InvalidInput as error:
+            add_other_errors(error, app)
+            raise
+
+
+def add_other_errors(
+    error: InvalidInput, app: type[Pooled], *, compiles_others: bool = True
+) -> None:
+    """Add a class's other compile errors to `error`. Its callees may have to be compiled."""
+
+    def check_methods(app: type[Pooled], skipped: Collection[str]) -> None:
+        identity_fields = identity.FIELDS if Layout(app).holds_own else (identity.ADDRESS,)
+        compilation = _Compilation(app, own=identity_fields, skipped=skipped)
+        if compilation.must_remove:
+            compilation = _Compilation(app, compilation.must_remove, identity_fields, skipped)
+        compilation.watch_methods()
+        compilation.check_paths()
+
+    def trace_methods(app: type[Pooled], skipped: Collection[str]) -> None:
+        if compiles_others or not (get_app_fields(app) or signatures.find_child_classes(app)):
+            branches.retry_merged_if_too_large(partial(check_methods, skipped=skipped))(app)
+
+    all_mistakes.append_other_mistakes(error, app, trace_methods)
+
+
+@branches.retry_merged_if_too_large
+def check_without_keys(app: type[Pooled]) -> dict[type[Pooled], TracedApp]:
+    """Raise the errors of `describe` that need no keys. Callees are not compiled.
+
+    Under a budget, it raises `OutOfBudget` only if the trials have not ended. They show the limits.
+    Returns each class that it has traced.
+    """
+    traces = {}
+    check_asserts()
+    with _pause_garbage_collector():
+        if get_app_fields(app) or signatures.find_child_classes(app):
+            limits.check_classes(app)
+            ignored_code.raise_first_mistake(collect_app_code(app))
+            syntax.check_app(app)
+            signatures.check_children(app)
+            for child in signatures.find_child_classes(app):
+                traces.update(check_without_keys(child))
+        else:
+            compilation = _trace_unwatched(app)
+            size_bounds.check_trial_sizes(app, compilation.actions, compilation.action_paths)
+            with suppress(OutOfBudget):
+                compilation.watch_methods()
+                compilation.check_paths()
+            traces[app] = compilation
+    return traces
+
+
+def forecast_limits(app: type[Pooled]) -> None:
+    """Raise an error that `describe` would raise much later. Skips classes that use other apps."""
+    children = signatures.find_child_classes(app)
+    for child in children:
+        forecast_limits(child)
+    knows_own_token = not identity.needs_trace(collect_app_code(app), get_unused_token_names(app))
+    if knows_own_token and not children and not get_app_fields(app):
+        with _pause_garbage_collector():
+            _attempt_forecast(app)
+
+
+@branches.retry_merged_if_too_large
+def _attempt_forecast(app: type[Pooled]) -> None:
+    layout = Layout(app)
+    remove_simulated_values(layout.code)
+    shapes = [declaration.shape for declaration in key_removal.resolve_maps(layout, ()).values()]
+    select_traced_code(layout)
+    compile_dependencies(layout)
+    LimitForecast(layout, shapes).run()
+
+
+@branches.retry_merged_if_too_large
+def trace_event_names(app: type[Pooled]) -> list[str]:
+    """Return the names of the events that a class can emit. Raises as `describe` does."""
+    with _pause_garbage_collector(), debuggers.suspend_breakpoints():
+        journal = _trace_app(app).layout.journal
+    return [] if journal is None else [event.name for event in journal.events]
+
+
+@branches.retry_merged_if_too_large
+def trace_rules(app: type[Pooled]) -> object:
+    """Return a value that is equal only for classes with one id. This makes none of its keys."""
+    with _pause_garbage_collector(), debuggers.suspend_breakpoints():
+        return _trace_app(app).key(with_lines=False)
+
+
+def compile_dependencies(layout: Layout) -> Mapping[str, CompiledClass]:
+    """Compile the classes of an app's app fields and children, to trace its methods."""
+    other_apps.check_app_fields(layout.app)
+    signatures.add_interfaces_to_layout(layout)
+    app_fields = get_app_fields(layout.app)
+    children = signatures.find_child_classes(layout.app)
+    compiled = {
+        app: _compile_callee(app) for app in dict.fromkeys((*app_fields.values(), *children))
+    }
+    compiled_by_field = {name: compiled[app] for name, app in app_fields.items()}
+    if compiled_by_field or layout.is_open or layout.offers:
+        layout.open_apps = partial(
+            OpenApps, compiled_by_field, {app: compiled[app] for app in children}
+        )
+    return compiled_by_field
+
+
+@branches.retry_merged_if_too_large
+def _compile_uncached(app: type[Pooled]) -> Description:
+    return _trace_app(app).done().description
+
+
+def describe_as_released(
+    app: type[Pooled], release: edition.Edition | edition.Variant
+) -> Description | None:
+    """Compile an app's class as an earlier release did. Returns None if that rejected it."""
+    with suppress(InvalidInput), edition.use_edition(release):
+        refresh_class_caches(app)
+        is_early = edition.get_active_edition() < edition.Edition.FIFTH
+        if is_early and (signatures.uses_app_values(app) or signatures.get_interface_actions(app)):
+            return None
+        if get_app_fields(app) and edition.get_active_edition() < edition.Edition.FOURTH:
+            return None
+        limits.check_classes(app)
+        outside = ExternalContainers(Layout(app))
+        try:
+            if not is_early:
+                return _compile_uncached(app)
+            compilation = _Compilation(app)
+            compilation.watch_methods()
+            return compilation.done().description
+        finally:
+            outside.undo_changes()
+    return None
+
+
+def get_last_attempt_methods(description: Description) -> Collection[str]:
+    """Return `CachedApp.last_attempt_methods` for what `describe` has just returned."""
+    for cached in list(_compiled_apps.values()):
+        if cached.provisional is description:
+            return cached.last_attempt_methods
+    return ()
+
+
+def packed_description(app: type[Pooled] | Description) -> bytes:
+    """Return an app's compressed description. Also caches the app on disk, for other programs.
+
+    Give what `describe` has returned, if you have it: a class is traced again. Raises `TooLarge`.
+    """
+    description = app if isinstance(app, Description) else describe(app)
+    description_hash = description.compiled.bundle.about or b""
+    matches = [
+        entry
+        for entry in list(_compiled_apps.values())
+        if entry.provisional.compiled.bundle.about == description_hash
+    ]
+    if not matches:
+        return compress_description(description)
+    cached = matches[-1]
+    if cached.packed is None:
+        try:
+            stored = app_cache.load_packed_description(description_hash)
+            cached.packed = stored or compress_description(description)
+        except TooLarge as exc:
+            raise cached.make_size_error(str(exc)) from None
+        app_cache.store_app(description_hash, cached.packed, cached.paths)
+    return cached.packed
+
+
+@dataclass(frozen=True)
+class _TracedPath:
+    """An execution path with all its constraints. `CompiledPath` explains the fields."""
+
+    execution_path: ExecutionPath
+    ignored_comparisons: dict[SourceLine, bool]
+    unused: frozenset[str]
+
+
+class _Compilation(TracedApp):
+    """Compiles the execution paths of a traced app to full circuits and a description."""
+
+    def __init__(
+        self,
+        app: type[Pooled],
+        must_remove: frozenset[str] = frozenset(),
+        own: Collection[str] | None = (),
+        skipped: Collection[str] = (),
+        *,
+        plans: Mapping[str, Plan] | None = None,
+        method_cache: MethodCache | None = None,
+    ) -> None:
+        super().__init__(
+            app,
+            must_remove,
+            own,
+            skipped,
+            compile_dependencies,
+            plans=plans,
+            method_cache=method_cache,
+        )
+        self.removing_maps = must_remove
+        self.traced: dict[str, _TracedPath] = {}
+
+    def check_paths(self) -> None:
+        """Trace the full circuits, and raise as `done` does. Makes no bytes and no keys."""
+        rules = self._build_zkapp()
+        sizes = self._make_size_limiter(is_short=bool(self.layout.journal))
+        specs = {spec.name: spec for spec in rules.actions()}
+        by_size = sorted(self.runs, key=lambda name: sum(len(c.left_out) for c in self.runs[name]))
+        for name in by_size:
+            path_names = [make_path_name(name, call, self.runs[name]) for call in self.runs[name]]
+            for path_name in path_names:
+                with sizes.enforce_limits(name), self._in_method(name):
+                    circuit = zkapp.trace(rules, specs[path_name]).circuit
+                record_circuit_size(sizes, name, circuit)
+            with self._in_method(name):
+                self._check_nothing_unused(
+                    name, [self.traced[path_name] for path_name in path_names]
+                )
+
+    def done(self, cached: dict[str, CompiledPath] | None = None) -> CachedApp:
+        """Compile the paths that are neither `cached` nor on disk. With None, compile all.
+
+        Adds each path to `cached`, even if a later one raises.
+        """
+        layout = self.layout
+        rules = self._build_zkapp()
+        sizes = self._make_size_limiter(is_short=layout.journal is not None)
+        paths = self._load_or_compile_paths(rules, cached, sizes)
+        methods = {}
+        for name, trial_paths in self.action_paths.items():
+            calls = self.runs[name]
+            with self._in_method(name):
+                self._check_nothing_unused(
+                    name, [paths[make_path_name(name, call, calls)] for call in calls]
+                )
+            method_paths = [
+                path
+                if isinstance(path, FailingPath)
+                else paths[make_path_name(name, path[0], calls)].execution_path
+                for path in trial_paths
+            ]
+            methods[name] = describe_method(layout, self.actions[name], name, method_paths, calls)
+        compiled = assemble_app(
+            rules, {path_name: path.circuit for path_name, path in paths.items()}
+        )
+        name = layout.app.__name__
+        coins = self._describe_coins()
+        methods = methods | self._strip_view_traces()
+        description = Description(
+            name, coins, self._describe_escrow(), layout.tokens, methods, compiled, layout.journal
+        )
+        description = attach_trades(description, find_declared_trades(layout.app), layout.app)
+        description = replace(
+            description, apps=get_app_field_class_names(layout.app), app_rules=self.app_rules
+        )
+        description = replace(description, children=self._describe_children())
+        parts = serialize_in_parts(description, may_fold=not branches.can_merge(layout.app))
+        if sum(map(len, parts)) > compression.MAX_UNPACKED:
+            limit_mb = compression.MAX_UNPACKED // 10**6
+            raise sizes.make_too_large_error(f"its description takes more than {limit_mb} MB")
+        bundle = replace(compiled.bundle, readable=is_readable_by_apps(layout.app))
+        description = replace(description, compiled=replace(compiled, bundle=bundle))
+        plans = plans_by_layout.get(layout, {})
+        app = CachedApp(
+            description,
+            list(paths.values()),
+            sizes.make_too_large_error,
+            partial(sizes.check_item_count, count_cbor_items(parts)),
+            repr(layout.app),
+            last_attempt_methods=[name for name, plan in plans.items() if plan.is_last_attempt],
+        )
+        if layout.method_cache is None:
+            app.add_hash(parts)
+        return app
+
+    def _strip_view_traces(self) -> dict[str, Method]:
+        """Return the view methods without their traced circuits."""
+
+        def strip_trace(path: ExecutionPath | FailingPath) -> ExecutionPath | FailingPath:
+            if isinstance(path, FailingPath) or not isinstance(path.raw, TracedBytes):
+                return path
+            return replace(
+                path, raw=path.raw.without_trace(is_short=self.layout.journal is not None)
+            )
+
+        return {
+            name: replace(method, ways=tuple(map(strip_trace, method.ways)))
+            for name, method in self.view_descriptions.items()
+        }
+
+    def _build_zkapp(self) -> type[ZkApp]:
+        """Return the app as a `ZkApp`, with an action for each execution path."""
+        rules: dict[str, Any] = {}
+        for name, calls in self.runs.items():
+            if not calls:
+                failure = next(
+                    path for path in self.action_paths[name] if isinstance(path, FailingPath)
+                )
+                position = place(self.actions[name])
+                with self._in_method(name):
+                    raise InvalidInput(f"{position}: {name} refuses everybody: {failure.message}")
+            for call in calls:
+                rule = self._build_path_method(name, call, make_path_name(name, call, calls))
+                rules[rule.__name__] = declare_action(self.layout, rule, call, len(rules))
+                limits.check_action(self.actions[name], vars(rule)["action_spec"])
+        rules["_children"] = tuple(child.compiled.vk for child in self.children.values())
+        return type(self.layout.app.__name__, (ZkApp,), rules)
+
+    def _load_or_compile_paths(
+        self,
+        rules: type[ZkApp],
+        cached: dict[str, CompiledPath] | None,
+        sizes: CircuitSizeLimiter,
+    ) -> dict[str, CompiledPath]:
+        """Return each path by name. Only one traced circuit is in memory at a time."""
+        paths: dict[str, CompiledPath] = {}
+        unpacked: app_cache.CircuitsByDescription = {}
+        for name, view_paths in self.view_paths.items():
+            for index, view_path in enumerate(view_paths):
+                if not isinstance(view_path, FailingPath):
+                    circuit = view_path[1].circuit
+                    retrace = partial(_trace_view_circuit, self.layout, name, index)
+                    sizes.add(name, len(circuit.constraints), circuit.sizes, retrace)
+        for spec in rules.actions():
+            fingerprint = self.fingerprints[spec.name]
+            name = spec.name.partition(".")[0]
+            path = None
+            trace = partial(_trace_action, rules, spec, edition.get_variant())
+            if cached is not None and fingerprint.key:
+                path = cached.get(fingerprint.key)
+                path = path or app_cache.load_path(
+                    fingerprint.key, self.layout.journal, trace, unpacked
+                )
+            if path is not None:
+                path = path.relocate_lines(fingerprint, trace)
+            if path is not None:
+                sizes.add(
+                    name,
+                    path.circuit.constraints,
+                    path.execution_path.raw.sizes,
+                    partial(_retrace_circuit, trace),
+                )
+            else:
+                path = self._compile_path(spec.name, trace, sizes)
+                gc.collect(0)  # a traced circuit has cycles, and the collector is paused
+            paths[spec.name] = path
+            if cached is not None:
+                cached[fingerprint.key] = path
+        return paths
+
+    def _compile_path(
+        self, path_name: str, trace: app_cache.Retrace, sizes: CircuitSizeLimiter
+    ) -> CompiledPath:
+        name = path_name.partition(".")[0]
+        files = Files(trace, DEVNET_SETUP, Cache())
+        with sizes.enforce_limits(name), self._in_method(name):
+            full_circuit = files.traced.circuit
+        sizes.add(
+            name,
+            len(full_circuit.constraints),
+            full_circuit.sizes,
+            partial(_retrace_circuit, trace),
+        )
+        circuit = app_cache.compile_and_drop_trace(
+            files, trace, is_short=self.layout.journal is not None
+        )
+        traced = self.traced.pop(path_name)
+        path = replace(traced.execution_path, raw=circuit.raw)
+        return CompiledPath(
+            self.fingerprints[path_name], path, circuit, traced.ignored_comparisons, traced.unused
+        )
+
+    def _check_nothing_unused(self, name: str, paths: Sequence[CompiledPath | _TracedPath]) -> None:
+        """Raise `InvalidInput` for a comparison or a parameter that no path of an action uses."""
+        for line in sorted({line for path in paths for line in path.ignored_comparisons}):
+            if all(path.ignored_comparisons.get(line, True) for path in paths):
+                raise InvalidInput(
+                    f"{location.place(*line)}: the result of this comparison is never used",
+                    hint="to enforce it, write tx.require(condition, ..); or else leave it out",
+                )
+        unused = frozenset.intersection(*(path.unused for path in paths))
+        for parameter, hint in parameters(self.actions[name], self.layout.app) if unused else ():
+            if any(
+                hasattr(part, "ROW")
+                for part in (hint.parts if isinstance(hint, ListType) else [hint])
+            ):
+                # an action need not use all parts of a record
+                unused = frozenset(
+                    n for n in unused if strip_piece_suffix(n).partition("[")[0] != parameter
+                )
+        if unused:
+            names = sorted(set(map(strip_piece_suffix, unused)))
+            raise InvalidInput(
+                f"{place(self.actions[name])}: {name} does not use {', '.join(names)}",
+                hint="use the parameter, or leave it out: callers expect it to have an effect",
+            )
+
+    def _build_path_method(
+        self, name: str, trial_call: TracedCall, path_name: str
+    ) -> Callable[[ZkApp, Transaction], None]:
+        """Return one execution path of a method as a method of a `ZkApp`."""
+        # The rule outlives this compilation, and must not keep its trials in memory.
+        layout = self.layout
+        decisions = tuple(trial_call.went)
+        places = trial_call.places
+        compilation_ref = weak(self)
+
+        def constrain_path(_: ZkApp, facts: Transaction) -> None:
+            call = TracedCall(layout, facts, decisions, places=places)
+            call.run(name)
+            inputs: list[Input] = [None, None]  # the halves of the transaction's digest
+            for fact, width in facts.widths():
+                inputs += [fact] if width == 1 else [(fact, i) for i in range(width)]
+            inputs += [private for private, _ in facts.private_inputs]
+            path = describe_execution_path(layout, call, facts.circuit, inputs, path_name)
+            constrain_outcome(layout, name, call, facts)
+            path = add_payment_claim(path, call)
+            ignored = {
+                n: element for n, element in facts.private_inputs if n not in facts.copied_inputs
+            }
+            facts.copied_inputs.update(ignored)  # an error only if no execution path uses them
+            result_wires = {wire for terms in path.results for wire, _ in terms}
+            unused = frozenset(
+                n for n, element in ignored.items() if result_wires.isdisjoint(element.terms)
+            )
+            traced = _TracedPath(path, _find_ignored_comparisons(call, facts.circuit), unused)
+            if (compilation := compilation_ref()) is not None:
+                compilation.traced[path_name] = traced
+
+        constrain_path.__name__ = path_name
+        vars(constrain_path)["__wrapped__"] = self.actions[name]  # so errors name the app's method
+        return constrain_path
+
+
+def _find_ignored_comparisons(call: TracedCall, circuit: Circuit) -> dict[SourceLine, bool]:
+    """Return for each line with a comparison whether it has no effect. Another path may use it."""
+    lines = {(c.statement.file, c.statement.line) for c in circuit.comparisons}
+    for result in results.flatten_result(call.answer):
+        mark_used(result)
+    ignored = {(statement.file, statement.line) for statement in circuit.unused_comparisons()}
+    circuit.comparisons.clear()  # `_check_nothing_unused` reports them
+    return {line: line in ignored for line in sorted(lines)}
+
+
+def _trace_action(
+    rules: type[ZkApp], spec: ActionSpec, release: edition.Variant
+) -> zkapp.TracedAction:
+    with edition.use_edition(release), debuggers.suspend_breakpoints():
+        return zkapp.trace(rules, spec)
+
+
+def _retrace_circuit(trace: app_cache.Retrace) -> Circuit:
+    return trace().circuit
+
+
+def _trace_view_circuit(layout: Layout, name: str, index: int) -> Circuit:
+    path = branches.find_execution_paths(layout, name)[index]
+    assert not isinstance(path, FailingPath)
+    return path[1].circuit
+
+
+_noted = describe_execution_path  # the tests of earlier releases import this name

@@ -1,0 +1,248 @@
+"""Hashes all code and data that one method can reach, or finds that they cannot be known.
+
+The hash is the same if a function only moves within its file. Unlike `plain.summary`, it covers
+one method, and gives up at any library or reflection, because the compiler skips checks by it.
+"""
+
+from __future__ import annotations
+
+import builtins
+import hashlib
+import marshal
+import sys
+from abc import ABCMeta
+from collections.abc import Collection, Iterable, Iterator
+from enum import Enum
+from types import (
+    BuiltinFunctionType,
+    CodeType,
+    FunctionType,
+    MappingProxyType,
+    MethodType,
+    ModuleType,
+)
+from typing import Any, NamedTuple
+
+from grail.contract.reflection import source
+from grail.contract.reflection.instructions import list_code_parts, summarize_bytecode
+from grail.contract.reflection.source_text import unwrap_code
+from grail.runtime.code_origin import LANGUAGE, SDK, Origin, find_module_origin
+
+MAX_REFERENCES = 8_000
+"""To hash more containers and objects for each method would take longer than the cache saves."""
+
+_SCALARS = bool, int, float, str, bytes, type(None), type(...)
+
+_STATELESS_MODULES = frozenset(
+    {
+        *("abc", "bisect", "builtins", "collections", "copy", "dataclasses", "enum", "fractions"),
+        *("functools", "itertools", "math", "operator", "types", "typing"),
+    }
+)
+
+_REFLECTION = frozenset(
+    {
+        *("attrgetter", "delattr", "dir", "eval", "exec", "getattr", "globals", "hasattr", "input"),
+        *("locals", "methodcaller", "setattr", "vars", "__import__"),
+    }
+)
+"""Functions that can reach what no code names. So can special attributes, such as `__dict__`."""
+
+_FORMAT_METHODS = frozenset({"format", "format_map"})
+"""They read the attributes that a string names, as in `"{0.fee}".format(self)`."""
+
+_INTROSPECTING_MODULES = frozenset({"abc", "dataclasses", "types", "typing"})
+_HARMLESS_FUNCTIONS = frozenset({"asdict", "assert_never", "astuple", "cast", "replace"})
+"""Other public functions of these modules may read annotations, which the hash leaves out."""
+
+_HARMLESS_SPECIAL_NAMES = frozenset({"__class__", "__init__", "__name__", "__post_init__"})
+
+
+class UnknownDependency(Exception):
+    """A method may use code or data that no hash covers."""
+
+
+class Dependencies(NamedTuple):
+    """The hash of all that a method can reach, the functions among it, and the names they use."""
+
+    digest: bytes
+    functions: Collection[FunctionType]
+    names: Collection[str]
+
+
+def find_dependencies(app: type, methods: Iterable[str], roots: Iterable[object]) -> Dependencies:
+    """Follow these methods of an app, and the `roots`. Raises `UnknownDependency`."""
+    return _DependencyWalk(app, methods).run([app, *roots])
+
+
+class _DependencyWalk:
+    """Describes each value once. Values refer to each other by number, so cycles do no harm."""
+
+    def __init__(self, app: type, names: Iterable[str]) -> None:
+        self._app = app
+        self._modules = source.find_defining_modules([app])
+        self._names = {*names, "keys"}  # `dict(x)` calls `x.keys`
+        self._functions: list[FunctionType] = []
+        self._reference_count = 0
+        self._numbers: dict[int, int] = {}
+        self._values: list[object] = []
+        self._deferred: list[tuple[str, object, object]] = []
+        """Methods of the app and members of modules. Each counts once a function names it."""
+
+    def run(self, roots: list[object]) -> Dependencies:
+        hasher = hashlib.sha256()
+        self._values.append(roots)
+        for count, value in enumerate(self._values, 1):  # the list grows meanwhile
+            # Up to version 2, equal data has equal bytes, whatever else refers to its parts.
+            hasher.update(marshal.dumps(self._make_reference(self._describe(value)), 2))
+            if count == len(self._values):
+                self._values += [[*entry] for entry in self._deferred if entry[0] in self._names]
+                self._deferred = [entry for entry in self._deferred if entry[0] not in self._names]
+        return Dependencies(hasher.digest(), self._functions, self._names)
+
+    def _make_reference(self, value: object) -> Any:
+        if type(value) in _SCALARS:
+            return value
+        self._reference_count += 1
+        if self._reference_count > MAX_REFERENCES:
+            raise UnknownDependency("too much data")
+        if type(value) is tuple:
+            return tuple(map(self._make_reference, value))
+        if id(value) not in self._numbers:
+            self._numbers[id(value)] = len(self._values)
+            self._values.append(value)
+        return [self._numbers[id(value)]]
+
+    def _describe(self, value: Any) -> object:
+        if type(value) is list:
+            return list, *value
+        if isinstance(value, ModuleType):
+            if self._is_authors(value.__name__) and "__getattr__" in vars(value):
+                raise UnknownDependency(value.__name__)
+            if find_module_origin(value.__name__) not in SDK:
+                self._deferred += [(name, value, member) for name, member in vars(value).items()]
+            return value.__name__
+        if isinstance(value, FunctionType):
+            return self._describe_function(value)
+        if isinstance(value, CodeType):
+            return list_code_parts(value)
+        if isinstance(value, type):
+            return self._describe_class(value)
+        if isinstance(value, BuiltinFunctionType):
+            if isinstance(value.__self__, ModuleType):
+                return self._name_foreign(value.__self__.__name__, value.__name__)
+            if value.__name__ in _FORMAT_METHODS:
+                raise UnknownDependency(value.__name__)
+            return value.__name__, value.__self__
+        return type(value), self._describe_state(value)
+
+    def _is_authors(self, module: str) -> bool:
+        """Return False for the SDK and stateless parts of Python. Raises for any other library."""
+        origin = find_module_origin(module)
+        is_python = origin in (Origin.STANDARD_LIBRARY, Origin.BUILT_IN)
+        if origin in SDK or (is_python and module.lstrip("_") in _STATELESS_MODULES):
+            return False
+        if not source.is_user_module(module, self._modules):
+            raise UnknownDependency(module)
+        return True
+
+    def _name_foreign(self, module: str, name: str) -> tuple[str, str]:
+        """Describe a function or a class of Python or the SDK. Their versions are in each key."""
+        if self._is_authors(module) or name in _REFLECTION:
+            raise UnknownDependency(name)
+        return module, name
+
+    def _describe_function(self, function: FunctionType) -> object:
+        code = unwrap_code(function.__code__)
+        cells = tuple(source.resolve_name(function, name) for name in code.co_freevars)
+        if not source.is_generated(function):
+            module = function.__globals__["__name__"]  # `functools.wraps` changes `__module__`
+            if not self._is_authors(module):
+                is_harmless = code.co_name in _HARMLESS_FUNCTIONS or code.co_name.startswith("_")
+                if module in _INTROSPECTING_MODULES and not is_harmless:
+                    raise UnknownDependency(code.co_name)
+                return module, code.co_qualname, cells
+            _check_readable(function, code)
+            self._functions.append(function)
+        summary = summarize_bytecode(code)
+        self._names.update(summary.names, code.co_freevars)
+        if "MATCH_CLASS" in summary.opnames:  # a pattern has its attributes among the constants
+            self._names.update(dir(self._app))
+        scope = vars(builtins) | function.__globals__
+        variables = tuple((name, scope[name]) for name in summary.globals if name in scope)
+        defaults = function.__defaults__, function.__kwdefaults__
+        return function.__name__, code, cells, variables, defaults, vars(function)
+
+    def _describe_class(self, class_: type) -> object:
+        if not self._is_authors(class_.__module__):
+            # `exec` and `make_dataclass` give the author's classes one of Python's modules.
+            if class_.__module__ in {"abc", "builtins", "types"} and _is_made_at_run_time(class_):
+                raise UnknownDependency(class_.__name__)
+            return self._name_foreign(class_.__module__, class_.__qualname__)
+        if isinstance(class_, ABCMeta) and class_ not in self._app.__mro__:
+            raise UnknownDependency(class_.__name__)  # `isinstance` reads its hidden registry
+        members = []
+        for name, member in vars(class_).items():
+            is_function = source.unwrap_function(member) is not None
+            is_special = name.startswith("__")
+            if is_function and not is_special and class_ in self._app.__mro__:
+                self._deferred.append((name, class_, member))
+            elif _may_affect_calls(name, member):
+                members.append((name, member))
+        names = class_.__name__, class_.__qualname__, *getattr(class_, "__dataclass_fields__", ())
+        return names, type(class_), class_.__bases__, *members
+
+    def _describe_state(self, value: Any) -> object:
+        kind = type(value)
+        if value is NotImplemented:
+            return None
+        if kind is property:
+            return value.fget, value.fset, value.fdel
+        if kind in (staticmethod, classmethod):
+            return value.__func__
+        if kind is MethodType:
+            return value.__func__, value.__self__
+        if kind in (dict, MappingProxyType):
+            return tuple(value.items())
+        if kind in (set, frozenset):
+            # The order of strings differs between processes, and `watching.set_order` checks it.
+            return tuple(sorted(value) if {*map(type, value)} == {str} else value)
+        if isinstance(value, Enum):
+            return tuple(item for item in vars(value).items() if item[0] != "_inverted_")
+        attributes = tuple(source.get_instance_attributes(value).items())
+        if find_module_origin(kind.__module__) in LANGUAGE and not isinstance(value, Collection):
+            return attributes
+        for base in kind.__mro__:
+            if self._is_authors(base.__module__) and vars(base).keys() & {
+                "__reduce__",
+                "__reduce_ex__",
+            }:
+                raise UnknownDependency(kind.__qualname__)
+        # Pickle's protocol also shows the state that a built-in type keeps outside of attributes.
+        if isinstance(value, Iterator) or isinstance(reduced := value.__reduce_ex__(4), str):
+            raise UnknownDependency(kind.__qualname__)
+        return attributes, reduced[1:3], *(tuple(items or ()) for items in reduced[3:5])
+
+
+def _check_readable(function: FunctionType, code: CodeType) -> None:
+    summary = summarize_bytecode(code)
+    special_names = {name for name in summary.names if name.startswith("__")}
+    special_names |= summary.attributes & _FORMAT_METHODS
+    has_source = source.parse_function(function) is not None
+    if summary.imports or special_names - _HARMLESS_SPECIAL_NAMES or not has_source:
+        raise UnknownDependency(code.co_qualname)
+
+
+def _is_made_at_run_time(class_: type) -> bool:
+    is_exported = getattr(sys.modules[class_.__module__], class_.__name__, None) is class_
+    return "__module__" in vars(class_) and not is_exported
+
+
+def _may_affect_calls(name: str, member: object) -> bool:
+    """Return False for Python's own records about a class, such as its first line."""
+    if name in {"_abc_impl", "_value2member_map_", "__annotate_func__", "__annotate__"}:
+        return False
+    if name == "__repr__":  # a dataclass wraps it in a guard that has state
+        return not hasattr(member, "__wrapped__")
+    is_code = callable(member) or isinstance(member, property | classmethod)
+    return is_code or name == "__match_args__" or not name.startswith("__")
