@@ -297,7 +297,7 @@ class CoinViews:
         """Return the formatter of the app's amounts, for a state of its main UTXO."""
         if not self._app.get_declarations():
             return UNDECLARED
-        main_utxo = self._app.description.coins[0]
+        main_utxo = self._app.description.main_utxo
         return self._app.make_formatter(read_state_fields(main_utxo, main_state))
 
     def _make_formatter_after(self, outcome: Outcome) -> AmountFormatter:
@@ -465,7 +465,7 @@ class CoinViews:
     @staticmethod
     def _evaluate_main_fields(outcome: Outcome) -> list[int]:
         """The main UTXO's fields after an action. They determine which tokens the app uses."""
-        return [outcome.value(terms) for terms in outcome.way.coins[0].fields]
+        return [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]
 
     def _build_view(
         self, state: Sequence[Any], units: Mapping[App, int], coin: Coin, formatter: AmountFormatter

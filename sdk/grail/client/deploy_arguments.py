@@ -61,7 +61,7 @@ def split_deploy_keywords(
     A keyword goes to the app if the app has a parameter of that name, and still lacks it.
     """
     parameters = description.method(DEPLOY).parameters.keys()
-    fields = dict(description.coins[0].fields).keys()
+    fields = dict(description.main_utxo.fields).keys()
     fixed_fields = {name for name in fields - parameters if keywords.get(name) is not None}
     app_names = parameters - (constructor_values or {}).keys()
     # The app's own `decimals` wins, unless the option only repeats an instance's value.
@@ -190,7 +190,7 @@ class DeployArguments:
 
         A plausible price is printed, unless `only_warn` is set.
         """
-        is_field = "locked_shares" in dict(self.description.coins[0].fields)
+        is_field = "locked_shares" in dict(self.description.main_utxo.fields)
         if not is_field and (locked := get_locked_shares(self.app)):
             warn_of_locked(count_shares() + locked, locked)
         if self.has_first_price:

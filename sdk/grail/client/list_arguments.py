@@ -23,7 +23,7 @@ from grail.errors import InvalidInput
 
 def find_deploy_lists(description: Description) -> dict[str, list[str]]:
     """Return the lists that the deployer gives, each with the parameters of its items."""
-    main_utxo = description.coins[0]
+    main_utxo = description.main_utxo
     lists = dict[str, list[str]]()
     for (item, _), list_name in zip(main_utxo.fields, main_utxo.lists, strict=True):
         if list_name and item in description.method(DEPLOY).parameters:

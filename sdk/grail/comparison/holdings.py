@@ -74,7 +74,7 @@ def _has_untradable_remainder(venue: Venue, side: int) -> bool:
 def _iter_simple_calls(venue: Venue) -> Iterator[tuple[str, list[int], int]]:
     """Yield calls such as `collect()` and `collect(token)`, by a trader and by each owner field."""
     outline = venue.state.app.outline
-    fields = zip(outline.coins[0].types, venue.state.pool.fields, strict=False)
+    fields = zip(outline.main_utxo.types, venue.state.pool.fields, strict=False)
     senders = {TRADER, *(value for type_, value in fields if type_ is OWNER and value)}
     for name, method in outline.methods.items():
         types = list(method.types.values())

@@ -124,7 +124,7 @@ def _is_unpickling() -> bool:
     frame = sys._getframe()  # noqa: SLF001 -- `inspect.stack()` would read source files
     while frame.f_back and _is_lookup_frame(frame):
         frame = frame.f_back
-    module = frame.f_globals.get("__name__")
+    module = str(frame.f_globals.get("__name__"))
     if module in {"pickle", "importlib"}:
         return module == "pickle"
     is_call = "CALL" in dis.opname[frame.f_code.co_code[frame.f_lasti]]

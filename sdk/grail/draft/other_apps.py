@@ -103,7 +103,7 @@ def _compute_link_elements(app: AppLike, link: Fact, coins: Sequence[Coin] = ())
         )
     facts = other._build_facts([cast(Coin, other.pool), *coins], app.script)  # noqa: SLF001 -- one subject
     if link.number == Name.READ:
-        return [facts.get(fact, 0) for fact in pool_facts(bundle.kinds[0])]
+        return [facts.get(fact, 0) for fact in pool_facts(bundle.main_kind)]
     if (action := bundle.actions.get(cast(int, link.args[3]))) is None:
         raise make_contradiction_error(app.description.name)
     values: list[int] = []

@@ -35,7 +35,7 @@ _PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
 
 def warn_of_large_trade(plan: Plan) -> None:
     """Warn of a large trade. This costs a run, so payments below 1 % of a reserve skip it."""
-    for units, reserve in zip(plan.gets, plan.tx.after[0].holds):  # noqa: B905 -- faster
+    for units, reserve in zip(plan.gets, plan.tx.main_utxo_after.holds):  # noqa: B905 -- faster
         if units < 0 and -100 * units > reserve:
             if message := format_size_warning(plan):
                 plan.balances()  # an error comes before a warning

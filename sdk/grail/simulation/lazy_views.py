@@ -105,7 +105,7 @@ def _make_view_runner(world: World, state: AppState, *, run_before: bool) -> Vie
         with suppress(Refusal):  # each view then meets the rejection itself
             tx = run(STATE, state.pool, (), state.maps)
             maps = [*map(Snapshot, state.maps, map(get_map_writes, tx.maps))]
-            return partial(run, main_utxo=tx.after[0], maps=maps, skip_before=True)
+            return partial(run, main_utxo=tx.main_utxo_after, maps=maps, skip_before=True)
     return partial(run, main_utxo=state.pool, maps=[*map(Snapshot, state.maps)])
 
 

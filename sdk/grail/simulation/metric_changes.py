@@ -58,12 +58,14 @@ def capture_changes(plan: Plan) -> LazyChanges:
         )
         new_maps.append(Snapshot(stored, writes))
     shares = world.balances.get(plan.sender, {}).get(state.tokens[0], 0)
-    if state.pool is tx.after[0]:  # the call is committed
+    if state.pool is tx.main_utxo_after:  # the call is committed
         shares -= plan.gets[0]
 
     def compare() -> Iterator[MetricChange]:
-        before = Moment(plan.height, NOW, tx.before[0], tx.before[1:], prices, old_maps, context)
-        after = replace(before, main_utxo=tx.after[0], coins=tx.after[1:], maps=new_maps)
+        before = Moment(
+            plan.height, NOW, tx.main_utxo_before, tx.before[1:], prices, old_maps, context
+        )
+        after = replace(before, main_utxo=tx.main_utxo_after, coins=tx.after[1:], maps=new_maps)
         if min(shares, shares + plan.gets[0]) >= 0:  # else another step of `together` brings them
             before.shares = {plan.sender: shares}
             after.shares = {plan.sender: shares + plan.gets[0]}

@@ -68,7 +68,7 @@ def _iter_stored_leaves(plan: Plan) -> Iterator[Leaf]:
     reachable = iter_reachable_apps(build_call_context(world, plan.state))
     others = [find_state_by_token(world, other.app.own_token) for other in reachable]
     for state in (plan.state, *filter(None, others)):
-        yield from iter_field_leaves(state.app.outline.coins[0], state.pool.fields)
+        yield from iter_field_leaves(state.app.outline.main_utxo, state.pool.fields)
         for declared_map, entries in zip(state.app.plain.maps, state.maps, strict=True):
             for key, value in entries.items():
                 yield from iter_row_leaves(declared_map.shape.columns, (*key, *value))
@@ -77,7 +77,7 @@ def _iter_stored_leaves(plan: Plan) -> Iterator[Leaf]:
 def _can_collect_token(state: AppState, token: int) -> bool:
     if (names := _find_collected_fields(state.app)) is None:
         return True
-    fields = zip(state.app.plain.kinds[0].names, state.pool.fields, strict=True)
+    fields = zip(state.app.plain.main_kind.names, state.pool.fields, strict=True)
     tokens = dict[str | None, int](fields) | {None: SATS_NUMBER, identity.TOKEN: state.tokens[0]}
     return token in map(tokens.get, names)
 

@@ -24,7 +24,7 @@ _TOKEN_SELECTORS = (TOKEN, APP, BOOL)
 
 def list_token_field_indexes(app: Deployed) -> list[int]:
     """Return the indexes of the main UTXO's fields that `AmountOf` and `Trades` can name."""
-    types = app.outline.coins[0].types
+    types = app.outline.main_utxo.types
     return [index for index, type_ in enumerate(types) if type_ in (TOKEN, APP)]
 
 

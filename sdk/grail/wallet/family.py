@@ -84,7 +84,7 @@ def _iter_direct_members(
         return
     nft = parent.contract.nft
     for main_utxo in ledger.holders(nft, 0)[:1]:
-        for index, (name, type_) in enumerate(description.coins[0].fields):
+        for index, (name, type_) in enumerate(description.main_utxo.fields):
             if name in description.apps:
                 role = Role.MINTER if description.apps[name] == MINTER else Role.CALLEE
                 token = ledger.token(element(type_, main_utxo.charms[nft][1 + index]))

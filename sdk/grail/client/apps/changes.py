@@ -30,6 +30,16 @@ class CoinChanges:
     before: Sequence[CoinView]
     after: Sequence[CoinView]
 
+    @property
+    def main_utxo_before(self) -> CoinView:
+        """The main UTXO that the call spends. A deploy has none."""
+        return self.before[0]
+
+    @property
+    def main_utxo_after(self) -> CoinView:
+        """The main UTXO that the call leaves."""
+        return self.after[0]
+
     @classmethod
     def from_call(cls, call: Planned | Called, views: CoinViews) -> CoinChanges:
         """Return the changes of a call that is planned on a chain."""
@@ -39,8 +49,8 @@ class CoinChanges:
     @property
     def gains(self) -> Gets:
         """How the main UTXO's holdings change, by token."""
-        holdings = self.after[0].holds
-        changes = diff_holdings(self.before[0].holds if self.before else {}, holdings)
+        holdings = self.main_utxo_after.holds
+        changes = diff_holdings(self.main_utxo_before.holds if self.before else {}, holdings)
         return Gets(
             {t: n for t, n in sorted(changes.items()) if n}, getattr(holdings, "_labels", None)
         )

@@ -29,7 +29,7 @@ def make_missing_attribute_error(
     description: Description, name: str, actions: list[str], plain: PlainApp | None
 ) -> AttributeError:
     """Return the error for a name that a handle lacks, with a hint if its state or class has it."""
-    if name in dict(description.coins[0].fields):
+    if name in dict(description.main_utxo.fields):
         return AttributeError(f"{name} is a field of the app's pool: read app.state.{name}")
     error = AttributeError(
         f"{description.name} has no {name!r}: it has {', '.join(actions)}. "
@@ -53,6 +53,6 @@ def make_missing_attribute_error(
 
 
 def _has_field(description: Description, name: str) -> bool:
-    main_utxo = description.coins[0]
+    main_utxo = description.main_utxo
     map_names = [shape.name for shape in description.maps]
     return name in dict(main_utxo.fields) or name in main_utxo.lists or name in map_names

@@ -27,7 +27,7 @@ def matches_field_class(candidate: Description, app: Description, field: str) ->
     A bundle only states its description's hash. Keys from a ceremony are not checked.
     """
     bundle = candidate.compiled.bundle
-    field_index = [name for name, _ in app.coins[0].fields].index(field)
+    field_index = [name for name, _ in app.main_utxo.fields].index(field)
     links_by_action = [
         [fact for fact in action.facts if fact.number in LINKS and fact.args[0] == field_index]
         for action in app.compiled.bundle.actions.values()
@@ -79,7 +79,7 @@ def _has_description_hash(app: Description, digest: bytes) -> bool:
 def find_own_token_problems(name: str, app: AppOnChain) -> Iterator[str]:
     """Yield a message for each own token or address, at any depth, that others may control."""
     yield from _find_false_identity_fields(name, app)
-    names = [field for field, _ in app.description.coins[0].fields]
+    names = [field for field, _ in app.description.main_utxo.fields]
     for field, expected in app.description.apps.items():
         peer = app.peers.get(names.index(field))
         path = f"{name}.{field}"
@@ -100,14 +100,14 @@ def _find_minter_problem(app: AppOnChain, field: str, minter: AppOnChain | None)
         return "lacks the rules of an own token"
     if _has_weaker_keys(minter.description, app.description):
         return "has weaker keys than its app"
-    names = [name for name, _ in minter.description.coins[0].fields]
+    names = [name for name, _ in minter.description.main_utxo.fields]
     is_owned = minter.pool_fields[names.index("owner")] == script_fe(app.script)
     return "" if is_owned else "has another owner"
 
 
 def iter_lookalike_warnings(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]:
     """Yield a warning for each field, at any depth, whose app may have other rules."""
-    names = [field for field, _ in app.description.coins[0].fields]
+    names = [field for field, _ in app.description.main_utxo.fields]
     yield from _find_false_identity_fields(name, app)
     risk = f"its author could take what {name} gives it, or show false prices"
     for field, expected in app.description.apps.items():

@@ -90,7 +90,7 @@ def check_minters(name: str, app: AppOnChain) -> None:
 
 
 def _iter_minters(app: AppOnChain) -> Iterator[AppOnChain]:
-    fields = app.description.coins[0].fields
+    fields = app.description.main_utxo.fields
     token_fields = list_own_token_fields(app.description.apps)
     for index, peer in app.peers.items():
         yield from [peer] if fields[index][0] in token_fields else _iter_minters(peer)

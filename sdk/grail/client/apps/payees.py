@@ -86,7 +86,7 @@ def check_payments_collectable(
     show = session.labels.show
     for call in paying_calls:
         outcome = call.outcome
-        main_fields = [outcome.value(terms) for terms in outcome.way.coins[0].fields]
+        main_fields = [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]
         for payment in outcome.way.payments:
             if (script := scripts.get(owner := outcome.value(payment.to))) is None:
                 continue
@@ -177,7 +177,7 @@ def find_collected_fields(bundle: Bundle) -> frozenset[str | None]:
 
     The app's own token has the name `identity.TOKEN`.
     """
-    fields = bundle.kinds[0].fields
+    fields = bundle.main_kind.fields
     refs = _find_collected_tokens(bundle)
     field_names = (fields[ref.field][0] for ref in refs if isinstance(ref, FieldRef))
     return frozenset({*field_names, *[identity.TOKEN] * (OWN in refs), *[None] * (None in refs)})

@@ -33,7 +33,7 @@ def find_peer_contracts(
     session: Session, description: Description, fields: Sequence[int]
 ) -> dict[int, Contract]:
     """Return the known apps that a main UTXO's fields name, by the field's index."""
-    names = [name for name, _ in description.coins[0].fields]
+    names = [name for name, _ in description.main_utxo.fields]
     tokens = {
         index: session.ledger.token(fields[index]) for index in map(names.index, description.apps)
     }
@@ -116,7 +116,7 @@ async def check_app_field_classes(
         return
     await session.refresh()
     peers = dict[int, Contract]()
-    fields = [name for name, _ in app.coins[0].fields]
+    fields = [name for name, _ in app.main_utxo.fields]
     for name, expected in app.apps.items():
         token = session.ledger.token(arguments[name])
         description = None if token is None else await fetch_description(session, token.contract)

@@ -102,7 +102,7 @@ def _is_unchanged_fact(path: ExecutionPath, terms: Terms) -> bool:
 
 def _find_changed_values(run: _PathRun) -> set[str]:
     """Return the main UTXO's fields and holdings that a call may change, as claims name them."""
-    main_utxo = run.path.coins[0]
+    main_utxo = run.path.main_utxo_after
     names = [*_index_fields(run.app.description)]
     values = [*zip(names, main_utxo.fields, strict=False), ("sats of the pool", main_utxo.sats)]
     for ref, terms in main_utxo.units:
@@ -130,7 +130,7 @@ def _iter_call_spans(root: _PathRun) -> Iterator[tuple[_PathRun, int, _PathRun |
 
 
 def _index_fields(app: Description) -> dict[str, int]:
-    return {name: index for index, (name, _) in enumerate(app.coins[0].fields)}
+    return {name: index for index, (name, _) in enumerate(app.main_utxo.fields)}
 
 
 def _find_used_names(

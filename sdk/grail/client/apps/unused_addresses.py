@@ -139,7 +139,9 @@ def _read_journal(call: Planned | Called) -> list[tuple[Shape, Numbers]]:
     journal = call.app.description.journal
     if journal is None:
         return []
-    return journal.read([call.outcome.value(terms) for terms in call.outcome.way.coins[0].fields])
+    return journal.read(
+        [call.outcome.value(terms) for terms in call.outcome.way.main_utxo_after.fields]
+    )
 
 
 def _iter_emitted_owners(call: Planned | Called) -> Iterator[tuple[str, int]]:

@@ -98,7 +98,7 @@ class StatedFee:
         self.on_output = trades.fee_on == "output"
         self._app = app
         fee = trades.fee
-        main_kind = app.kinds[0]
+        main_kind = app.main_kind
         self._name = name
         if isinstance(fee, str):
             method = getattr(main_kind.plain, fee, None)
@@ -169,7 +169,7 @@ class StatedFee:
             return Fraction(str(float(self._fee)))
         main_utxo = state.main_utxo
         if self._app.has_before:
-            main_utxo = _run_before_hook(self._app, state).after[0]
+            main_utxo = _run_before_hook(self._app, state).main_utxo_after
         share = Fraction(main_utxo.fields[self._field_index], self._fee[1])
         if share >= 1:
             raise InvalidInput(
@@ -280,13 +280,13 @@ class StatedReserves:
 
 def find_stated_fee(app: PlainApp, name: str) -> StatedFee | None:
     """Return the fee that a class states, if any. Raises `InvalidInput` if it does not fit."""
-    trades = find_fee_declaration(app.kinds[0].plain)
+    trades = find_fee_declaration(app.main_kind.plain)
     return None if trades is None else StatedFee(app, trades, name)
 
 
 def find_stated_reserves(app: PlainApp, name: str) -> StatedReserves | None:
     """Return the reserves that a class declares, if any."""
-    trades = find_declared_trades(app.kinds[0].plain)
+    trades = find_declared_trades(app.main_kind.plain)
     if trades is None or trades.reserves is None:
         return None
     return StatedReserves(app, trades.reserves, name)

@@ -38,7 +38,7 @@ class MapIndex:
         assert description.journal is not None  # the caller has found maps
         # Not the whole description: it may refer to its session, which would then never be freed.
         self._name = description.name
-        self._fields = description.coins[0].fields
+        self._fields = description.main_utxo.fields
         self._journal = description.journal
         self._contract = contract
         self._file = f"{APPS}/{hashlib.sha256(bytes(contract)).hexdigest()}.maps"

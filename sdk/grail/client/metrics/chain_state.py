@@ -62,7 +62,7 @@ def _find_shipped_class(app: AppReader) -> PlainApp | None:
     from grail.contract.shipped_cache import load_or_compile
 
     bank = import_module("grail.apps.lending.bank").Bank  # it imports `grail`, as users' apps do
-    has_same_fields = list(fields_of(bank)) == list(dict(app.description.coins[0].fields))
+    has_same_fields = list(fields_of(bank)) == list(dict(app.description.main_utxo.fields))
     if not has_same_fields or load_or_compile(bank)[0].vk != app.contract.vk:
         return None
     return cast("PlainApp | None", app.with_class(bank).python)

@@ -57,7 +57,7 @@ def _find_annotation(hint: Any, location: str) -> PriceOf | None:
 
 
 def _check_pair(annotation: PriceOf, description: Description, location: str) -> Pair:
-    main_utxo = description.coins[0]
+    main_utxo = description.main_utxo
     fields = zip(dict(main_utxo.fields), main_utxo.types, strict=True)
     names = [*(name for name, type_ in fields if type_ in (TOKEN, APP)), SHARES, SATS]
     pair = Pair(to_field_name(annotation.base), to_field_name(annotation.quote))

@@ -52,7 +52,7 @@ def _list_token_ids(call: Recorded) -> list[int]:
     """Return the number of each token that an accepted call's coins count. Sats are 0."""
     assert call.effects is not None
     assert call.description is not None
-    main_fields = call.effects.after[0][1]
+    main_fields = call.effects.main_utxo_after[1]
     refs = cast(Any, call.description.tokens)
     return [call.app.token.fe, *(main_fields[ref.field] for ref in refs), 0]
 

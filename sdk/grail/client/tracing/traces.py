@@ -92,9 +92,9 @@ def _make_tracer(session: Session, call: Recorded) -> CallTraceBuilder:
         token = session.ledger.token(number)
         return None if token is None else TokenName(session.labels.show(token), token)
 
-    main_utxo = call.effects.after[0] if call.effects and call.effects.after else call.pool
+    main_utxo = call.effects.main_utxo_after if call.effects and call.effects.after else call.pool
     fields = main_utxo[1] if main_utxo else ()
-    numbers = collect_token_numbers(call.description.coins[0], fields, call.app.token.fe)
+    numbers = collect_token_numbers(call.description.main_utxo, fields, call.app.token.fe)
     formatter = AmountFormatter.from_state(
         app.reader.amounts.get_declarations(), numbers, name_token, session.labels.denominations
     )

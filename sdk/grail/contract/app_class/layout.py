@@ -90,7 +90,7 @@ class Layout:
         self.identity = None if own is None else sorted(own)
         """The pool's hidden fields of `identity`. None until a trace has found what is `wanted`."""
         hidden: list[tuple[str, FieldType]] = [(name, "id") for name in self.identity or ()]
-        self.kinds[0] = Kind(0, (*self.kinds[0].fields, *hidden))
+        self.kinds[0] = Kind(0, (*self.main_kind.fields, *hidden))
         self.own_names = identity.resolve_token_names(self.code, get_unused_token_names(app))
         self.holds_own = bool(self.own_names) if own is None else identity.TOKEN in own
         """Whether the app names its own token, which then counts among the tokens of its pool."""
@@ -100,7 +100,7 @@ class Layout:
         if journal is not None:
             self.add_journal(journal)
         self.tokens = tuple(
-            self.kinds[0].token(name) for name, type_ in fields_of(app).items() if type_ is Token
+            self.main_kind.token(name) for name, type_ in fields_of(app).items() if type_ is Token
         )
         # A class that cloudpickle stored up to release 0.9 has the second name.
         self.asks_any_token = any(
@@ -115,11 +115,16 @@ class Layout:
         self.any_token = self.passes_tokens or (is_open and has_coins)
         """Whether any token may pass through the pool, and stay in a coin whose field names it."""
 
+    @property
+    def main_kind(self) -> Kind:
+        """The kind of the app's main UTXO."""
+        return self.kinds[0]
+
     def add_journal(self, journal: Journal) -> None:
         """Add a journal's hidden fields to the main UTXO, which must have none yet."""
         self.journal = journal
         words = [(name, Wide.TYPE) for name in journal.fields]
-        self.kinds[0] = Kind(0, (*self.kinds[0].fields, *words))
+        self.kinds[0] = Kind(0, (*self.main_kind.fields, *words))
 
     @cached_property
     def has_wide(self) -> bool:

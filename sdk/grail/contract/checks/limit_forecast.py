@@ -119,7 +119,7 @@ class LimitForecast:
     def _check_calls(self, name: str, calls: Sequence[TracedCall]) -> None:
         """Raise `InvalidInput` if one call of an action writes, pays or opens too much."""
         runs = [(f"{place(self._actions[name])}: {name}", call.recorder) for call in calls]
-        build_journal(self._maps, runs, len(self._layout.kinds[0].fields))
+        build_journal(self._maps, runs, len(self._layout.main_kind.fields))
         limits.check_execution_paths(self._layout.app, self._actions, {name: calls})
 
     def _check_totals(self, *, is_short: bool) -> None:

@@ -102,7 +102,7 @@ def _check_field_defaults(utxo_class: type[Pooled]) -> None:
 
 def check_identity_capacity(layout: Layout) -> None:
     """Raise `InvalidInput` if the app's address and token exceed the main UTXO's field limit."""
-    count = len(layout.kinds[0].fields)
+    count = len(layout.main_kind.fields)
     if layout.journal:
         count -= len(layout.journal.fields)
     if layout.identity and count > MAX_FIELDS:

@@ -89,7 +89,7 @@ def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
 
 def _classify_acceptance(main_utxo: Coin, tx: PlainCall, effects: Effects) -> tuple[int, ...]:
     """Return what a call changes, without the amounts, so that similar calls compare equal."""
-    _, fields, holdings = effects.after[0]
+    _, fields, holdings = effects.main_utxo_after
     new_values = (*fields, *holdings)
     old_values = (*main_utxo.fields, *main_utxo.holds)
     changes = [new != old for new, old in zip(new_values, old_values, strict=False)]
@@ -245,7 +245,7 @@ class _CircuitInputs:
     def _build_main_utxo(self, route: Route) -> Coin:
         """Return an app's main UTXO, with the root and size of each map filled in."""
         main_utxo: Coin = self._resolved_apps[route].pool
-        names = self._apps[route].plain.kinds[0].names
+        names = self._apps[route].plain.main_kind.names
         fields = dict(zip(names, main_utxo.fields, strict=True))
         is_proven = any(getattr(path, "action", "") for path in self._method.ways)
         for tree in self.trees[route]:
@@ -305,7 +305,7 @@ class _CircuitInputs:
                 (_qualify_callee_fact(use.route, fact), 0): number for fact, number in facts.items()
             }
         bundle = self._apps[use.route].description.compiled.bundle
-        read_facts = pool_facts(bundle.kinds[0])
+        read_facts = pool_facts(bundle.main_kind)
         read = Fact(Name.READ, (use.route[-1], bundle.class_id, len(read_facts)))
         link = _qualify_callee_fact(use.route[:-1], read)
         return {(link, index): facts.get(fact, 0) for index, fact in enumerate(read_facts)}
@@ -430,8 +430,8 @@ def _summarize_python_calls(app: SampledApp, sample: Sample, tx: PlainCall) -> S
         if field:
             result |= _summarize_app_call(app, field, action, inputs)
         else:
-            fields = zip(plain.kinds[0].names, main_utxo.fields, strict=True)
-            inputs |= {name: n for name, n in fields if name not in plain.kinds[0].defaults}
+            fields = zip(plain.main_kind.names, main_utxo.fields, strict=True)
+            inputs |= {name: n for name, n in fields if name not in plain.main_kind.defaults}
             result[f"the new {plain.layout.app.__name__}"] = inputs
     calls = cast(MockAppResolver, sample.context.resolver).calls
     interface_calls = [(callee, *request.arguments) for callee, request, _ in calls]

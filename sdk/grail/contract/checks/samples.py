@@ -109,7 +109,7 @@ class SampledApp:
         self.token = FIRST_TOKEN + (number << 16)
         self.apps: dict[str, SampledApp] = {}
         for name, other in compiled.others.items():
-            callee_route = *route, self.plain.kinds[0].names.index(name)
+            callee_route = *route, self.plain.main_kind.names.index(name)
             self.apps[name] = SampledApp(other, callee_route, app_counter)
         paths = (path for method in description.methods.values() for path in method.ways)
         self.collects_payments = any(Name.RECEIVED in getattr(path, "reads", ()) for path in paths)
@@ -200,8 +200,8 @@ class SampleGenerator:
         types = plain.methods[self._method.name].types
         arguments = {name: self._draw_argument(name, hint) for name, hint in types.items()}
         if self._is_deploy:
-            fields = zip(plain.kinds[0].names, main_utxo.fields, strict=True)
-            arguments |= {name: n for name, n in fields if name not in plain.kinds[0].defaults}
+            fields = zip(plain.main_kind.names, main_utxo.fields, strict=True)
+            arguments |= {name: n for name, n in fields if name not in plain.main_kind.defaults}
             main_utxo = plain.build_initial_utxo(arguments, height)
             maps = [
                 entries if map_field.of.is_given else {}
@@ -220,7 +220,7 @@ class SampleGenerator:
         plain = app.plain
         choices = self._draw_id_choices(app, caller)
         self._names[app.route] = choices
-        main_utxo = self._draw_coin(app.route, plain.kinds[0], choices)
+        main_utxo = self._draw_coin(app.route, plain.main_kind, choices)
         apps = {}
         maps = [
             self._draw_map_entries((app.route, map_field.name), map_field.of, choices)
@@ -228,7 +228,7 @@ class SampleGenerator:
         ]
         for name, other in app.apps.items():
             if name in get_own_tokens(plain.layout.app):
-                supply_index = plain.kinds[0].names.index(make_supply_field_name(name))
+                supply_index = plain.main_kind.names.index(make_supply_field_name(name))
                 supply = main_utxo.fields[supply_index]
                 apps[name] = _build_minter_state(other, {"owner": app.owner, "shares": supply})
             else:
@@ -247,7 +247,7 @@ class SampleGenerator:
 
     def _draw_id_choices(self, app: SampledApp, caller: _IdChoices | None) -> _IdChoices:
         """Draw distinct tokens for an app, mostly from its caller's, and list its owners."""
-        kind = app.plain.kinds[0]
+        kind = app.plain.main_kind
         main_utxo_tokens = list[int]()
         for index in app.plain.token_fields:
             if other := app.apps.get(kind.names[index]):
@@ -477,5 +477,5 @@ def _rank_token(token: int) -> tuple[bool, bool, int]:
 
 
 def _build_minter_state(app: SampledApp, fields: Mapping[str, int]) -> ResolvedApp:
-    main_utxo = Coin(0, tuple(fields.get(name, 0) for name in app.plain.kinds[0].names), (0, 0))
+    main_utxo = Coin(0, tuple(fields.get(name, 0) for name in app.plain.main_kind.names), (0, 0))
     return ResolvedApp(app.plain, main_utxo, (), (0, 0), CallContext(app.token, app.owner, {}, {}))

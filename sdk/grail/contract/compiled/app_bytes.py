@@ -324,7 +324,7 @@ def _decode_description(value: Any, bundle: Bundle) -> Description:
     outer_version = value[0]
     if outer_version in (2, 3, _FOLDED_VERSION):
         _, value, section, accesses = value
-        journal = journal_bytes.read_journal(section, bundle.kinds[0].fields, _read_identifier)
+        journal = journal_bytes.read_journal(section, bundle.main_kind.fields, _read_identifier)
     version, name, coins, escrow, tokens, methods, circuits, *optional = value
     [section] = optional or [[]]
     apps = [entry for entry in section if entry[0]]

@@ -329,6 +329,11 @@ class Description(Immutable):
                 methods[name] = replace(method, scope=scope)
         vars(self)["methods"] = methods
 
+    @property
+    def main_utxo(self) -> CoinClass:
+        """The class of the app's main UTXO."""
+        return self.coins[0]
+
     def __setstate__(self, state: Mapping[str, Any]) -> None:
         vars(self).update(state)
         self.__post_init__()  # the methods in an older pickle have no scope
@@ -353,7 +358,7 @@ class Description(Immutable):
         """The indexes of the main UTXO's hidden fields for the app's own address and token."""
         return {
             name: index
-            for index, (name, _) in enumerate(self.coins[0].fields)
+            for index, (name, _) in enumerate(self.main_utxo.fields)
             if name in identity.FIELDS
         }
 

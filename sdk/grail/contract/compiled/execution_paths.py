@@ -152,6 +152,11 @@ class ExecutionPath:
         vars(self).update({name: arguments[name] for name in self.__dataclass_fields__})
 
     @property
+    def main_utxo_after(self) -> CoinAfter:
+        """The app's main UTXO, as this path leaves it."""
+        return self.coins[0]
+
+    @property
     def results(self) -> tuple[Terms, ...]:
         """The values that this path returns."""
         return () if self.answer is None else (self.answer, *self.more_answers)
@@ -263,9 +268,10 @@ class ExecutionPath:
         units = [pair for output in outputs for pair in output.units]
         tokens = {ref.field for ref, _ in units if isinstance(ref, FieldRef)}
         fields = tuple(
-            terms if index in tokens else () for index, terms in enumerate(self.coins[0].fields)
+            terms if index in tokens else ()
+            for index, terms in enumerate(self.main_utxo_after.fields)
         )
-        coins = replace(self.coins[0], fields=fields), *self.coins[1:]
+        coins = replace(self.main_utxo_after, fields=fields), *self.coins[1:]
         values = [self.minted, self.burned, *(terms for _, terms in units)]
         values += [ref.terms for ref, _ in units if isinstance(ref, TokenOf)]
         values += [output.sats for output in outputs] + [payment.to for payment in self.payments]

@@ -150,7 +150,7 @@ class TxSizeEstimator:
         proofs: list[tuple[Contract, int]],
     ) -> int:
         """Add the apps that a run uses or deploys. Count their inputs and collected payments."""
-        names = [name for name, _ in self._description.coins[0].fields]
+        names = [name for name, _ in self._description.main_utxo.fields]
         refs: Any = self._description.tokens
         fields = {names[ref.field]: self._tokens[ref] for ref in refs}
         input_count = MAX_COLLECTED * sum(fact.number == Name.RECEIVED for fact in call._known)  # noqa: SLF001

@@ -303,7 +303,7 @@ class TracedApp:
             for name, paths in self.action_paths.items()
             for call in list_successful_calls(paths)
         ]
-        journal = build_journal(self.shapes, runs, len(self.layout.kinds[0].fields))
+        journal = build_journal(self.shapes, runs, len(self.layout.main_kind.fields))
         calls = (
             call for paths in self.action_paths.values() for call in list_successful_calls(paths)
         )

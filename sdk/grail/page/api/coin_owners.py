@@ -81,7 +81,7 @@ async def list_offered_coins(
         for type_ in method.types.values()
         if isinstance(type_, ForeignCoinType)
     }
-    names = [name for name, _ in app.description.coins[0].fields]
+    names = [name for name, _ in app.description.main_utxo.fields]
     for index, peer in app.now().peers.items():
         if names[index] in app_fields:
             other = await find_app(app.session, peer.contract)

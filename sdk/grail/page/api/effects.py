@@ -49,4 +49,4 @@ async def read_action_effects(session: Session, contract: Contract, tx: Tx) -> A
         return None
     coins = read_coin_changes(session, views, contract, tx)
     before = next(iter(coins.before), None)
-    return ActionEffects(before, coins.after[0], Published(**views.published(after)), coins)
+    return ActionEffects(before, coins.main_utxo_after, Published(**views.published(after)), coins)

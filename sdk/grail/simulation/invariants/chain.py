@@ -105,7 +105,7 @@ class SimulatedChain(DeployedChain):
                 tx = self.plain.run(
                     STATE, state.pool, (), state.maps, height=world.height, around=context
                 )
-                return tx.after[0], compute_maps_after(state, tx)
+                return tx.main_utxo_after, compute_maps_after(state, tx)
         return state.pool, [PendingMap(entries, {}) for entries in state.maps]
 
     def execute(self, step: StepInput, state: AuditState | None) -> StepResult:

@@ -41,7 +41,7 @@ def check_description(app: Description) -> None:
 
 
 def _check_hidden_fields(app: Description) -> None:
-    main_utxo = app.coins[0]
+    main_utxo = app.main_utxo
     hidden = dict.fromkeys(app.journal.fields if app.journal else (), JOURNAL)
     hidden |= dict.fromkeys(identity.FIELDS, IDENTITY)
     for shape in app.maps:
@@ -80,7 +80,7 @@ def _check_path(app: Description, method: Method, path: ExecutionPath) -> None:
     _require_valid(
         all(_is_token_ref(app, ref) for ref in refs), "units of a token that no field names"
     )
-    fields = [name for name, _ in app.coins[0].fields]
+    fields = [name for name, _ in app.main_utxo.fields]
     app_fields = {fields.index(name) for name in app.apps}
     _require_valid(
         all(use.route[0] in app_fields for use in path.links.uses), "a use of an unnamed app"
@@ -117,7 +117,7 @@ def _is_token_ref(app: Description, ref: object) -> bool:
     """Whether a reference is to the app's own token, or to an id field of the main UTXO."""
     if not isinstance(ref, FieldRef):
         return ref == OWN
-    ids = [index for index, (_, type_) in enumerate(app.coins[0].fields) if type_ == "id"]
+    ids = [index for index, (_, type_) in enumerate(app.main_utxo.fields) if type_ == "id"]
     return (
         _are_of_type(int, ref.kind, ref.j, ref.field)
         and ref.kind == ref.j == 0

@@ -29,7 +29,7 @@ def read_call_context(
     """Return the call context for a `PlainApp`. Without `has_maps`, other apps' maps are empty."""
     apps = {}
     for field_index, other in chain.peers.items():
-        field, _ = chain.description.coins[0].fields[field_index]
+        field, _ = chain.description.main_utxo.fields[field_index]
         plain = app.others[field]
         main_utxo = read_main_utxo(other, plain)
         trees = other.trees_at(other.pool) if has_maps else ()
@@ -51,12 +51,12 @@ def read_call_context(
 def read_main_utxo(chain: Any, app: Any) -> Coin:
     """Return an app's main UTXO for a `PlainApp`, which lacks the journal's fields."""
     main_utxo = to_plain_coin(chain, chain.pool)
-    return main_utxo._replace(fields=main_utxo.fields[: len(app.kinds[0].names)])
+    return main_utxo._replace(fields=main_utxo.fields[: len(app.main_kind.names)])
 
 
 def read_foreign_coin(chain: Any, type_: ForeignCoinType, coin: Any) -> Coin:
     """Return the numbers of another app's coin."""
-    names = [name for name, _ in chain.description.coins[0].fields]
+    names = [name for name, _ in chain.description.main_utxo.fields]
     return to_plain_coin(chain.peers[names.index(type_.field)], coin)
 
 

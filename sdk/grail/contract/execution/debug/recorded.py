@@ -53,6 +53,11 @@ class Effects(NamedTuple):
     answer: tuple[str, int] | None = None
     received: Sequence[tuple[Any, int]] = ()
 
+    @property
+    def main_utxo_after(self) -> CoinNumbers:
+        """The main UTXO that the call leaves."""
+        return self.after[0]
+
     def with_all_tokens(self, amounts: Amounts) -> tuple[Numbers, Effects]:
         """Return the tokens outside the main UTXO's fields, and effects with a slot for each."""
         movements = amounts.build_token_order((*self.before, *self.after), self.paid, self.received)
@@ -68,7 +73,7 @@ class Effects(NamedTuple):
 
     def gets(self) -> list[int]:
         """Return the sender's net amount of each token, in the order of the main UTXO's."""
-        amounts = [self.minted] + [0] * (len(self.after[0][2]) - 1)
+        amounts = [self.minted] + [0] * (len(self.main_utxo_after[2]) - 1)
         escrow_inputs, payouts = ([pair[side] for pair in self.escrows] for side in (0, 1))
         for coins, sign in (([*self.before, *escrow_inputs], 1), ([*self.after, *payouts], -1)):
             for _, _, holdings in coins:

@@ -330,7 +330,7 @@ class CallTraceBuilder:
             reads = run.reads if run else []
             effects = Effects(input_coins, input_coins, [], [], 0, reads, [{} for _ in reads], [])
         refs: Any = self._description.tokens if effects.after else ()
-        numbers = [effects.after[0][1][ref.field] for ref in refs]
+        numbers = [effects.main_utxo_after[1][ref.field] for ref in refs]
         other_numbers, effects = effects.with_all_tokens(self._description.amounts)
         tokens = [
             self._find_denomination(number)

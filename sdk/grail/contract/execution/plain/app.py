@@ -199,7 +199,7 @@ class PlainApp:
         self.methods |= {
             name: self._build_method(name, is_action=False) for name in questions_of(app)
         }
-        getters = {name: find_property_getter(self.kinds[0].plain, name) for name in dir(app)}
+        getters = {name: find_property_getter(self.main_kind.plain, name) for name in dir(app)}
         self.properties = {
             n: Method(getter, slice(1), False, {}, ()) for n, getter in getters.items() if getter
         }
@@ -212,7 +212,7 @@ class PlainApp:
         self.rules: Rules = Rules(app, copier.constants, digest, edits.PYTHON_VERSION)
         if saved_rules is not None:
             self._warn_unless_restored(saved_rules)
-        main_kind = self.kinds[0]
+        main_kind = self.main_kind
         self.token_fields = [
             index for index, type_ in enumerate(main_kind.classes.values()) if type_ is values.Token
         ]
@@ -226,6 +226,11 @@ class PlainApp:
         self._remembered = (
             Remembered(copier.mutable_containers.values()) if copier.mutable_containers else None
         )
+
+    @property
+    def main_kind(self) -> Kind:
+        """The kind of the app's main UTXO."""
+        return self.kinds[0]
 
     @property
     def can_skip_before(self) -> bool:
@@ -317,7 +322,7 @@ class PlainApp:
         types = dict(parameters(getattr(app, name), app))
         leading_arguments = slice(is_static(app, name), 1 + is_action)
         decoders = list(map(self._make_argument_decoder, types, types.values()))
-        function = getattr(self.kinds[0].plain, name)
+        function = getattr(self.main_kind.plain, name)
         groups = find_parameter_groups(getattr(app, name), app, types)
         private = tuple(find_private_parameters(getattr(app, name), app))
         return Method(function, leading_arguments, is_action, types, decoders, groups, private)
@@ -346,7 +351,7 @@ class PlainApp:
         return unpack_value(self.types[type_].read(number), is_argument=True)
 
     def _validate_fields(self, main_utxo: Coin) -> None:
-        kind = self.kinds[0]
+        kind = self.main_kind
         for (name, type_), number in zip(kind.classes.items(), main_utxo.fields, strict=True):
             if issubclass(type_, Packed) and name not in kind.defaults:
                 validate_initial_value(PlainPacked(type_, number))
@@ -384,7 +389,7 @@ class PlainApp:
 
     def build_initial_utxo(self, field_values: Mapping[str, int], height: int) -> Coin:
         """Return the main UTXO before `start`. `field_values` has the fields without defaults."""
-        main_kind = self.kinds[0]
+        main_kind = self.main_kind
         fields = dict.fromkeys(main_kind.fields, 0)
         for name, (_, type_) in main_kind.fields.items():
             if name in main_kind.defaults:

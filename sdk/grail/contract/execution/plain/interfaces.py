@@ -153,7 +153,7 @@ def deploy_child(tx: PlainCall, child: object, kwargs: Mapping[str, object]) -> 
 def _check_child_fields(child: ResolvedApp, fields: Mapping[str, int]) -> None:
     """Reject the fields that the circuit of a deploy rejects."""
     tokens = [child.around.token] * child.app.layout.holds_own
-    for name, type_ in child.app.kinds[0].classes.items():
+    for name, type_ in child.app.main_kind.classes.items():
         is_needed = issubclass(type_, Id) and not issubclass(type_, Text | Split | Choice)
         if is_needed and name in fields and not fields[name]:
             raise Refusal(f"{name} is missing")

@@ -108,7 +108,7 @@ class TracedInputs(Call):
                 element = self._facts.private_field(name)
             elif name in layout.identity:
                 side = OUT if self._deploys else IN
-                element = self.fact(Name.STATE, side, 0, 0, layout.kinds[0].index(name))
+                element = self.fact(Name.STATE, side, 0, 0, layout.main_kind.index(name))
             else:
                 misused(f"this app does not know its {name}", "deploy its class again")
             self._own[name] = Token(element.named(name.replace(" ", "_")), OWN)
@@ -146,7 +146,7 @@ class TracedInputs(Call):
         for i, (name, type_) in enumerate(fields_of(coin_class).items()):
             value = self._read_field(type_, name, (IN, kind, coin_index), i)
             if isinstance(value, Token) and not kind:
-                value.ref = self._layout.kinds[0].token(name)
+                value.ref = self._layout.main_kind.token(name)
             vars(coin)[name] = value
         coin_label = "the pool" if not kind else f"the {coin_class.__name__.lower()}"
         for ref in self._layout.refs:
@@ -179,7 +179,7 @@ class TracedInputs(Call):
 
     def _label_amount(self, ref: TokenRef, coin_label: str) -> str:
         """Return the name for a token's units in a coin, for errors."""
-        names = [name for name, _ in self._layout.kinds[0].fields]
+        names = [name for name, _ in self._layout.main_kind.fields]
         name = f"{names[ref.field] if isinstance(ref, FieldRef) else 'shares'} in {coin_label}"
         self.counts[name] = ref
         return name
@@ -265,7 +265,7 @@ class TracedInputs(Call):
             if isinstance(value, Id) and not isinstance(value, Text | Split | Choice):
                 value.field.assert_nonzero(f"{name} is missing")
             if isinstance(value, Token):
-                value.ref = self._layout.kinds[0].token(name)
+                value.ref = self._layout.main_kind.token(name)
                 # if two fields named one token, its units would count twice
                 for other in token_ids:
                     (value.field - other).assert_nonzero(f"{name} is a token that has a name")
