@@ -2,10 +2,15 @@
 
 A budget fails nothing, because machines differ. It makes the growth of a tier visible.
 A child process counts once it has been waited for, so a detached devnet does not count.
+
+`--record-times` writes each test's time, from which `scripts/medium_list.py` makes `medium.txt`.
 """
 
+import json
 import os
+import time
 from collections import Counter
+from pathlib import Path
 
 import pytest
 
@@ -21,11 +26,25 @@ def pytest_addoption(parser):
         metavar="MINUTES",
         help="print the CPU time of each test file, and compare the sum with this budget",
     )
+    parser.addoption(
+        "--record-times",
+        type=Path,
+        metavar="FILE",
+        help="append each test's CPU seconds to this file, as lines of JSON",
+    )
 
 
 def pytest_configure(config):
     if (minutes := config.getoption("cpu_budget")) is not None:
         config.pluginmanager.register(CpuReport(minutes))
+    if (path := config.getoption("record_times")) is not None:
+        config.pluginmanager.register(TimeRecorder(path))
+
+
+def read_cpu_seconds():
+    """Return the CPU time of this process, and of the children that it has waited for."""
+    times = os.times()
+    return time.process_time() + times.children_user + times.children_system
 
 
 def format_report(seconds_by_file, budget_minutes):
@@ -50,8 +69,7 @@ class CpuReport:
         self.last_reading = 0.0
 
     def charge(self, file):
-        times = os.times()
-        reading = times.user + times.system + times.children_user + times.children_system
+        reading = read_cpu_seconds()
         self.unreported[file] = reading - self.last_reading
         self.last_reading = reading
 
@@ -73,3 +91,33 @@ class CpuReport:
     def pytest_terminal_summary(self, terminalreporter):
         for line in format_report(self.seconds_by_file, self.budget_minutes):
             terminalreporter.write_line(line)
+
+
+class TimeRecorder:
+    """Appends a line for each test that this process runs, so xdist's workers can share the file."""
+
+    def __init__(self, path):
+        self.path = path
+        self.setup_seconds = 0.0
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_setup(self):
+        start = read_cpu_seconds()
+        try:
+            return (yield)
+        finally:
+            self.setup_seconds = read_cpu_seconds() - start
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_protocol(self, item):
+        start = read_cpu_seconds()
+        try:
+            return (yield)
+        finally:
+            record = {
+                "test": item.nodeid,
+                "seconds": round(read_cpu_seconds() - start, 3),
+                "setup": round(self.setup_seconds, 3),
+            }
+            with self.path.open("a", encoding="utf-8") as file:
+                file.write(json.dumps(record) + "\n")
