@@ -180,13 +180,15 @@ class Prover:
         """
         return self._native.witness(inputs)
 
-    def prove(self, inputs: Sequence[int]) -> Proved:
+    def prove(self, inputs: Sequence[int], *, seed: bytes | None = None) -> Proved:
         """Compute the witness, and make a proof with new randomness (threat Z21).
 
-        So two proofs of one witness differ. Raises: Unsatisfied (`.values["constraint"]` is the
-        index of the first constraint that fails), InvalidInput.
+        So two proofs of one witness differ. For tests, a `seed` of 32 bytes makes the proof depend
+        only on the seed, the key and the witness. It then hides nothing from those who know the
+        seed. Raises: Unsatisfied (`.values["constraint"]` is the index of the first constraint that
+        fails), InvalidInput.
         """
-        return Proved(*self._native.prove(inputs))
+        return Proved(*self._native.prove(inputs, seed))
 
     def prove_witness(self, wtns: bytes) -> Proved:
         """Prove a witness that another program made. Raises: Unsatisfied, DecodeError."""
@@ -205,6 +207,6 @@ class Simulator:
     ) -> None:
         self._native = native.Simulator(r1cs, vk, program, seed, sha256)
 
-    def prove(self, inputs: Sequence[int]) -> Proved:
-        """Compute and check the witness, and make a proof. Raises: Unsatisfied, InvalidInput."""
-        return Proved(*self._native.prove(inputs))
+    def prove(self, inputs: Sequence[int], *, seed: bytes | None = None) -> Proved:
+        """Check the witness and make a proof, as `Prover.prove` does."""
+        return Proved(*self._native.prove(inputs, seed))

@@ -350,17 +350,17 @@ class Zkey:
             f"{self.domain} rows, {self.terms} terms"
         )
 
-    def prove(self, wtns: bytes) -> Proved:
+    def prove(self, wtns: bytes, *, seed: bytes | None = None) -> Proved:
         """Prove a witness. Proofs are random: two proofs of one witness differ (threat Z21).
 
         A `.zkey` file lacks the matrix C, so it cannot show which constraint a wrong witness
         breaks. Instead, this method verifies each proof that it makes. If you have the `.r1cs`
-        file, `native.r1cs_check` names the constraint.
+        file, `native.r1cs_check` names the constraint. `seed` is as for `groth16.Prover.prove`.
 
         Raises: ProofInvalid when the witness breaks a constraint; DecodeError; InvalidInput when
         the witness has the wrong number of wires.
         """
-        return Proved(*self._native.prove(wtns))
+        return Proved(*self._native.prove(wtns, seed))
 
 
 def _read_linear_combination(body: bytes, offset: int) -> tuple[dict[int, int], int]:

@@ -314,6 +314,8 @@ class CompiledApp(Table, Immutable):
     A `simulated` app, for tests, forges its proofs with the secrets of the trusted setup. Such a
     proof takes a millisecond, and every verifier accepts it. The constraints are still checked.
     Nobody has the secrets of a ceremony, so its proofs are always real.
+
+    On a network with a seed, `proof_seed` makes each proof the same in every run.
     """
 
     _may_omit_rows = False
@@ -322,6 +324,7 @@ class CompiledApp(Table, Immutable):
     bundle: Bundle
     circuits: Mapping[str, CompiledCircuit]
     simulated: bool = False
+    proof_seed: bytes | None = None
 
     @property
     def vk(self) -> bytes:
@@ -377,7 +380,8 @@ class CompiledApp(Table, Immutable):
         inputs = circuit.inputs(digest, facts, private or {})
         simulated = self.simulated and circuit.key_file is None
         try:
-            result = (circuit.simulator if simulated else circuit.prover).prove(inputs)
+            prover = circuit.simulator if simulated else circuit.prover
+            result = prover.prove(inputs, seed=self.proof_seed)
         except Unsatisfied as exc:
             failure = exc
         else:

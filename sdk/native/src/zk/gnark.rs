@@ -126,7 +126,7 @@ mod tests {
         let circuit = r1cs::tests::multiplier();
         let keys = setup::keys(&circuit, &[7; 32], None).unwrap();
         let prover = Prover::new(&circuit, &proving_key::serialize(&keys).unwrap()).unwrap();
-        let (proof, publics) = prover.prove(&[1, 33, 3, 11].map(Fr::from)).unwrap();
+        let (proof, publics) = prover.prove(&[1, 33, 3, 11].map(Fr::from), None).unwrap();
         let vk = &keys.vk;
         let mut key = [g1(&vk.alpha_g1), g1(&vk.alpha_g1), g2(&vk.beta_g2)].concat();
         key.extend([g2(&vk.gamma_g2), g1(&vk.alpha_g1), g2(&vk.delta_g2)].concat());

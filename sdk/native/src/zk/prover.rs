@@ -2,11 +2,11 @@
 
 use ark_bn254::{Bn254, Fr, G1Projective, G2Affine, G2Projective};
 use ark_ec::CurveGroup;
-use ark_ff::{FftField, Field, UniformRand, Zero};
+use ark_ff::{FftField, Field, Zero};
 use ark_groth16::Proof;
-use rand::rngs::OsRng;
 use rayon::join;
 
+use super::blinding::{draw_blinding, Purpose, Seed};
 use super::msm::{multi_scalar_product, Scalars};
 use super::points::CheckedProof;
 use super::proving_key::Bases;
@@ -45,12 +45,13 @@ impl Prover {
     ///
     /// The proof is verified before it is handed out: a key that was damaged or made for another
     /// circuit shows here, not at an operator.
-    pub fn prove(&self, wires: &[Fr]) -> Outcome<(Proof<Bn254>, Vec<Fr>)> {
+    pub fn prove(&self, wires: &[Fr], seed: Option<Seed>) -> Outcome<(Proof<Bn254>, Vec<Fr>)> {
         let products = self.system.products(wires, self.rows)?;
         if let Some(row) = products.first_failing() {
             return Err(Fault::Unsatisfied(row));
         }
-        assemble(&self.bases, wires, |public| self.quotient(products, public))?
+        let quotient = |public: &[Fr]| self.quotient(products, public);
+        assemble(&self.bases, wires, seed, quotient)?
             .ok_or_else(|| Fault::input("proving key: does not belong to the circuit"))
     }
 
@@ -73,9 +74,8 @@ fn randomized(
     b: G2Projective,
     c: G1Projective,
     delta: G2Affine,
+    (factor, s): (Fr, Fr),
 ) -> Option<Proof<Bn254>> {
-    // fresh for every proof: two proofs that shared them would give the witness away (Z21)
-    let (factor, s) = (Fr::rand(&mut OsRng), Fr::rand(&mut OsRng));
     let inverse = factor.inverse()?;
     (!a.is_zero()).then(|| Proof {
         a: (a * factor).into_affine(),
@@ -91,6 +91,7 @@ fn randomized(
 pub fn assemble(
     key: &Bases,
     wires: &[Fr],
+    seed: Option<Seed>,
     h: impl FnOnce(&[Fr]) -> Option<Vec<Fr>> + Send,
 ) -> Outcome<Option<(Proof<Bn254>, Vec<Fr>)>> {
     let (public, _) = wires
@@ -113,7 +114,9 @@ pub fn assemble(
     );
     let l_h = l_h.ok_or_else(|| Fault::input("circuit: too many rows"))?;
     let vk = &key.vk.vk;
-    let Some(proof) = randomized(a + vk.alpha_g1, b + vk.beta_g2, l_h, vk.delta_g2) else {
+    let blinding = draw_blinding(seed, Purpose::Prover, vk, wires)?;
+    let Some(proof) = randomized(a + vk.alpha_g1, b + vk.beta_g2, l_h, vk.delta_g2, blinding)
+    else {
         return Ok(None);
     };
     let publics = public.get(1..).unwrap_or_default().to_vec();
@@ -125,8 +128,14 @@ pub fn assemble(
 #[cfg(test)]
 mod tests {
     use ark_ec::pairing::Pairing;
+    use ark_ff::UniformRand;
+    use rand::rngs::OsRng;
 
     use super::*;
+
+    fn fresh() -> (Fr, Fr) {
+        (Fr::rand(&mut OsRng), Fr::rand(&mut OsRng))
+    }
 
     #[test]
     fn a_randomized_proof_holds_as_before_and_shares_no_point_with_another() {
@@ -134,7 +143,7 @@ mod tests {
         let (a, b) = (G1Projective::rand(rng), G2Projective::rand(rng));
         let (c, delta) = (G1Projective::rand(rng), G2Affine::rand(rng));
         let before = Bn254::pairing(a, b) - Bn254::pairing(c, delta);
-        let draw = || randomized(a, b, c, delta).expect("A is not the identity");
+        let draw = || randomized(a, b, c, delta, fresh()).expect("A is not the identity");
         let (one, other) = (draw(), draw());
         for proof in [&one, &other] {
             let after = Bn254::pairing(proof.a, proof.b) - Bn254::pairing(proof.c, delta);
@@ -148,6 +157,6 @@ mod tests {
     #[test]
     fn no_proof_shows_that_a_is_the_identity() {
         let (b, c) = (G2Projective::rand(&mut OsRng), G1Projective::zero());
-        assert!(randomized(G1Projective::zero(), b, c, b.into_affine()).is_none());
+        assert!(randomized(G1Projective::zero(), b, c, b.into_affine(), fresh()).is_none());
     }
 }

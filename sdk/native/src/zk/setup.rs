@@ -17,7 +17,7 @@ use crate::edge::{Fault, Outcome};
 const TAG: &[u8] = b"grail/groth16/setup/1";
 
 /// 512 bits of the stream, reduced: uniform but for 2^-256, and the same on every machine.
-fn draw(stream: &mut ChaCha20Rng) -> Fr {
+pub fn draw(stream: &mut ChaCha20Rng) -> Fr {
     loop {
         let mut wide = [0u8; 64];
         stream.fill_bytes(&mut wide);

@@ -7,10 +7,10 @@
 
 use ark_bn254::{Bn254, Fr, G1Projective, G2Projective};
 use ark_ec::{CurveGroup, PrimeGroup, VariableBaseMSM};
-use ark_ff::{Field, UniformRand};
+use ark_ff::Field;
 use ark_groth16::{Proof, VerifyingKey};
-use rand::rngs::OsRng;
 
+use super::blinding::{draw_blinding, Purpose, Seed};
 use super::points::parse_key;
 use super::r1cs::R1cs;
 use super::setup::{digest, secrets, Digest, Secrets};
@@ -48,7 +48,7 @@ impl Simulator {
     }
 
     /// A proof and its public inputs; refuses a witness that breaks a constraint.
-    pub fn prove(&self, wires: &[Fr]) -> Outcome<(Proof<Bn254>, Vec<Fr>)> {
+    pub fn prove(&self, wires: &[Fr], seed: Option<Seed>) -> Outcome<(Proof<Bn254>, Vec<Fr>)> {
         if let Some(row) = self.system.products(wires, 0)?.first_failing() {
             return Err(Fault::Unsatisfied(row));
         }
@@ -58,7 +58,7 @@ impl Simulator {
         let Secrets {
             alpha, beta, gamma, ..
         } = self.secrets;
-        let (a, b) = (Fr::rand(&mut OsRng), Fr::rand(&mut OsRng));
+        let (a, b) = draw_blinding(seed, Purpose::Simulator, &self.key, wires)?;
         // e(A, B) = e(alpha, beta) e(shown, gamma) e(C, delta), solved for C
         let c = G1Projective::generator() * (a * b - alpha * beta) - shown * gamma;
         let proof = Proof {
@@ -88,7 +88,7 @@ mod tests {
     fn what_it_makes_is_a_valid_proof_of_these_inputs_alone() {
         let (simulator, key) = simulator(1);
         let wires = [1u64, 33, 3, 11].map(Fr::from);
-        let (proof, public) = simulator.prove(&wires).unwrap();
+        let (proof, public) = simulator.prove(&wires, None).unwrap();
         assert_eq!(public, [Fr::from(33)]);
         let proof = CheckedProof::new(proof).unwrap();
         assert!(verify(&key, &public, &proof).is_ok());
@@ -99,7 +99,7 @@ mod tests {
     fn a_broken_constraint_is_no_proof() {
         let wires = [1u64, 34, 3, 11].map(Fr::from);
         assert!(matches!(
-            simulator(1).0.prove(&wires),
+            simulator(1).0.prove(&wires, None),
             Err(Fault::Unsatisfied(0))
         ));
     }

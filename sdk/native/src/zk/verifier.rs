@@ -209,7 +209,7 @@ mod tests {
         let keys = setup::keys(&circuit, &[7; 32], None).unwrap();
         let prover = Prover::new(&circuit, &proving_key::serialize(&keys).unwrap()).unwrap();
         let wires = [1, left * right, left, right].map(Fr::from);
-        let (proof, publics) = prover.prove(&wires).unwrap();
+        let (proof, publics) = prover.prove(&wires, None).unwrap();
         Statement {
             key: serialize(&keys.vk).unwrap(),
             publics,

@@ -11,6 +11,7 @@ use ark_ff::{AdditiveGroup, BigInteger256, FftField, Field, PrimeField};
 use ark_groth16::{Proof, VerifyingKey};
 use rayon::join;
 
+use super::blinding::Seed;
 use super::field;
 use super::montgomery::{g1, g2, g2_in_subgroup, limbs, list, modulus, G1_SIZE, G2_SIZE};
 use super::msm::Query;
@@ -270,9 +271,9 @@ impl Zkey {
     }
 
     /// A proof and its public inputs.
-    pub fn prove(&self, wires: &[Fr]) -> Outcome<(Proof<Bn254>, Vec<Fr>)> {
+    pub fn prove(&self, wires: &[Fr], seed: Option<Seed>) -> Outcome<(Proof<Bn254>, Vec<Fr>)> {
         wires_fit(wires, self.wires)?;
-        assemble(&self.bases, wires, |_| self.quotient(wires))?.ok_or_else(|| {
+        assemble(&self.bases, wires, seed, |_| self.quotient(wires))?.ok_or_else(|| {
             Fault::Proof("the witness breaks a constraint, or the zkey is damaged".to_owned())
         })
     }

@@ -137,16 +137,16 @@ class ZkeyProver:
         """Compute the witness, without checking the constraints. Raises `InvalidInput`."""
         return native.program_run(self._program, inputs)
 
-    def prove(self, inputs: Sequence[int]) -> Proved:
+    def prove(self, inputs: Sequence[int], *, seed: bytes | None = None) -> Proved:
         """Compute the witness, and prove it. Raises `Unsatisfied`, `Incorrect`, `InvalidInput`."""
-        return self.prove_witness(self.witness(inputs))
+        return self.prove_witness(self.witness(inputs), seed=seed)
 
-    def prove_witness(self, wtns: bytes) -> Proved:
+    def prove_witness(self, wtns: bytes, *, seed: bytes | None = None) -> Proved:
         """Prove a witness. Raises `Unsatisfied`, `Incorrect` or `DecodeError`."""
         if (failed := native.r1cs_check(self._r1cs, wtns)) is not None:
             raise Unsatisfied(f"constraint {failed} does not hold", values={"constraint": failed})
         try:
-            return self._key.prove(wtns)
+            return self._key.prove(wtns, seed=seed)
         except ProofInvalid as exc:
             raise Incorrect(
                 f"{self._action}: the proving key is damaged, or is for another circuit: its proof "
