@@ -11,6 +11,9 @@ UNREADABLE = "\ufffd"
 
 DECIMAL_MARKS = (".", ",")
 
+JSON_INTEGER_LIMIT = 2**53
+"""JavaScript and jq round integers from here on."""
+
 _MAX_LENGTH = 100
 
 _CURRENCY = rf"([A-Z]{{0,2}}[$€£¥₿{UNREADABLE}]|[A-Z]{{3,4}})?"
@@ -91,3 +94,8 @@ def has_decimal_comma(text: str) -> bool:
     """Whether `read_typed_number` reads a comma of this number as its decimal mark."""
     number = read_typed_number(text) if "," in text else None
     return number is not None and number.decimal_mark == ","
+
+
+def is_exact_json_integer(value: object) -> bool:
+    """Return whether a decoded JSON value is an integer that its sender cannot have rounded."""
+    return type(value) is int and abs(value) < JSON_INTEGER_LIMIT

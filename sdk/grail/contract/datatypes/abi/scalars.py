@@ -16,6 +16,7 @@ from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver
 from grail.contract.datatypes.abi.types import ID_BITS, Kind, Scalar
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
 from grail.display.amounts import AmountText
+from grail.display.number_formats import is_exact_json_integer
 from grail.display.user_input import advice, as_given, joined, pasted, split_amount, whole
 from grail.errors import InvalidInput
 from grail.zk.location import centered
@@ -136,12 +137,12 @@ class Integer(Scalar):
         raise self._make_digits_error(text, advice(text[:100], "units"))
 
     def from_json(self, value: object) -> int | AmountText:
-        """Accept only a string: JavaScript may have rounded a JSON number."""
-        if not isinstance(value, str):
+        """Accept a string, or a JSON integer that nobody can have rounded."""
+        if not isinstance(value, str) and not is_exact_json_integer(value):
             raise self.make_value_error(
                 value, 'write it as in "20000"', "a whole number in a string"
             )
-        return self.from_text(value)
+        return self.from_text(str(value))
 
     def from_cell(self, cell: object) -> object:
         """Convert a table's cell. Rejects a float, which pandas may have rounded."""
