@@ -406,9 +406,14 @@ class Devnet(Renderable, FaultControls, RosterControls):
         rate = limit(fee_rate, "sat/vB")
         return self._portal.call(self._open_faucet().pay, payments, confirm=confirm, fee_rate=rate)
 
-    def mine(self, blocks: int = 1) -> list[BlockHash]:
-        """Mine all these blocks, or none. Raises `InvalidInput` or `NodeError`."""
-        return self._portal.call(self._open_faucet().mine, whole(blocks, "blocks"))
+    def mine(self, blocks: int = 1, *, min_fee_rate: int | None = None) -> list[BlockHash]:
+        """Mine all these blocks, or none. Raises `InvalidInput` or `NodeError`.
+
+        With `min_fee_rate`, in sat/vB, cheaper transactions stay in the mempool.
+        """
+        rate = None if min_fee_rate is None else whole(min_fee_rate, "sat/vB")
+        faucet = self._open_faucet()
+        return self._portal.call(faucet.mine, whole(blocks, "blocks"), min_fee_rate=rate)
 
     def _open_faucet(self) -> Faucet:
         network = self.configuration.network

@@ -63,6 +63,13 @@ class Transit:
     is_invoked: bool = False
     tried: dict[object, DryRunResult | None] = field(default_factory=dict, repr=False)
 
+    @classmethod
+    def from_origin(cls, origin: OutPoint, seed: bytes | None) -> Transit:
+        """Return the root of a call tree. Its salt reaches the txid, so a seed must decide it."""
+        if seed is None:
+            return cls(origin)
+        return cls(origin, fe(b"seeded salt" + seed + str(origin).encode()))
+
     def salt_for(self, callee: Contract) -> int:
         """Return the salt of one call. Its callee may publish it, so it must reveal no other."""
         return fe(b"salt" + self.salt.to_bytes(32) + bytes(callee))

@@ -115,6 +115,10 @@ class RawTransaction(Renderable):
     tx: Tx
     parts: Sequence[Part]
 
+    def hex(self) -> str:
+        """Return the bytes in hexadecimal, as a node's `sendrawtransaction` takes them."""
+        return self.tx.serialize().hex()
+
     def _title(self) -> str:
         return f"{len(self.tx.serialize()):,} bytes"
 

@@ -248,8 +248,10 @@ class Calls:
         message = "transaction failed" if rejections else "success"
         return {"package_msg": message, "tx-results": results}
 
-    def getrawmempool(self) -> object:
-        """Return the txids of all transactions in the mempool."""
+    def getrawmempool(self, verbose: bool = False) -> object:
+        """Return the txids of all transactions in the mempool, with their entries if `verbose`."""
+        if verbose:
+            return {str(txid): answers.entry(self._mempool, txid) for txid in self._mempool.entries}
         return [str(txid) for txid in self._mempool.entries]
 
     def getmempoolentry(self, txid: str) -> object:
