@@ -21,7 +21,6 @@ from harness.sample_size import sample_size
 from harness.scale import read_scale
 from harness.skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)
 from harness.strict_displays import strict_displays  # noqa: F401  (a fixture)
-from harness.tiers import pytest_itemcollected  # noqa: F401  (a hook)
 from harness.vectors import EXTERNAL_VECTORS, NO_EXTERNAL_VECTORS
 from httpx._transports import default
 from hypothesis import HealthCheck, Phase, settings
@@ -57,7 +56,9 @@ collect_ignore = ["released/records"]
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
-    pluginmanager.import_plugin("harness.cpu_report")  # `pytest_configure` is too late for options
+    """Load the plugins that have options: `pytest_configure` is too late for those."""
+    pluginmanager.import_plugin("harness.cpu_report")
+    pluginmanager.import_plugin("harness.tiers")
 
 
 def pytest_configure(config: pytest.Config) -> None:

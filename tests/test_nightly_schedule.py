@@ -89,6 +89,9 @@ def test_two_campaigns_never_share_the_container_engine(tmp_path):
 
 def test_a_campaign_is_the_nightly_tests_of_a_file(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    (tmp_path / "conftest.py").write_text(
+        "def pytest_addoption(parser): parser.addoption('--rotate', action='store_true')"
+    )
     nightly = "import pytest\n@pytest.mark.nightly\ndef test_night(): assert {}\n"
     daily = "def test_day(): assert False\n"
     (tmp_path / "test_good.py").write_text(nightly.format(True) + daily)

@@ -26,7 +26,7 @@ from harness.scale import is_full_size, read_scale
 
 from grail.storage.private_files import cache_root, private_folder, write_private
 
-PYTEST = (sys.executable, "-m", "pytest", "-q", "-m", "nightly")
+PYTEST = (sys.executable, "-m", "pytest", "-q", "--rotate", "-m", "nightly")
 WORKERS = 2
 
 

@@ -33,10 +33,15 @@ def choose_part():
     return None if commit is None else int(commit, 16) % PARTS
 
 
+def is_postponed(index, part):
+    """Return whether the case at this position is left to `make nightly`."""
+    return part not in {None, index % PARTS}
+
+
 def rotate(cases):
     """Return the cases for `parametrize`. Those outside this commit's third are marked nightly."""
     part = choose_part()
     return [
-        pytest.param(case, marks=() if part in {None, index % PARTS} else pytest.mark.nightly)
+        pytest.param(case, marks=pytest.mark.nightly if is_postponed(index, part) else ())
         for index, case in enumerate(cases)
     ]
