@@ -6,12 +6,13 @@ import shutil
 import subprocess
 import sys
 from itertools import product
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from types import SimpleNamespace
 
 import pytest
 from _pytest.mark.expression import Expression
 from harness import tiers
+from medium_list import choose_medium_tests
 
 ROOT = Path(__file__).resolve().parents[1]
 
@@ -47,13 +48,61 @@ def test_the_workflow_runs_what_ci_runs():
     assert f"{targets}\n" in (ROOT / ".github" / "workflows" / "test.yml").read_text()
 
 
-def test_the_list_of_slow_tests_names_only_what_exists():
+def test_each_list_names_only_what_exists():
     def exists(line):
         path, _, name = line.partition("::")
         found = tiers.TESTS / path
         return found.exists() and (not name or f"def {name}(" in found.read_text())
 
-    assert [line for line in tiers.LISTED | tiers.MEDIUM if not exists(line)] == []
+    lines = *tiers.LISTED, *tiers.MEDIUM, *tiers.QUICK, *tiers.ROTATED
+    assert [line for line in lines if not exists(line)] == []
+
+
+def test_no_list_takes_a_main_flow_out_of_make_test():
+    for line in tiers.QUICK:
+        path = PurePosixPath(line.partition("::")[0])
+        assert (tiers.LISTED | tiers.MEDIUM).isdisjoint({line, *map(str, (path, *path.parents))})
+
+
+@pytest.mark.parametrize(
+    ("functions", "setup_seconds", "kept", "lines"),
+    [
+        ("a b c d", 0, (), ["f.py::a"]),
+        ("a b c", 0, (), ["f.py"]),
+        ("a b c d", 2, (), ["f.py"]),
+        ("a b c", 2, ("f.py::a",), []),
+        ("a b c", 2, ("f.py",), []),
+        ("", 0, (), ["f.py"]),
+    ],
+)
+def test_the_medium_list_has_costly_functions_and_files_without_enough_quick_ones(
+    functions, setup_seconds, kept, lines
+):
+    seconds = {name: 0.3 if name == "a" else 0.2 for name in functions.split()}
+    assert choose_medium_tests("f.py", seconds, setup_seconds, kept) == lines
+
+
+def test_a_rotated_file_runs_in_one_third_and_its_threats_in_all(monkeypatch):
+    monkeypatch.setattr(tiers, "ROTATED", ("other.py", "test_tiers.py"))
+
+    def list_parts_that_run(name):
+        parts = []
+        for part in ("0", "1", "2", "all"):
+            monkeypatch.setenv("ROTATION", part)
+            marks = []
+            item = SimpleNamespace(
+                path=Path(__file__).resolve(), name=name, add_marker=marks.append
+            )
+            tiers.pytest_collection_modifyitems(SimpleNamespace(getoption=bool), [item])
+            parts += [] if marks else [part]
+        return parts
+
+    assert list_parts_that_run("test_many_seeds") == ["1", "all"]
+    assert list_parts_that_run("test_" + "P1_a_threat") == ["0", "1", "2", "all"]
+
+
+def test_no_test_of_a_released_version_rotates():
+    assert [line for line in tiers.ROTATED if "released" in line] == []
 
 
 def test_a_run_in_ci_names_its_skips_and_fails_a_test_that_leaves_its_folder(tmp_path):
