@@ -1,9 +1,24 @@
-"""Finds the notebook cell that a code object's file name stands for."""
+"""Identifies a notebook's cells: by a code object's file name, or by the front end's request."""
 
 from __future__ import annotations
 
 import linecache
 from typing import Any
+
+
+def read_request_metadata(shell: Any) -> dict[str, Any]:
+    """Return what the front end has sent with the running cell."""
+    try:
+        return shell.get_parent().get("metadata") or {}
+    except (AttributeError, LookupError):  # a terminal, or a kernel before its first request
+        return {}
+
+
+def read_cell_id(shell: Any) -> str | None:
+    """Return the id of the running cell, as JupyterLab, VS Code or Colab sends it."""
+    metadata = read_request_metadata(shell)
+    cell_id = metadata.get("cellId") or (metadata.get("colab") or {}).get("cell_id")
+    return str(cell_id) if cell_id else None
 
 
 def find_cell_name(file: str, shell: Any) -> str | None:

@@ -42,16 +42,13 @@ def run_campaign(options):
         rng = random.Random(f"{options.seed}/{number}")
         notebook = notebooks[number % len(notebooks)]
         steps = tuple(draw_steps(notebook, rng))
-        has_ids = rng.choice([True, False])
-        history = History(notebook, steps, has_ids, options.jupyter, options.chain)
+        history = History(notebook, steps, uses_jupyter=options.jupyter, compares_ids=options.chain)
         verdict, warning = judge(history)
         verdicts[verdict] += 1
         if verdict in {SILENT, BAD_HINT}:
             steps = shrink(history, verdict).steps
         if verdict in {SILENT, BAD_HINT, "false alarm"}:
-            print(
-                f"{number}: {verdict}: {notebook.name}, {has_ids=}, {steps} {warning}", flush=True
-            )
+            print(f"{number}: {verdict}: {notebook.name}, {steps} {warning}", flush=True)
     return verdicts
 
 

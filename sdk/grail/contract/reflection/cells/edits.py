@@ -1,7 +1,7 @@
 """Finds what the cells now say about a global that was read earlier.
 
-A kernel sees only the cells that run. With cell ids, a run replaces the earlier runs of its cell.
-Without ids, a statement replaces the earlier statements that have its target.
+A kernel sees only the cells that run. A run replaces the earlier runs of its cell. Without cell
+ids, an edit looks like a later cell that reuses a name, so nothing counts as one.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def apply_edits(history: CellHistory, read: Provenance, reader: CellRun | None) 
     """
     writes: list[GlobalWrite] = []
     for _, group in groupby(read, lambda write: write.run.index):
-        writes += _find_newest_version(history, tuple(group), read)
+        writes += _find_newest_version(history, tuple(group))
     if not writes:
         return _find_moved_definition(history, read[0].statement.name)
     writes += list(_iter_lost_updates(history, tuple(writes), reader))
@@ -37,33 +37,19 @@ def apply_edits(history: CellHistory, read: Provenance, reader: CellRun | None) 
     return expected
 
 
-def _find_newest_version(history: CellHistory, group: Provenance, read: Provenance) -> Provenance:
+def _find_newest_version(history: CellHistory, group: Provenance) -> Provenance:
     """Return the writes that have replaced a group of writes from one run."""
     newest = group[0]
     all_writes = history.writes[newest.statement.name]
     for write in all_writes:
         is_due = write.has_run or write.run.has_failed  # the running cell may yet reach the others
-        if is_due and write.run.index > newest.run.index and _is_edit(newest, write, read):
+        if is_due and write.run.index > newest.run.index and write.run.key == newest.run.key:
             newest = write
     if _is_removed(history, newest):
         return ()
     if newest is group[0]:
         return group
     return tuple(write for write in all_writes if write.run is newest.run)
-
-
-def _is_edit(old: GlobalWrite, new: GlobalWrite, read: Provenance) -> bool:
-    if not old.run.may_be_same_cell(new.run):
-        return False
-    if old.run.key == new.run.key:
-        return True
-    old_kind = old.statement.kind
-    new_kind = new.statement.kind
-    if WriteKind.LOOP_VARIABLE in {old_kind, new_kind} or old_kind.is_update != new_kind.is_update:
-        return False
-    if new_kind.is_update and any(write.run.key == new.run.key for write in read):
-        return old.statement.text == new.statement.text  # two cells may well append to one list
-    return old.statement.target == new.statement.target
 
 
 def _is_removed(history: CellHistory, write: GlobalWrite) -> bool:
@@ -101,11 +87,11 @@ def _iter_lost_updates(
         has_same_definition = update.earlier[0].run.key == definition.run.key
         is_above = history.first_runs[run.key].index < reader_index
         is_replaced = any(
-            overwrites(other.statement, other.run, update) or _is_edit(update, other, ())
+            overwrites(other.statement, other.run, update) or other.run.key == run.key
             for other in writes[1:]
         )
         is_lost = was_undone and has_same_definition and is_above and not is_replaced
-        if is_lost and update in _find_newest_version(history, (update,), all_writes):
+        if is_lost and update in _find_newest_version(history, (update,)):
             yield update
 
 

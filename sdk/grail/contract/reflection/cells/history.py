@@ -31,13 +31,9 @@ class CellRun:
     has_failed: bool = False
 
     @property
-    def key(self) -> str:
-        """What is equal in two runs that are certainly of one cell."""
-        return self.cell_id or self.source
-
-    def may_be_same_cell(self, other: CellRun) -> bool:
-        """Return False if ids show that two runs are of different cells."""
-        return not (self.cell_id and other.cell_id) or self.cell_id == other.cell_id
+    def key(self) -> str | int:
+        """What is equal in two runs of one cell. A run without an id counts as a new cell."""
+        return self.cell_id or self.index
 
 
 class ValueSummary(NamedTuple):
@@ -80,8 +76,8 @@ class CellHistory:
     current: dict[str, Provenance] = field(default_factory=dict)
     writes: dict[str, tuple[GlobalWrite, ...]] = field(default_factory=dict)
     """All writes of each global, also those that their cell did not reach."""
-    first_runs: dict[str, CellRun] = field(default_factory=dict)
-    last_runs: dict[str, CellRun] = field(default_factory=dict)
+    first_runs: dict[str | int, CellRun] = field(default_factory=dict)
+    last_runs: dict[str | int, CellRun] = field(default_factory=dict)
     """Both are by `CellRun.key`."""
     cache_inputs: dict[GlobalWrite, Mapping[str, Provenance]] = field(default_factory=dict)
     """What each function under `functools.cache` read when its cache was filled."""
@@ -179,7 +175,7 @@ def overwrites(statement: CellStatement, run: CellRun, old: GlobalWrite) -> bool
         case WriteKind.PART:
             return old.run is not run and old.statement.target == statement.target
         case WriteKind.CONDITIONAL:
-            return old.run is not run and run.may_be_same_cell(old.run)
+            return old.run is not run and old.run.key == run.key
     return True
 
 

@@ -21,6 +21,7 @@ from grail.contract.reflection.cells.statements import (
     WriteKind,
     parse_cell,
 )
+from grail.runtime.cell_names import read_cell_id, read_request_metadata
 from grail.runtime.code_origin import APP_CODE, find_module_origin
 
 _MAX_DIGESTED_SIZE = 10_000
@@ -57,6 +58,7 @@ class CellRecorder:
         self._shell = shell
         self._history = CellHistory()
         self._started: _StartedCell | None = None
+        self._deleted_cells = self._read_deleted_cells()
         self._add_earlier_cells()
         shell.events.register("pre_run_cell", self._before_cell)
         shell.events.register("post_run_cell", self._after_cell)
@@ -102,8 +104,7 @@ class CellRecorder:
         self._history.set_filled_caches(
             [name for name in self._history.current if _has_cached_results(namespace[name])]
         )
-        for cell_id in self._read_metadata().get("deletedCells") or ():
-            self._history.add_run(CellRun(self._history.run_count, None, cell_id, ""))
+        self._add_deletions()
         number = len(getattr(self._shell.history_manager, "input_hist_parsed", ()))
         cell_id = getattr(info, "cell_id", None)
         self._start(number if info.store_history else None, self._transform(info), cell_id)
@@ -116,15 +117,22 @@ class CellRecorder:
         except Exception:  # noqa: BLE001 -- IPython reports it as the cell's error
             return str(info.raw_cell)
 
-    def _read_metadata(self) -> dict[str, Any]:
-        """Return what the front end has sent with the running cell."""
-        try:
-            return self._shell.get_parent().get("metadata") or {}
-        except (AttributeError, LookupError):  # a terminal, or a kernel before its first request
-            return {}
+    def _add_deletions(self) -> None:
+        """Record each deleted cell as a run of an empty one, but only at its first report.
+
+        JupyterLab also reports a cell that was cut and pasted, and repeats that in every request of
+        one "Run All", even after the cell's own run.
+        """
+        deleted_cells = self._read_deleted_cells()
+        for cell_id in sorted(deleted_cells - self._deleted_cells):
+            self._history.add_run(CellRun(self._history.run_count, None, cell_id, ""))
+        self._deleted_cells = deleted_cells
+
+    def _read_deleted_cells(self) -> set[str]:
+        return set(read_request_metadata(self._shell).get("deletedCells") or ())
 
     def _start(self, number: int | None, source: str, cell_id: str | None) -> None:
-        cell_id = cell_id or self._read_metadata().get("cellId")
+        cell_id = cell_id or read_cell_id(self._shell)
         run = CellRun(self._history.run_count, number, cell_id, source.rstrip())
         object_ids = {name: id(value) for name, value in self.namespace.items()}
         self._started = _StartedCell(run, parse_cell(source), object_ids, threading.get_ident())

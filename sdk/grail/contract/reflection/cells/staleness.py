@@ -85,7 +85,8 @@ class _StalenessSearch:
 
     def _check_input(self, reader: GlobalWrite, name: str, read: Provenance, verb: str) -> None:
         current = self._history.current.get(name, read)
-        if name in reader.statement.bases_and_decorators or name in self._by_identity:
+        is_base = name in reader.statement.bases_and_decorators
+        if name in self._by_identity or (is_base and _is_same_statement(read[0], current[0])):
             if current[0] is read[0]:
                 read = current  # a subclass sees later assignments to its base
             expected = apply_edits(self._history, current, reader.run)
@@ -146,6 +147,11 @@ class _StalenessSearch:
         except CycleError:
             runs = sorted(names, key=lambda run: self._history.first_runs[run.key].index)
         return [f"{format_cell(run)} ({names[run][0]})" for run in runs]
+
+
+def _is_same_statement(old: GlobalWrite, new: GlobalWrite) -> bool:
+    """Whether a definition is still the old one, or comes from a later run of its cell."""
+    return old is new or (old.run is not new.run and old.run.key == new.run.key)
 
 
 def _explain_missing(name: str, run: CellRun) -> StaleCells:

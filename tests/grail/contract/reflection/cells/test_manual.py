@@ -1,6 +1,6 @@
 """A reader who runs our notebooks and pages from top to bottom gets no warning of stale cells.
 
-The cells are only parsed, without ids or values. That gives the most warnings.
+The cells are only parsed, without values. That gives the most warnings.
 """
 
 import json
@@ -24,19 +24,20 @@ def read_cells(path):
     return ["".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"]
 
 
-def iter_problems(cells):
+def iter_problems(cells, cell_ids=None):
     history = CellHistory()
     classes = set()
     for index, cell in enumerate(cells):
         source = TransformerManager().transform_cell(cell)
-        history.add_run(CellRun(index, index + 1, None, source), parse_cell(source))
+        cell_id = cell_ids[index] if cell_ids else f"cell {index}"
+        history.add_run(CellRun(index, index + 1, cell_id, source), parse_cell(source))
         classes.update(re.findall(r"(?m)^class (\w+)", source))
         if stale := find_stale_cells(history, classes, by_identity=classes):
             yield stale.problem
 
 
 def test_no_class_of_a_notebook_or_a_page_becomes_stale():
-    assert list(iter_problems(["L = 1", "class A: x = L", "L = 2"]))
+    assert list(iter_problems(["L = 1", "class A: x = L", "L = 2"], cell_ids="aba"))
     for pattern in ("README.md", "docs/**/*.md", "notebooks/**/*.ipynb"):
         pages = {path: read_cells(path) for path in ROOT.glob(pattern)}
         assert pages

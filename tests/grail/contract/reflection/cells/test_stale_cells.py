@@ -15,6 +15,7 @@ from grail.contract import edition
 from grail.contract.edition import Correction, Edition, use_edition
 from grail.contract.pipeline.pooled_compiler import trace_rules
 from grail.contract.reflection.cells.recorder import attach_recorder
+from grail.display.notebook import get_running_cell
 from grail.errors import InvalidInput
 
 IMPORTS = """
@@ -84,12 +85,6 @@ def book(shell):
     return notebook
 
 
-@pytest.fixture(params=[True, False], ids=["ids", "no ids"])
-def any_book(book, request):
-    book.has_ids = request.param
-    return book
-
-
 @pytest.mark.parametrize(
     ("template", "default"),
     [
@@ -108,12 +103,12 @@ def any_book(book, request):
         ("exec('L = ?')", "L"),
     ],
 )
-def test_a_copy_of_an_edited_value_is_stale(any_book, template, default):
-    any_book.run(limit=template.replace("?", "1"), app=vault(default))
-    any_book.run(limit=template.replace("?", "1"))
-    assert any_book.find_stale() is None
-    any_book.run(limit=template.replace("?", "2"))
-    any_book.assert_fixed_by("app")
+def test_a_copy_of_an_edited_value_is_stale(book, template, default):
+    book.run(limit=template.replace("?", "1"), app=vault(default))
+    book.run(limit=template.replace("?", "1"))
+    assert book.find_stale() is None
+    book.run(limit=template.replace("?", "2"))
+    book.assert_fixed_by("app")
 
 
 @pytest.mark.parametrize(
@@ -134,40 +129,87 @@ def test_each_use_of_a_class_warns_and_runs_no_cell(book, call):
     assert book.shell.ev("Vault.value") == 1
 
 
-def test_the_hint_has_all_cells_in_the_order_of_their_inputs(any_book):
-    any_book.run(app=vault(), unit="U = 1", other="X = U", limit="L = 10 * U")
-    any_book.run(app=vault("L"), unit="U = 2")
-    any_book.assert_fixed_by("limit", "app")
+def test_the_hint_has_all_cells_in_the_order_of_their_inputs(book):
+    book.run(app=vault(), unit="U = 1", other="X = U", limit="L = 10 * U")
+    book.run(app=vault("L"), unit="U = 2")
+    book.assert_fixed_by("limit", "app")
 
 
 @pytest.mark.parametrize("edit", ["L = 5 * 2", "L = 10  # ten", "L = 10\nOTHER = 1"])
-def test_an_edit_that_keeps_the_value_is_harmless(any_book, edit):
-    any_book.run(limit="L = 10", app=vault("L"))
-    any_book.run(limit=edit)
-    assert any_book.find_stale() is None
+def test_an_edit_that_keeps_the_value_is_harmless(book, edit):
+    book.run(limit="L = 10", app=vault("L"))
+    book.run(limit=edit)
+    assert book.find_stale() is None
 
 
-def test_an_unchanged_cell_with_a_new_result_is_an_edit(any_book):
-    any_book.run(source="values = iter([1, 2])", limit="L = next(values)", app=vault("L"))
-    any_book.run(limit="L = next(values)")
-    any_book.assert_fixed_by("app")
+def test_an_unchanged_cell_with_a_new_result_is_an_edit(book):
+    book.run(source="values = iter([1, 2])", limit="L = next(values)", app=vault("L"))
+    book.run(limit="L = next(values)")
+    book.assert_fixed_by("app")
 
 
-def test_a_method_reads_the_new_constant(any_book):
-    any_book.run(limit="L = 1", app=vault(rule="n < L"))
-    any_book.run(limit="L = 2")
-    assert any_book.find_stale() is None
+def test_a_method_reads_the_new_constant(book):
+    book.run(limit="L = 1", app=vault(rule="n < L"))
+    book.run(limit="L = 2")
+    assert book.find_stale() is None
 
 
-def test_only_ids_show_that_another_cell_rebinds_a_constant(any_book):
-    any_book.run(limit="L = 1", app=vault("L"), other="L = 2")
-    assert any_book.find_stale() == (None if any_book.has_ids else ["app"])
+@pytest.mark.parametrize("has_ids", [True, False])
+@pytest.mark.parametrize(
+    "cells",
+    [
+        ["L = 1", vault("L"), "L = 2"],
+        ["L = [1]", "L.append(2)", "L.append(2)", vault(rule="n < sum(L)")],
+        ["L = [1]", "L[0] = 2", "L = [1]", vault(rule="n < L[0]")],
+        ["values = iter([1, 2])", "L = next(values)", vault("L"), "L = next(values)"],
+        ["class Base(PooledApp): L = 1", vault(base="Base"), "class Base(PooledApp): L = 2"],
+        [f"class Base(PooledApp): L = 1\n{vault(base='Base')}class Base(PooledApp): L = 2"],
+        ["def mark(method): return method", vault(decorator="@mark"), "mark = 'A'"],
+    ],
+    ids=["constant", "equal updates", "reset", "equal cells", "base", "one cell", "decorator"],
+)
+def test_a_notebook_that_runs_once_is_never_stale(book, cells, has_ids):
+    book.has_ids = has_ids
+    book.run(**{f"cell{index}": source for index, source in enumerate(cells)})
+    assert book.find_stale() is None
+
+
+def send_metadata(shell, **metadata):
+    shell.get_parent = lambda: {"metadata": metadata}
+
+
+def test_colab_sends_its_cell_ids_in_another_place(book):
+    book.has_ids = False
+    for cell, source in [("limit", "L = 1"), ("app", vault("L")), ("limit", "L = 2")]:
+        send_metadata(book.shell, colab={"cell_id": cell})
+        book.run(**{cell: source})
+        assert get_running_cell()[0] == cell
+    send_metadata(book.shell, colab={"cell_id": "check"})
+    assert book.find_stale() == ["app"]
+
+
+def test_a_moved_cell_is_reported_as_deleted_in_each_request_of_run_all(book):
+    send_metadata(book.shell, deletedCells=["limit"])
+    book.run(limit="L = 1", app=vault(rule="n < L"))
+    assert book.find_stale() is None
+    send_metadata(book.shell, deletedCells=[])
+    assert book.find_stale() is None
+    send_metadata(book.shell, deletedCells=["limit"])  # now it is gone
+    assert book.find_stale() == []
+
+
+def test_the_moved_cell_may_be_the_one_that_imports_grail(shell):
+    book = Notebook(shell)
+    send_metadata(shell, cellId="imports", deletedCells=["imports"])
+    shell.push({"attach_recorder": attach_recorder})
+    book.run(imports=f"attach_recorder(){IMPORTS}L = 1", app=vault(rule="n < L"))
+    assert book.find_stale() is None
 
 
 @pytest.mark.parametrize("other", ["for L in (2, 3): pass", "for n in (2, 3): L = n", "L += 1"])
-def test_a_later_loop_or_update_is_no_edit(any_book, other):
-    any_book.run(limit="L = 1", app=vault("L"), other=other)
-    assert any_book.find_stale() is None
+def test_a_later_loop_or_update_is_no_edit(book, other):
+    book.run(limit="L = 1", app=vault("L"), other=other)
+    assert book.find_stale() is None
 
 
 @pytest.mark.parametrize(
@@ -178,58 +220,59 @@ def test_a_later_loop_or_update_is_no_edit(any_book, other):
     ],
     ids=["base", "decorator"],
 )
-def test_a_base_or_decorator_is_stale_whichever_cell_redefines_it(any_book, template, app):
-    any_book.run(first=template.replace("?", "1"), app=app, second=template.replace("?", "2"))
-    any_book.assert_fixed_by("app")
+def test_a_base_or_decorator_is_stale_after_its_edit(book, template, app):
+    book.run(first=template.replace("?", "1"), app=app)
+    book.run(first=template.replace("?", "2"))
+    book.assert_fixed_by("app")
 
 
-def test_a_subclass_sees_assignments_only_to_its_own_base(any_book):
+def test_a_subclass_sees_assignments_only_to_its_own_base(book):
     base = "class Base(PooledApp): L = 1"
-    any_book.run(base=base, limit="Base.L = 2", app=vault(base="Base"))
-    any_book.run(limit="Base.L = 3")
-    assert any_book.find_stale() is None
-    any_book.run(base=base, limit="Base.L = 4")
-    any_book.assert_fixed_by("app")
+    book.run(base=base, limit="Base.L = 2", app=vault(base="Base"))
+    book.run(limit="Base.L = 3")
+    assert book.find_stale() is None
+    book.run(base=base, limit="Base.L = 4")
+    book.assert_fixed_by("app")
 
 
 @pytest.mark.parametrize("update", ["L += [2]", "L.append(2)", "L[0] = L[0] * 2", "L = L * 2"])
-def test_an_update_that_ran_twice_is_stale(any_book, update):
-    any_book.run(limit="L = [1]", update=update, app=vault(rule="n < sum(L)"))
-    any_book.run(update=update)
-    any_book.assert_fixed_by("limit", "update")
+def test_an_update_that_ran_twice_is_stale(book, update):
+    book.run(limit="L = [1]", update=update, app=vault(rule="n < sum(L)"))
+    book.run(update=update)
+    book.assert_fixed_by("limit", "update")
 
 
-def test_an_update_is_lost_when_the_definition_runs_again(any_book):
-    any_book.run(limit="L = [1]", update="L[0] = 2", app=vault(rule="n < L[0]"))
-    any_book.run(limit="L = [1]")
-    any_book.assert_fixed_by("limit", "update")
+def test_an_update_is_lost_when_the_definition_runs_again(book):
+    book.run(limit="L = [1]", update="L[0] = 2", app=vault(rule="n < L[0]"))
+    book.run(limit="L = [1]")
+    book.assert_fixed_by("limit", "update")
 
 
-def test_a_registered_rule_is_neither_lost_nor_kept_after_an_edit(any_book):
+def test_a_registered_rule_is_neither_lost_nor_kept_after_an_edit(book):
     rules = "RULES = []\ndef register(rule): RULES.append(rule)"
     app = vault(rule="all(rule(n) for rule in RULES)")
-    any_book.run(rules=rules, rule="@register\ndef is_small(n): return n < 9", app=app)
-    any_book.run(rules=rules)
-    any_book.assert_fixed_by("rules", "rule")
-    any_book.run(rule="@register\ndef is_small(n): return n < 99")
-    any_book.assert_fixed_by("rules", "rule")
+    book.run(rules=rules, rule="@register\ndef is_small(n): return n < 9", app=app)
+    book.run(rules=rules)
+    book.assert_fixed_by("rules", "rule")
+    book.run(rule="@register\ndef is_small(n): return n < 99")
+    book.assert_fixed_by("rules", "rule")
 
 
-def test_a_quoted_annotation_is_followed(any_book):
-    any_book.run(base="Size = U64", alias="Amount = Size", app=vault(field="'Amount'"))
-    any_book.run(base="Size = grail.U128")
-    any_book.assert_fixed_by("alias")
+def test_a_quoted_annotation_is_followed(book):
+    book.run(base="Size = U64", alias="Amount = Size", app=vault(field="'Amount'"))
+    book.run(base="Size = grail.U128")
+    book.assert_fixed_by("alias")
 
 
-def test_two_cells_may_append_to_one_list(any_book):
-    any_book.run(limit="L = []", one="L.append(1)", two="L.append(2)", app=vault("sum(L)"))
-    assert any_book.find_stale() is None
+def test_two_cells_may_append_to_one_list(book):
+    book.run(limit="L = []", one="L.append(1)", two="L.append(2)", app=vault("sum(L)"))
+    assert book.find_stale() is None
 
 
-def test_a_sweep_below_the_deploy_is_no_lost_update(any_book):
-    any_book.run(app=vault(), check="check(Vault)", sweep="for n in (1, 2): Vault.FEE = n")
-    any_book.run(app=vault())
-    assert any_book.find_stale() is None
+def test_a_sweep_below_the_deploy_is_no_lost_update(book):
+    book.run(app=vault(), check="check(Vault)", sweep="for n in (1, 2): Vault.FEE = n")
+    book.run(app=vault())
+    assert book.find_stale() is None
 
 
 @pytest.mark.parametrize(
@@ -242,10 +285,10 @@ def test_a_sweep_below_the_deploy_is_no_lost_update(any_book):
     ],
     ids=["classes", "attribute", "two versions", "helper"],
 )
-def test_a_cell_with_a_sweep_can_be_edited(any_book, sweep):
-    any_book.run(app=vault(), rows="rows = []")
+def test_a_cell_with_a_sweep_can_be_edited(book, sweep):
+    book.run(app=vault(), rows="rows = []")
     for value in "112":
-        assert any_book.find_stale(sweep.replace("?", value)) is None
+        assert book.find_stale(sweep.replace("?", value)) is None
 
 
 def test_only_the_statements_above_a_deploy_have_run(book):
@@ -254,35 +297,35 @@ def test_only_the_statements_above_a_deploy_have_run(book):
     assert book.find_stale(f"check(Vault)\n{vault('L')}") == ["app"]
 
 
-def test_a_cache_is_stale_only_if_it_was_filled(any_book):
+def test_a_cache_is_stale_only_if_it_was_filled(book):
     helper = "@functools.cache\ndef limit(): return L"
-    any_book.run(limit="L = 1", helper=helper, app=vault(rule="n < limit()"))
-    any_book.run(limit="L = 2")
-    assert any_book.find_stale() is None
-    any_book.run(call="limit()", limit="L = 3")
-    any_book.assert_fixed_by("helper")
-    any_book.run(call="limit()", limit="L = 4", clear="limit.cache_clear(); limit()")
-    assert any_book.find_stale() is None
+    book.run(limit="L = 1", helper=helper, app=vault(rule="n < limit()"))
+    book.run(limit="L = 2")
+    assert book.find_stale() is None
+    book.run(call="limit()", limit="L = 3")
+    book.assert_fixed_by("helper")
+    book.run(call="limit()", limit="L = 4", clear="limit.cache_clear(); limit()")
+    assert book.find_stale() is None
 
 
-def test_a_cell_that_fails_after_an_edit_has_made_it(any_book):
-    any_book.run(limit="L = 1", app=vault("L"))
-    any_book.run(limit="L = 2; oops")
-    any_book.assert_fixed_by("app")
+def test_a_cell_that_fails_after_an_edit_has_made_it(book):
+    book.run(limit="L = 1", app=vault("L"))
+    book.run(limit="L = 2; oops")
+    book.assert_fixed_by("app")
 
 
-def test_a_cell_that_fails_before_an_edit_leaves_the_old_value(any_book):
-    any_book.run(limit="L = 1", app=vault(rule="n < L"))
-    any_book.run(limit="oops; L = 1")
-    assert any_book.find_stale() is None
-    any_book.run(limit="oops; L = 2")
-    assert any_book.find_stale() == ["limit"]
+def test_a_cell_that_fails_before_an_edit_leaves_the_old_value(book):
+    book.run(limit="L = 1", app=vault(rule="n < L"))
+    book.run(limit="oops; L = 1")
+    assert book.find_stale() is None
+    book.run(limit="oops; L = 2")
+    assert book.find_stale() == ["limit"]
 
 
-def test_a_failed_run_does_not_refresh_a_class(any_book):
-    any_book.run(limit="L = 1", app=vault("L"))
-    any_book.run(limit="L = 2", app="oops\n" + vault("L"))
-    assert any_book.find_stale() == ["app"]
+def test_a_failed_run_does_not_refresh_a_class(book):
+    book.run(limit="L = 1", app=vault("L"))
+    book.run(limit="L = 2", app="oops\n" + vault("L"))
+    assert book.find_stale() == ["app"]
 
 
 def test_a_syntax_error_leaves_the_old_class(book):
@@ -310,29 +353,29 @@ def test_an_instance_keeps_its_arguments_and_its_class(book):
 
 
 @pytest.mark.parametrize("app", ["Vault(value=L)", "make(L)", "vaults[0]"])
-def test_a_stale_argument_of_a_deploy_warns(any_book, app):
+def test_a_stale_argument_of_a_deploy_warns(book, app):
     deploy = f"grail.simulate().wallet('alice').deploy(\n    {app}\n);"
     factory = "def make(limit):\n" + indent(vault("limit") + "return Vault", "    ")
     limit = "L = 10 * U\nvaults = [Vault(value=L)]"
-    any_book.run(app=vault().replace(" = 0", ""), factory=factory, unit="U = 1", limit=limit)
-    any_book.run(unit="U = 2")
-    assert any_book.find_stale(deploy) == ["limit"]
-    any_book.run(limit=limit)
-    assert any_book.find_stale(deploy) is None
+    book.run(app=vault().replace(" = 0", ""), factory=factory, unit="U = 1", limit=limit)
+    book.run(unit="U = 2")
+    assert book.find_stale(deploy) == ["limit"]
+    book.run(limit=limit)
+    assert book.find_stale(deploy) is None
 
 
-def test_another_import_of_the_same_object_is_no_edit(any_book):
-    any_book.run(star="from abc import *", gcd="from math import gcd")
-    any_book.run(base="class Limits(ABC): L = 4", app=vault(rule="n > gcd(2, Limits.L)"))
-    any_book.run(other="from abc import ABC", gcd="from math import *")
-    assert any_book.find_stale() is None
+def test_another_import_of_the_same_object_is_no_edit(book):
+    book.run(star="from abc import *", gcd="from math import gcd")
+    book.run(base="class Limits(ABC): L = 4", app=vault(rule="n > gcd(2, Limits.L)"))
+    book.run(other="from abc import ABC", gcd="from math import *")
+    assert book.find_stale() is None
 
 
-def test_a_repeated_call_of_a_library_is_no_update(any_book):
+def test_a_repeated_call_of_a_library_is_no_update(book):
     call = "numpy.append([1], 2)"
-    any_book.run(numpy="import numpy", call=call)
-    any_book.run(call=call, app=vault("int(numpy.sum([1]))"))
-    assert any_book.find_stale() is None
+    book.run(numpy="import numpy", call=call)
+    book.run(call=call, app=vault("int(numpy.sum([1]))"))
+    assert book.find_stale() is None
 
 
 def test_a_huge_literal_does_not_break_the_recorder(book, capsys):
@@ -340,12 +383,12 @@ def test_a_huge_literal_does_not_break_the_recorder(book, capsys):
     assert capsys.readouterr() == ("", "")
 
 
-def test_cells_from_before_the_import_count(shell):
+def test_a_cell_from_before_the_import_has_no_id_and_so_no_edit(shell):
     book = Notebook(shell)
     book.run(limit="L = 1")
     attach_recorder()
-    book.run(imports=IMPORTS, app=vault("L"), limit="L = 2")
-    book.assert_fixed_by("app")
+    book.run(imports=IMPORTS, app=vault("L"), other="L = 2")
+    assert book.find_stale() is None
 
 
 def run_enum_twice(book, base, rule):
@@ -393,10 +436,10 @@ def test_two_definitions_that_no_rule_compares_only_warn(book):
     ],
     ids=["record", "set", "factory"],
 )
-def test_other_comparisons_of_two_definitions_warn(any_book, definition, default, rule):
-    any_book.run(types=definition, app=vault(default, rule, field="T"))
-    any_book.run(types=definition)
-    any_book.assert_fixed_by("app")
+def test_other_comparisons_of_two_definitions_warn(book, definition, default, rule):
+    book.run(types=definition, app=vault(default, rule, field="T"))
+    book.run(types=definition)
+    book.assert_fixed_by("app")
 
 
 def test_two_enums_of_one_factory_are_not_two_definitions(book):
