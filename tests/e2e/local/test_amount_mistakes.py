@@ -33,7 +33,10 @@ def test_hashing_a_written_amount_warns_without_quoting_it(text):
     assert "731" not in str(caught[0].message)
 
 
-@pytest.mark.parametrize("text", ["3 apples", "4 July", "500", "USD", "12ABC", "7KQ2Z"])
+@pytest.mark.parametrize(
+    "text",
+    ["3 apples", "4 July", "500", "USD", "12ABC", "7KQ2Z", "2027 Q1", "5 PM", "100 MHz", "1INCH"],
+)
 def test_hashing_other_text_does_not_warn(text):
     with warnings.catch_warnings(record=True, action="always") as caught:
         grail.hash(text, 7)

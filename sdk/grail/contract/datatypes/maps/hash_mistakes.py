@@ -17,13 +17,11 @@ from grail.calls.user_warnings import warn
 from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.maps.hash_encoding import read_record_fields
 from grail.contract.datatypes.values import Id, Number, Text, misused
+from grail.display.amounts import BTC
 from grail.display.user_input import split_amount
 
-_TICKER = re.compile(r"sats|[a-z]{0,3}[A-Z][A-Z0-9._-]*(@.+)?")
-"""Capitals, also with a prefix as in zkBTC, or with a classmate's name as in USD@ann."""
-
-_CODE = re.compile(r"[0-9A-Fa-f-]+|[0-9]+[A-Za-z]+[0-9-][\w-]*")
-"""Hexadecimal strings and codes, such as 12ABC or 7KQ2Z, which also begin with a number."""
+_TICKER = re.compile(r"sats|[a-z]{0,3}[A-Z]{3}[A-Z0-9._-]*(@.+)?")
+"""Three or more capitals, also with a prefix as in zkBTC, or with a classmate's name: USD@ann."""
 
 
 def warn_of_strings(values: Sequence[object]) -> None:
@@ -55,11 +53,12 @@ def warn_of_digits(item: object) -> None:
 
 
 def _is_written_amount(value: object) -> bool:
-    """Whether a value is a string such as "500 USD" or "5 vUSD", unlike "3 apples"."""
+    """Whether a value is a string such as "500 USD", unlike "3 apples", "5 PM" or "1INCH"."""
     written = split_amount(value)
-    if written is None or _CODE.fullmatch(str(value)):
+    if written is None:
         return False
-    return _TICKER.fullmatch(written.unit) is not None
+    last_word = str(value).split()[-1]
+    return written.unit in {"sats", BTC.name} or _TICKER.fullmatch(last_word) is not None
 
 
 def check_record_fields(value: object) -> None:
