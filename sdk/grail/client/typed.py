@@ -124,6 +124,7 @@ if TYPE_CHECKING:
         height: Any
         network: Any
         history: Any
+        events: Any
         metrics: Any
         proving_keys: Any
         send_keys: Any

@@ -131,10 +131,12 @@ def list_events(
     as_json: Json = False,
 ) -> None:
     """List the events that an app has emitted, the oldest first."""
+    from grail.client.app_events import check_event_name
+
     with open_network(network) as net:
         app = open_app(net, which)
         if name is not None:
-            _check_event_name(app, name)
+            check_event_name(app.inner.description, app.name, name)
         calls = _fetch_history(app, None, since, confirmations)
 
     entries = []
@@ -152,16 +154,6 @@ def list_events(
         rows = rows[-limit:]
     text = text_table(("height", "txid", "event"), rows) if rows else "no events"
     emit({"events": entries}, as_json=as_json, text=text)
-
-
-def _check_event_name(app: DeployedApp, name: str) -> None:
-    """Reject a misspelt name, which would otherwise look like an event that never happened."""
-    journal = app.inner.description.journal
-    names = sorted({event.name for event in journal.events}) if journal else []
-    if name not in names:
-        raise InvalidInput(
-            f"{app.name} has no event {name!r:.80}", hint=f"available: {', '.join(names) or 'none'}"
-        )
 
 
 def _fetch_history(

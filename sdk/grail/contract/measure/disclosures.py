@@ -79,8 +79,10 @@ class Disclosures(Listed[Disclosure]):
         yield card.section("Not checked", tag("ul", *limits), count=len(limits), is_open=True)
 
 
-def disclosures(app: type[PooledApp]) -> Disclosures:
+def disclosures(app: object) -> Disclosures:
     """Return what a transaction shows of each argument of each action. No network is needed.
+
+    `app` is a class, an instance of one, or a deployed app whose class is known.
 
     Each row has `action`, `argument`, `visibility` and `where`. The visibility is "shows",
     "hashes", "reveals" or "hides". The report cannot judge a hash of few possible values, what an
@@ -88,11 +90,7 @@ def disclosures(app: type[PooledApp]) -> Disclosures:
 
     Raises `InvalidInput` if the class does not compile, as when it shows a `Private` argument.
     """
-    if not (isinstance(app, type) and issubclass(app, PooledApp)):
-        raise InvalidInput(
-            f"got {as_given(app, 60)}, expected a class of an app",
-            hint="give the class itself: grail.disclosures(Poll)",
-        )
+    app = _get_app_class(app)
     runs = compile_to_trace(app).runs
     rows = [row for calls in runs.values() for row in _iter_rows(app, calls)]
     signed_actions = [
@@ -105,6 +103,19 @@ def disclosures(app: type[PooledApp]) -> Disclosures:
     if signed_actions:
         lines.append(f"tx.sender shows the caller of: {', '.join(signed_actions)}.")
     return Disclosures("\n".join([*lines, _LIMITS]), rows)
+
+
+def _get_app_class(app: object) -> type[PooledApp]:
+    if isinstance(app, PooledApp):
+        return type(app)
+    if get_class := getattr(type(app), "_get_class", None):  # a handle, from a higher layer
+        app = get_class(app)
+    if not (isinstance(app, type) and issubclass(app, PooledApp)):
+        raise InvalidInput(
+            f"got {as_given(app, 60)}, expected a class of an app",
+            hint="give a class, or an app that was deployed from one: grail.disclosures(Poll)",
+        )
+    return app
 
 
 def _iter_rows(app: type[PooledApp], calls: Sequence[TracedCall]) -> Iterator[Disclosure]:

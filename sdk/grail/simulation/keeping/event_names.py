@@ -26,7 +26,7 @@ def check_event_name(app: Deployed, app_name: str, event: str) -> None:
     names = _trace_names(app)  # slow, but it also finds computed names
     if names is None:
         message = (
-            f"{app_name} has no tx.emit({event!r:.60}), so this handler may never run. "
+            f"{app_name} has no tx.emit({event!r:.60}), so this event may never occur. "
             f"Check the spelling; it emits: {', '.join(sorted(literals)) or 'no literal name'}"
         )
         warn(UserWarning(message))
