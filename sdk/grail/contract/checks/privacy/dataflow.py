@@ -93,6 +93,33 @@ class Dataflow:
         """The inputs that reach an output other than through a hash."""
         return {source.input for source in self.published if source.visibility != HASHES}
 
+    @cached_property
+    def looked_up(self) -> Sources:
+        """The sources of the keys that the call uses in maps, its own or another app's."""
+        keys = (key for _, key in self._hidden_keys.values())
+        return self._collect_wires(wire for key in keys for terms in key for wire, _ in terms)
+
+    @cached_property
+    def compared_digests(self) -> set[Hashable]:
+        """The hashes that the call compares with a value that no argument affects, as a field."""
+        program = self._circuit.operations
+        terms = set(self.preimages)  # the registers that have a hash as a term, not only its bits
+        digests: set[Hashable] = set()
+        register = 0
+        for span, routine_call in program.runs():
+            for index in range(span.start, span.stop):
+                operands = program.operands[3 * index : 3 * index + 2]
+                code = program.codes[index]
+                if code in (Op.ADD, Op.SUB, Op.MUL) and not terms.isdisjoint(operands):
+                    terms.add(register)
+                elif code == Op.EQ and not terms.isdisjoint(operands):
+                    routes = {source.via for source in self._collect_registers(operands)}
+                    digests |= routes if len(routes) == 1 else set()
+                register += 1
+            if routine_call is not None:
+                register += routine_call.routine.length
+        return digests
+
     def find_sources(self, *values: Field) -> Sources:
         """Return the inputs on which these values depend."""
         return self._collect_wires(wire for value in values for wire in value.terms)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -33,6 +33,7 @@ from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.datatypes.maps.hashes import NOTE_PART, Hash, Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.contract.execution.traced.call import TracedCall
+from grail.protocol.charms.fact_list import Name
 from grail.zk.r1cs import ONE
 
 SourceLine = tuple[str, int]
@@ -52,13 +53,16 @@ def find_likely_leaks(
         private_names = find_private_parameters(calls[0].method, app)
         has_secret = any(type_ in (Note, Secret) for type_ in types.values())
         may_reveal = has_secret and len(calls) > 1
-        if not (private_names or may_reveal):
+        may_link = Note in types.values() and any(call.recorder.accesses for call in calls)
+        if not (private_names or may_reveal or may_link):
             continue
         flows = [Dataflow.from_parameters(call, types) for call in calls]
         if may_reveal:
             yield from _find_revealing_forks(flows)
         for flow in flows if private_names else ():
             yield from _find_unsalted_hashes(flow, types, private_names)
+        for flow in flows if may_link else ():
+            yield from _find_linking_hashes(flow)
 
 
 def _get_first_line(function: Callable[..., object]) -> SourceLine:
@@ -137,11 +141,15 @@ def _list_private_annotations(function: Callable[..., object], app: type[Pooled]
 
 
 def _find_revealing_forks(flows: Sequence[Dataflow]) -> Iterator[Finding]:
-    """Find the forks that alone show an argument, because both paths have the same effects."""
+    """Find the forks that alone show an argument, because both paths have the same effects.
+
+    An argument that any path publishes is no secret, as the bid that an auction's reveal opens.
+    """
+    published = {name for flow in flows for name in flow.published_inputs}
     effects = {flow: _summarize_outputs(flow) for flow in flows}
     for fork in iter_forks(flows):
         flow, other = fork.paths
-        unpublished = (each for each in fork.sources if each.input not in flow.published_inputs)
+        unpublished = (each for each in fork.sources if each.input not in published)
         shown = list_shown_parameters(unpublished)
         if shown and effects[flow] == effects[other]:
             text = (
@@ -173,14 +181,16 @@ def _find_unsalted_hashes(
     flow: Dataflow, types: Mapping[str, Any], private_names: Collection[str]
 ) -> Iterator[Finding]:
     salts = {salt for name, type_ in types.items() for salt in _list_salt_inputs(name, type_)}
-    public_inputs = {source.input for source in flow.published if source.via is None}
+    public_inputs = {
+        source.input for source in flow.published | flow.looked_up if source.via is None
+    }
     salts -= public_inputs
     # A secret's number can be the salt of other values, but not its own.
     secret_numbers = {f"{name}.number" for name, type_ in types.items() if type_ is Secret}
     secret_numbers -= public_inputs
     unknowns = _find_unknown_preimages(flow)
     for output, sources in flow.outputs:
-        for digest in {source.via for source in sources if source.visibility == HASHES}:
+        for digest in _collect_digests(sources):
             inputs = {source.input for source in unknowns[digest]}
             whole_inputs = {source.input for source in unknowns[digest] if source.via is None}
             if whole_inputs & salts or (whole_inputs & secret_numbers and len(inputs) > 1):
@@ -189,19 +199,48 @@ def _find_unsalted_hashes(
                 text = (
                     f"{output.label} has a hash of {' and '.join(names)} without a salt, so "
                     "anybody can find a private value by hashing guesses. Add a parameter "
-                    "`salt: grail.Note` to that hash; to allow this, publish grail.reveal(hash)"
+                    "`salt: grail.Note` to that hash, and not a hash that the app stores; to allow "
+                    "this, publish grail.reveal(hash)"
                 )
                 yield output.line or _get_first_line(flow.call.method), text
 
 
+def _find_linking_hashes(flow: Dataflow) -> Iterator[Finding]:
+    """Find a nullifier such as `hash(leaf, "voted")`, which anybody can compute for each leaf."""
+    if Name.SIGNER in flow.call.known:
+        return  # the call shows its sender anyway
+    hidden_keys = _collect_digests(flow.looked_up) - _collect_digests(flow.published)
+    if not hidden_keys:
+        return
+    unknowns = _find_unknown_preimages(flow)
+    for output, sources in flow.outputs:
+        for digest in _collect_digests(sources):
+            is_computable = all(each.input in flow.published_inputs for each in unknowns[digest])
+            if is_computable and hidden_keys & _collect_digests(flow.preimages[digest]):
+                text = (
+                    f"{output.label} has a hash of a key that the call looks up. All keys of a map "
+                    "are public, so anybody can find that key by hashing each. Hash the note "
+                    'itself, as in grail.hash(note, "spent"); to allow this, publish '
+                    "grail.reveal(hash)"
+                )
+                yield output.line or _get_first_line(flow.call.method), text
+
+
+def _collect_digests(sources: Iterable[Source]) -> set[Hashable]:
+    return {source.via for source in sources if source.visibility == HASHES}
+
+
 def _find_unknown_preimages(flow: Dataflow) -> dict[Hashable, set[Source]]:
-    """Return what an observer must guess to compute each hash. A published hash needs no guess."""
-    published = {source.via for source in flow.published}
+    """Return what an observer must guess to compute each hash.
+
+    A hash needs no guess if the call publishes it, looks it up, or compares it with the state.
+    """
+    public = {source.via for source in flow.published | flow.looked_up} | flow.compared_digests
     unknowns: dict[Hashable, set[Source]] = {}
     for digest, sources in flow.preimages.items():
-        inner_digests = {source.via for source in sources if source.visibility == HASHES}
+        inner_digests = _collect_digests(sources)
         own_inputs = {source for source in sources if source.visibility == SHOWS}
-        unknowns[digest] = own_inputs.union(*(unknowns[each] for each in inner_digests - published))
+        unknowns[digest] = own_inputs.union(*(unknowns[each] for each in inner_digests - public))
     return unknowns
 
 

@@ -50,6 +50,22 @@ def test_a_long_report_omits_no_row():
     assert repr(report) == str(report)
 
 
+def test_the_report_takes_an_instance_or_a_deployed_app():
+    app = make_app("self.kept = grail.hash(n, salt)", "n: Private[U64], salt: Note")
+    expected = list(grail.disclosures(app))
+    with grail.local(1, 1, automine=True, proofs=False) as chain:
+        for net in grail.simulate(), chain:
+            alice = net.wallet("alice")
+            instance = app(boss=alice)
+            deployed = alice.deploy(instance)
+            assert (
+                list(grail.disclosures(instance)) == list(grail.disclosures(deployed)) == expected
+            )
+        with pytest.raises(InvalidInput) as caught:
+            grail.disclosures(chain.app(deployed.contract))
+        assert "net.app(" in caught.value.hint
+
+
 def test_the_report_needs_a_class():
     with pytest.raises(InvalidInput, match="Poll"):
         grail.disclosures("Poll")
@@ -72,6 +88,17 @@ def test_the_report_needs_a_class():
             True,
         ),
         ("self.kept = grail.hash(n, salt); self.seen.add(grail.hash(n))  # here", "Note", True),
+        ("h = grail.hash(salt); assert h in self.seen; self.kept = grail.hash(n, h)", "Note", True),
+        ("h = grail.hash(salt); assert h == self.kept; self.kept = grail.hash(n, h)", "Note", True),
+        ("assert salt in self.seen; self.kept = grail.hash(n, salt)", "Private[Hash]", True),
+        ("assert grail.hash(salt) in self.seen; self.kept = grail.hash(n, salt)", "Note", False),
+        ("assert grail.hash(salt) == self.kept; self.kept = grail.hash(n, salt)", "Note", False),
+        ("assert salt != 0; self.kept = grail.hash(n, salt)", "Private[Hash]", False),
+        (
+            "h = grail.hash(salt); assert grail.hash(h) in self.seen; self.kept = grail.hash(n, h)",
+            "Note",
+            False,
+        ),
         ("self.kept = grail.hash(n, salt)", "Note", False),
         ("self.kept = grail.hash(n, salt); self.seen.add(reveal(grail.hash(salt)))", "Note", False),
         (
@@ -94,6 +121,23 @@ def test_a_published_hash_without_a_salt_is_warned_of(body, salt_type, is_guessa
 
 
 @pytest.mark.parametrize(
+    ("line", "is_linking"),
+    [
+        ("self.seen.add(grail.hash(leaf, 'voted'))  # here", True),
+        ("self.seen.add(grail.hash(leaf, n)); self.total = n  # here", True),
+        ("self.seen.add(grail.hash(note, 'voted'))", False),
+        ("self.seen.add(grail.hash(leaf, note))", False),
+        ("self.seen.add(reveal(grail.hash(leaf, 'voted')))", False),
+        ("self.seen.add(grail.hash(leaf, 'voted')); assert tx.sender == self.boss", False),
+    ],
+)
+def test_a_nullifier_of_a_public_leaf_is_warned_of(line, is_linking):
+    body = f"leaf = grail.hash(note)\nassert leaf in self.seen\n{line}"
+    app = make_app(body, "n: U64, note: Note", SET)
+    assert list_warned_places(app) == [find_marked_place(app)] * is_linking
+
+
+@pytest.mark.parametrize(
     ("line", "is_revealing"),
     [
         ("h = grail.hash(h, 1) if n > 5 else grail.hash(1, h)  # here", True),
@@ -103,6 +147,7 @@ def test_a_published_hash_without_a_salt_is_warned_of(body, salt_type, is_guessa
         ("h = grail.hash(h, 1) if reveal(n > 5) else grail.hash(1, h)", False),
         ("h = grail.hash(h, n) if self.total > 5 else grail.hash(n, h)", False),
         ("if n > 5: self.total += 1", False),
+        ("m = n if n < 100 else 0\nif m > self.total: tx.pay_in(SATS, m)", False),
     ],
 )
 def test_a_fork_that_alone_shows_an_undeclared_argument_is_warned_of(line, is_revealing):
