@@ -130,6 +130,7 @@ def main(net: grail.Connection) -> MerkleVote:
     alice = net.wallet("alice")
     vote = alice.deploy(MerkleVote, root=root, organizer=alice, blocks=20, name="VOTE")
     net.mine()
+    # A ballot pays its wallet in public, so each comes from a wallet that has done nothing else.
     for booth, (index, yes) in enumerate([(4, True), (1, False), (2, True)]):
         net.wallet(f"booth{booth}").use(vote.vote(notes[index], build_path(leaves, index), yes))
     net.mine()

@@ -108,6 +108,7 @@ def main(net: grail.Connection) -> PrivateVote:
     for member in members:
         member.use(vote.register(member.note(vote, 0)))
     net.mine(20)
+    # A ballot pays its wallet in public, so each comes from a wallet that has done nothing else.
     for booth, (index, yes) in enumerate([(1, False), (2, True), (0, True)]):
         net.wallet(f"booth{booth}").use(vote.vote(members[index].note(vote, 0), yes))
     net.mine()

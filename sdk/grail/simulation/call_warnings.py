@@ -3,29 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
-from weakref import WeakKeyDictionary
+from dataclasses import replace
 
 from grail.calls.user_warnings import warn
 from grail.client.app_escrows import LIMIT
 from grail.client.exchanges.sizes import check_order
-from grail.client.leaf_values import collect_numbers, iter_field_leaves
+from grail.client.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
 from grail.client.maps import privacy
 from grail.contract.app_class.escrow import escrows_of
 from grail.contract.compiled.private_calls import CallerPrivacy
 from grail.contract.datatypes.abi.composites import NoteType
-from grail.contract.datatypes.abi.scalars import SEAL
+from grail.contract.datatypes.abi.scalars import HASH, SEAL
 from grail.contract.datatypes.abi.types import AbiType
 from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
-from grail.errors import Unsatisfied
+from grail.errors import GrailError, Unsatisfied
 from grail.simulation.arguments import Coins
-from grail.simulation.log import Log
 from grail.simulation.plans import Plan, QuotePlan
-from grail.simulation.private_calls import classify_plain_call
+from grail.simulation.private_calls import classify_plain_call, vary_secret_arguments
 from grail.simulation.receipts import format_size_warning
-from grail.simulation.rows import JOURNAL, SENDER, read_journal
+from grail.simulation.used_addresses import is_address_used
 from grail.simulation.views import Views
 from grail.simulation.world import AppState, Deployed, Order, World
 from grail.types import OutPoint, Txid
@@ -118,47 +116,37 @@ def warn_of_leaks(plan: Plan, *user_values: object) -> None:
         for kind in sorted(kinds):
             privacy.warn_of_reused_seal(plan.what(), state.app.outline.coins[kind].name)
     caller = classify_plain_call(state.app, plan.name, plan.tx)
-    if caller.is_private:
-        privacy.warn_of_leak(plan.what(), _describe_leak(plan, caller))
+    leak = _describe_leak(plan, caller) if caller.is_private else ""
+    if leak and (_reads_existing_hash_key(plan) or not _accepts_other_secrets(plan)):
+        privacy.warn_of_leak(plan.what(), leak)
 
 
 def _describe_leak(plan: Plan, caller: CallerPrivacy) -> str:
     pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < plan.carrier
-    reads_existing_key = any(
-        value is not None and key not in get_map_writes(entries)
-        for entries in plan.tx.maps
-        for key, value in get_map_reads(entries).items()
-    )
-    if pays_in and not (caller.has_private_path or reads_existing_key):
+    if pays_in and not (caller.has_private_path or _reads_existing_hash_key(plan)):
         return ""  # a deposit, which has no earlier call to hide
     has_coins = any(plan.world.balances.get(plan.sender, {}).values())
     if not plan.pays_own_fee or (has_coins and not caller.avoids_coins):
         return privacy.format_coin_leak(
             pays_in=pays_in, pays_others=bool(plan.tx.paid), avoids_coins=caller.avoids_coins
         )
-    senders = _collect_senders(plan.state.log)
-    return privacy.format_address_leak(
-        pays_a_payer=plan.sender in senders.public, pays_a_payee=plan.sender in senders.hidden
+    return privacy.ADDRESS_LEAK if is_address_used(plan.world, plan.sender) else ""
+
+
+def _reads_existing_hash_key(plan: Plan) -> bool:
+    return any(
+        value is not None
+        and key not in get_map_writes(entries)
+        and collect_numbers(iter_row_leaves(declared_map.shape.keys, key), HASH)
+        for declared_map, entries in zip(plan.state.app.plain.maps, plan.tx.maps, strict=False)
+        for key, value in get_map_reads(entries).items()
     )
 
 
-@dataclass
-class _Senders:
-    """The senders in the first `rows` of an app's log: those that a chain shows, and the others."""
-
-    rows: int = 0
-    public: set[int] = field(default_factory=set)
-    hidden: set[int] = field(default_factory=set)
-
-
-_senders_by_log: WeakKeyDictionary[Log, _Senders] = WeakKeyDictionary()
-
-
-def _collect_senders(log: Log) -> _Senders:
-    senders = _senders_by_log.setdefault(log, _Senders())
-    for index in range(senders.rows, len(log)):
-        row = log[index]
-        is_hidden = read_journal(row[JOURNAL]).is_sender_hidden
-        (senders.hidden if is_hidden else senders.public).add(row[SENDER])
-    senders.rows = len(log)
-    return senders
+def _accepts_other_secrets(plan: Plan) -> bool:
+    arguments = vary_secret_arguments(plan.state.app, plan.name, plan.arguments)
+    try:
+        QuotePlan(plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False)
+    except GrailError:
+        return False
+    return True

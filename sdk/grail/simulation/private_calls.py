@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import chain
 from typing import Any
 
+from grail.client.maps.secret_trials import vary_secrets
 from grail.client.private_arguments import is_private_input
 from grail.contract.compiled.description import Method
 from grail.contract.compiled.private_calls import CallerPrivacy, classify_call
-from grail.contract.datatypes.maps.hashes import Note
+from grail.contract.datatypes.abi.composites import Items, ListOf, NoteType
+from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
 from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
 from grail.errors import InvalidInput
@@ -28,6 +31,25 @@ def classify_plain_call(app: Deployed, action: str, tx: PlainCall) -> CallerPriv
         ),
         writes_map=any(map(get_map_writes, tx.maps)),
     )
+
+
+def vary_secret_arguments(app: Deployed, action: str, arguments: Sequence[Any]) -> list[Any]:
+    """Return a call's arguments with other secrets. See `vary_secrets`."""
+    method = app.outline.method(action)
+
+    def vary(name: str, argument: Any) -> Any:
+        type_ = method.types[name]
+        if isinstance(type_, NoteType):
+            input_name = f"{name}.{NOTE_PART}"
+            return {NOTE_PART: vary_secrets(method, {input_name: argument[NOTE_PART]})[input_name]}
+        if isinstance(type_, ListOf) and isinstance(argument, Items):
+            rows = type_.list_input_names(name, len(argument.rows))
+            inputs = dict(zip(chain(*rows), chain(*argument.rows), strict=True))
+            varied = vary_secrets(method, inputs)
+            return Items(tuple(tuple(varied[each] for each in row) for row in rows))
+        return vary_secrets(method, {name: argument})[name] if type(argument) is int else argument
+
+    return [*map(vary, app.plain.methods[action].types, arguments)]
 
 
 def store_private_arguments(

@@ -5,6 +5,7 @@ import pickle
 import traceback
 import warnings
 from dataclasses import dataclass
+from functools import partial
 from typing import Annotated
 
 import pytest
@@ -42,6 +43,49 @@ class PrivateVouchers(Vouchers):
     @action
     def withdraw(self, tx, note: Note, sibling: Private[Hash], sats: U64):
         self._redeem(tx, note, sibling, sats)
+
+
+class Gifts(grail.PooledApp):
+    @action
+    def give(self, tx, to: grail.Owner):
+        tx.pay_in(SATS, 5_000)
+        tx.pay_out(SATS, 5_000, to=to)
+
+
+TwoHashes = Annotated[list[Hash], grail.Length(2)]
+
+
+class Commitments(grail.PooledApp):
+    last: Hash = 0
+    fees: grail.Map[U64, U64] = grail.Map(capacity=1)
+    paid: grail.Map[Hash, U64] = grail.Map(capacity=3)
+
+    @action
+    def set_fee(self, _tx, kind: U64, fee: U64):
+        self.fees[kind] = fee
+
+    @action
+    def commit(self, _tx, name: Hash, salt: Note):
+        assert grail.hash(name, salt) not in self.paid
+        self.paid[grail.hash(name, salt)] = 1
+
+    @action
+    def commit_for_a_fee(self, _tx, kind: U64, salt: Note):
+        self.paid[grail.hash(salt)] = self.fees[kind]
+
+    @action
+    def commit_list(self, _tx, names: Private[TwoHashes]):
+        self.last = grail.hash(*names)
+
+
+class Posts(grail.PooledApp):
+    root: Hash
+    count: U64 = 0
+
+    @action
+    def post(self, _tx, path: Private[TwoHashes]):
+        assert grail.hash(*path) == self.root
+        self.count += 1
 
 
 @dataclass
@@ -130,6 +174,63 @@ def test_a_merkle_proof_hides_its_caller_or_warns(launch, app_class, sats, sende
         net.wallet("bob").use(app.withdraw(NOTE, SIBLING, sats))
     assert app.history()[-1].sender == sender
     assert [each.category for each in caught] == ([grail.PrivacyWarning] if sender else [])
+
+
+def test_an_anonymous_call_warns_of_an_address_that_the_chain_has_seen(launch):
+    net, app = launch(PrivateVouchers, root=ROOT)
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    gold = alice.issue(1_000, "GOLD").token
+    other_app = alice.deploy(Gifts)
+    call = partial(app.withdraw, NOTE, SIBLING, 50_000)
+    net.faucet(bob, 70_000)
+    app.preview(bob, call())  # the faucet pays everybody, so this gives no warning
+    for use_address in (
+        lambda: bob.pay(50_000, alice),
+        lambda: alice.pay(50_000, bob),
+        lambda: alice.transfer(gold, 5, bob),
+        lambda: alice.use(other_app.give(bob)),
+        lambda: bob.use(other_app.give(alice)),
+        lambda: bob.use(call()),
+    ):
+        with net.undo():
+            use_address()
+            with pytest.warns(grail.PrivacyWarning, match="address"):
+                app.preview(bob, call())
+    bob.use(call())
+
+
+def test_the_api_sends_a_call_from_an_address_that_only_other_apps_know(chain):
+    """It did so in 0.11.0, so the reply only has the warning."""
+    chain.wallet("alice").deploy(PrivateVouchers, root=ROOT, name="V")
+    chain.wallet("bob").pay(50_000, "alice")
+    arguments = {"note": {"secret": str(NOTE.secret)}, "sibling": repr(SIBLING), "sats": "50000"}
+    with Served(chain) as api:
+        assert api.post("apps/V/use/withdraw", wallet="bob", arguments=arguments)["warnings"]
+        api.post("apps/V/use/withdraw", 409, wallet="bob", arguments=arguments)
+
+
+def test_a_commitment_has_no_caller_to_hide(launch):
+    net, app = launch(Commitments)
+    alice = net.wallet("alice")
+    alice.use(app.set_fee(1, 5))
+    alice.use(app.commit(SIBLING, Note()))
+    alice.use(app.commit_for_a_fee(1, Note()))
+    alice.use(app.commit_list([SIBLING, ROOT]))
+    assert [call.sender for call in app.history()] == ["alice"] * 5
+
+
+def test_a_proof_with_a_private_hash_as_its_secret_still_warns(launch):
+    net, app = launch(Posts, root=grail.hash(SIBLING, ROOT))
+    with pytest.warns(grail.PrivacyWarning):
+        net.wallet("bob").use(app.post([SIBLING, ROOT]))
+
+
+def test_the_api_and_the_form_mark_private_parameters(chain):
+    chain.wallet("alice").deploy(PrivateVouchers, root=ROOT, name="V")
+    with Served(chain) as api:
+        [action] = api.get("apps/V")["actions"]
+        assert [each["name"] for each in action["parameters"] if each.get("private")] == ["sibling"]
+        assert "Private: sibling." in api.http.get(f"{api.url}apps/V").text
 
 
 def test_an_action_with_a_private_number_pays_its_own_fee(launch):

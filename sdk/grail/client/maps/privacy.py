@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Collection, Mapping
+
 from grail.bitcoin.tx import Tx
 from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: PLC0414 -- exports it
 from grail.calls.user_warnings import warn
 from grail.client.leaf_values import flatten_inputs
 from grail.client.maps.reads import reads_existing_hash_key
+from grail.client.maps.secret_trials import vary_secrets
 from grail.contract.compiled.private_calls import classify_outcome
 from grail.draft.app_call import Planned
-from grail.payments.block_state import charms_at
+from grail.errors import GrailError
 from grail.payments.session import Session
 from grail.protocol.charms.app import script_fe
-from grail.protocol.charms.state import kind_of
+from grail.types import OutPoint, Txid
 
 
 def warn_of_foreign_note(label: str) -> None:
@@ -55,40 +58,38 @@ def format_coin_leak(*, pays_in: bool, pays_others: bool, avoids_coins: bool = T
     )
 
 
-def format_address_leak(*, pays_a_payer: bool, pays_a_payee: bool) -> str:
-    """Return how a private call pays an address that an earlier call has used; else ""."""
-    if pays_a_payer:
-        return (
-            "pays an address that has paid for an earlier call of this app. Everybody can see "
-            "that: use a new wallet, which needs no coins"
-        )
-    if pays_a_payee:
-        return (
-            "pays an address that an earlier call of this app has paid. Everybody can see that "
-            "the two calls belong together: use a new wallet for each, which needs no coins"
-        )
-    return ""
+ADDRESS_LEAK = (
+    "pays an address that the chain has seen before. Everybody can see that this call and the "
+    "earlier transaction belong together: use a new wallet for each call, which needs no coins"
+)
 
 
 def warn_of_leak(label: str, leak: str, *, needs_acceptance: bool = True) -> None:
-    """Warn of the result of `format_coin_leak` or `format_address_leak`, unless it is empty."""
-    if leak:
-        warning = PrivacyWarning(f"{label} is a private call, but it {leak}")
-        warning.needs_acceptance = needs_acceptance
-        warn(warning)
+    """Warn of `ADDRESS_LEAK`, or of the result of `format_coin_leak`."""
+    warning = PrivacyWarning(f"{label} is a private call, but it {leak}")
+    warning.needs_acceptance = needs_acceptance
+    warn(warning)
 
 
-def warn_if_named(session: Session, planned: Planned, what: str) -> None:
-    """Warn before a private call spends a user's coin, or pays somebody who has used the app."""
+def warn_if_named(
+    session: Session,
+    planned: Planned,
+    what: str,
+    run_trial: Callable[[Mapping[str, int]], object] | None = None,
+) -> None:
+    """Warn before a private call spends a user's coin, or pays an address that the chain has seen.
+
+    `run_trial` drafts the call with other inputs, and raises if the app rejects it.
+    """
     pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
     description = planned.app.description
     caller = classify_outcome(description, planned.asked.method, planned.outcome)
     if not caller.is_private:
         return
-    if pays_in and not (
-        caller.has_private_path or reads_existing_hash_key(planned.outcome, description.maps)
-    ):
+    finds_key = reads_existing_hash_key(planned.outcome, description.maps)
+    if pays_in and not (caller.has_private_path or finds_key):
         return  # a deposit, which has no earlier call to hide
+    needs_acceptance = caller.avoids_coins
     spends_a_coin = any(spend.guarded is None for spend in planned.built.spends)
     if spends_a_coin and len(planned.built.acts) > 1:
         leak = (
@@ -101,13 +102,25 @@ def warn_if_named(session: Session, planned: Planned, what: str) -> None:
             pays_others=bool(planned.outcome.way.payments),
             avoids_coins=caller.avoids_coins,
         )
+    elif txids := _find_uses(session, _find_caller_chosen_payees(planned)):
+        leak = ADDRESS_LEAK
+        # The JSON API of 0.11.0 rejected only an address of this app's calls, and that stays.
+        needs_acceptance &= any(_is_call_of_app(session, planned, txid) for txid in txids)
     else:
-        payers, payees = _collect_past_participants(session, planned)
-        leak = format_address_leak(
-            pays_a_payer=any(out.script in payers for out in planned.built.tx.outputs),
-            pays_a_payee=bool(payees & _find_caller_chosen_payees(planned)),
-        )
-    warn_of_leak(what, leak, needs_acceptance=caller.avoids_coins)
+        return
+    if finds_key or run_trial is None or not _accepts_other_secrets(planned, run_trial):
+        warn_of_leak(what, leak, needs_acceptance=needs_acceptance)
+
+
+def _accepts_other_secrets(
+    planned: Planned, run_trial: Callable[[Mapping[str, int]], object]
+) -> bool:
+    inputs = vary_secrets(planned.asked.method, planned.asked.private)
+    try:
+        run_trial(inputs)
+    except GrailError:
+        return False
+    return True
 
 
 def _find_caller_chosen_payees(planned: Planned) -> set[bytes]:
@@ -119,23 +132,32 @@ def _find_caller_chosen_payees(planned: Planned) -> set[bytes]:
     }
 
 
-def _collect_past_participants(session: Session, planned: Planned) -> tuple[set[bytes], set[bytes]]:
-    """Return the scripts that have paid for earlier calls of the app, and those they paid."""
-    assert planned.app.pool is not None  # a deployment is never private
+def _find_uses(session: Session, scripts: Collection[bytes]) -> set[Txid]:
+    """Return the transactions that pay these scripts, or spend their coins.
+
+    A devnet's faucet pays every new wallet, so its payments say nothing about an owner.
+    """
     ledger = session.ledger
-    nft = planned.app.contract.nft
-    payers = set[bytes]()
-    payees = set[bytes]()
-    tx: Tx | None = ledger.ever_seen(planned.app.pool.outpoint.txid)
-    while tx is not None:
-        payees.update(out.script for out in tx.outputs)
-        inputs = tx.inputs
-        tx = None
-        for outpoint in (txin.outpoint for txin in inputs):
-            parent = ledger.ever_seen(outpoint.txid)
-            state = charms_at(session, outpoint).get(nft)
-            if kind_of(state) == 0:
-                tx = parent
-            elif parent is not None and state is None:
-                payers.add(parent.outputs[outpoint.vout].script)
-    return payers, payees
+    txids = set()
+    for tx in ledger.newest():
+        for vout, output in enumerate(tx.outputs):
+            if output.script in scripts:
+                if not _is_from_faucet(session, tx):
+                    txids.add(tx.txid)
+                if spender := ledger.spender(OutPoint(tx.txid, vout)):
+                    txids.add(spender)
+    return txids
+
+
+def _is_from_faucet(session: Session, tx: Tx) -> bool:
+    outpoint = tx.inputs[0].outpoint
+    parent = session.ledger.ever_seen(outpoint.txid)
+    if parent is None or not session.mines:
+        return False
+    return parent.outputs[outpoint.vout].script == session.faucet().script
+
+
+def _is_call_of_app(session: Session, planned: Planned, txid: Txid) -> bool:
+    verdict = session.ledger.verdict(txid)
+    outputs = () if verdict is None else verdict.charms
+    return any(planned.app.contract.nft in charms for charms in outputs if charms)
