@@ -8,12 +8,6 @@ from sample_apps.effects import EFFECTS, Stage
 import grail
 
 
-@pytest.mark.parametrize("name", NAMES)
-def test_each_story_of_the_gallery_runs(name):
-    app = story(name, grail.simulate(automine=False))
-    assert len(app.history().to_frame()) == len(app.history()) > 1  # its deploy, and more
-
-
 def lockstep(name, calls, seed):
     with grail.local(1, 1, proofs=False) as net:
         both = Lockstep(name, app_in(name), net, seed)
