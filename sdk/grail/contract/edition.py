@@ -33,7 +33,9 @@ class Edition(IntEnum):
     """Release 0.8, commit d5f78fd7."""
     EIGHTH = 8
     """Releases 0.9 and 0.10, up to commit 06f28875."""
-    CURRENT = 9
+    NINTH = 9
+    """Release 0.11, commit 32447967."""
+    CURRENT = 10
 
 
 class Variant(NamedTuple):
@@ -87,7 +89,10 @@ class Correction(Enum):
     MESSAGE_TESTS = Edition.SEVENTH, "`if` and `match` do not test the wrapper of a signed message"
     DUCK_TYPING = Edition.EIGHTH, "no rule is lost to a caught `AttributeError` or `TypeError`"
     INSTALLED_PACKAGES = Edition.EIGHTH, "all modules of an installed app's package are its code"
-    TWO_DEFINITIONS = Edition.CURRENT, "no rule is lost to two definitions of one enum"
+    TWO_DEFINITIONS = Edition.NINTH, "no rule is lost to two definitions of one enum"
+    PRINTED_RULES = Edition.CURRENT, "a rule or a write that a `print` reaches stays in the app"
+    FORMATTED_KEYS = Edition.CURRENT, "no comparison or lookup uses a formatted value of the app"
+    LAZY_IMPORTS = Edition.CURRENT, "the checks follow a `lazy import`"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

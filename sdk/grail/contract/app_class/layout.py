@@ -71,6 +71,10 @@ class Layout:
     """For a forecast, the only length of list parameters to trace. 0 stands for the longest."""
     method_cache: MethodCache | None = None
     """Set only for `sim.check()`, and only if the dependencies of all methods are known."""
+    formats_values = False
+    """Whether a trace has formatted a runtime value as a string."""
+    observed: list[tuple[object, object]] | None = None
+    """The log of `tracer_checks.observations`, while its trace runs."""
 
     def __init__(
         self, app: type[Pooled], journal: Journal | None = None, own: Collection[str] | None = None

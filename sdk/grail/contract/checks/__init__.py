@@ -10,9 +10,9 @@ Whether the running class is the one that its author sees:
 Whether each rule has an effect:
 
 - `ignored_code`: hooks, decorators and methods that never run.
-- `dead_rules`: rules that reach no circuit. `constant_switches`: those that are off on purpose.
+- `dead_rules`: rules that no call reaches. `constant_tests`: tests with one outcome.
+- `formatted_text`: comparisons and lookups with a string that only a message may use.
 - `source_index`: what a name in an app's source stands for, and who calls a helper.
-- `guarding_tests`: the tests that decide whether such a rule runs.
 - `record_writes`, `shared_lists`: writes and aliases that stored state would lose.
 
 Whether the circuits do what Python does:

@@ -6,18 +6,24 @@ import ast
 import builtins
 import inspect
 import re
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
+from functools import cached_property
 from types import FunctionType
 from typing import Any
 
 from grail.contract.app_class.utxo_classes import fields_of, maps_of
 from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
+from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.reflection import source
 
 UNKNOWN = object()
 
 _DECLARED_PROPERTIES = frozenset({"len", "isinstance", "type", "hasattr", "callable"})
 """If a call of these has one result, that follows from a declared type or length."""
+
+_MAY_BE_NONE = r"\b(None|NoneType|Optional|Any)\b"
 
 MAX_DEPTH = 6
 """How many variables and calls are followed. This also ends a recursion."""
@@ -27,13 +33,13 @@ class SourceIndex:
     """The source of the functions that an app's calls may run."""
 
     def __init__(
-        self, code: AppCode, functions: Sequence[FunctionType], entry_points: Collection[str]
+        self, code: AppCode, functions: Sequence[FunctionType], entry_points: Collection[str] = ()
     ) -> None:
         self._code = code
         self.functions = functions
         self._entry_points = entry_points
 
-    def is_constant(self, function: FunctionType, node: ast.AST, depth: int) -> bool:
+    def is_constant(self, function: FunctionType, node: ast.AST, depth: int = 0) -> bool:
         """Return whether an expression reads neither the app's state nor a call's arguments."""
         if definitions := self.list_definitions(function, node, depth):
             return all(self.is_constant(scope, value, depth + 1) for scope, value in definitions)
@@ -43,15 +49,8 @@ class SourceIndex:
                 return True
             case ast.Call(ast.Name("getattr"), [owner, ast.Constant(str(name)), *_]):
                 return self.is_constant(function, ast.Attribute(owner, name, ast.Load()), depth)
-            case ast.BinOp(left, ast.Mult(), right) if any(
-                isinstance(factor, int) and factor == 0
-                for factor in (self.look_up(function, left), self.look_up(function, right))
-            ):
-                return True  # such as a fee whose rate is 0
             case ast.Call(ast.Name()):
                 parts = [*node.args, *node.keywords]
-            case ast.Subscript(ast.Name(name), ast.Slice()) if _is_variadic(function, name):
-                return True  # `ignored_code` explains why a decorator's `args[2:]` is empty
             case ast.Lambda():
                 return False
             case ast.Name() | ast.Attribute():
@@ -64,6 +63,58 @@ class SourceIndex:
                     return node.id == "self" and bool(self.list_constant_owners(function))
         return all(self.is_constant(function, part, depth) for part in parts)
 
+    def may_be_none(self, function: FunctionType, node: ast.expr, depth: int = 0) -> bool:
+        """Return False only if the source shows that neither a value nor its items are None."""
+        hints: list[object] = []
+        match node:
+            case ast.Constant(value):
+                return value is None
+            case ast.BinOp() | ast.Compare() | ast.UnaryOp():
+                return False
+            case ast.Subscript(inner) | ast.NamedExpr(_, inner):
+                return self.may_be_none(function, inner, depth)
+            case ast.Attribute(_, name):
+                hints = self._hints_by_field.get(name, [])
+                if not hints and isinstance(self.look_up(function, node), FunctionType):
+                    return False
+            case ast.Name(name):
+                hints = list(_iter_variable_hints(function, name))
+            case ast.Call(callee):
+                helper = source.unwrap_function(self.look_up(function, callee))
+                last = getattr(helper and source.parse_function(helper), "body", None)
+                if not isinstance(last, list) or not isinstance(last[-1], ast.Return):
+                    return True
+        if hints:
+            return any(re.search(_MAY_BE_NONE, str(hint)) for hint in hints)
+        definitions = self.list_definitions(function, node, depth)
+        return not definitions or any(
+            self.may_be_none(scope, value, depth + 1) for scope, value in definitions
+        )
+
+    @cached_property
+    def _hints_by_field(self) -> dict[str, list[object]]:
+        hints = defaultdict[str, list[object]](list)
+        for owner in (each for each in self._code.objects if isinstance(each, type)):
+            for name, hint in _resolve_hints(owner).items():
+                hints[name].append(
+                    None if inspect.getattr_static(owner, name, "") is None else hint
+                )
+        return hints
+
+    def is_helper_parameter(self, function: FunctionType, node: ast.expr) -> bool:
+        """Return whether a node names a value that other code passes to a helper or a closure."""
+        if not isinstance(node, ast.Name):
+            return False
+        owners = [each for each in walk_source(function) if isinstance(each, source.FunctionNode)]
+        helpers = owners[1:] if self.is_entry_point(function) else owners
+        parts = (part for helper in helpers for part in ast.walk(helper.args))
+        return any(isinstance(part, ast.arg) and part.arg == node.id for part in parts)
+
+    def calls_own_require(self, call: ast.Call) -> bool:
+        """Return whether this `x.require(..)` may be the author's, and so take other arguments."""
+        names = {function.__name__ for function in self._code.functions}
+        return getattr(call.func, "attr", "") == "require" and "require" in names
+
     def list_constant_owners(self, method: FunctionType) -> list[object]:
         """Return the objects such as `LIMITS = Limits(cap=None)` that have this method."""
         return [
@@ -75,6 +126,8 @@ class SourceIndex:
     def look_up(self, function: FunctionType, node: ast.AST) -> object:
         """Return the value of a global, a closure's variable, or an attribute that is no field."""
         match node:
+            case ast.Constant(value):
+                return value
             case ast.Name(name) if name in function.__code__.co_freevars:
                 return source.resolve_name(function, name)
             case ast.Name(name) if name not in _list_local_names(function):
@@ -109,7 +162,7 @@ class SourceIndex:
         if callee is None or not is_called or callee not in self.functions:
             return []
         returns = (part for part in walk_source(callee) if isinstance(part, ast.Return))
-        return [(callee, part.value) for part in returns if part.value]
+        return [(callee, part.value or ast.Constant(None)) for part in returns]
 
     def is_entry_point(self, function: FunctionType) -> bool:
         """Return whether users call this function, as an action or a view."""
@@ -149,16 +202,31 @@ def walk_source(function: FunctionType) -> Iterator[ast.AST]:
         yield from ast.walk(tree)
 
 
+def _resolve_hints(annotated: object) -> dict[str, object]:
+    try:
+        return resolve_type_hints(annotated)
+    except Exception:  # noqa: BLE001 -- only type checkers may know a helper's annotations
+        return dict.fromkeys(get_own_annotations(annotated), Any)
+
+
+def _iter_variable_hints(function: FunctionType, name: str) -> Iterator[object]:
+    """Yield a parameter's type, and None if a default or a local's annotation has that."""
+    if (hint := _resolve_hints(function).get(name)) is not None:
+        yield hint
+        if getattr(_get_parameters(function).get(name), "default", "") is None:
+            yield None
+    for node in walk_source(function):
+        match node:
+            case ast.AnnAssign(ast.Name(target), annotation) if target == name:
+                if re.search(_MAY_BE_NONE, ast.unparse(annotation)):
+                    yield None
+
+
 def _get_parameters(function: FunctionType) -> dict[str, inspect.Parameter]:
     # A copy has no annotations, which Python 3.14 would evaluate, and no `__wrapped__`.
     bare = FunctionType(function.__code__, {}, None, function.__defaults__, function.__closure__)
     bare.__kwdefaults__ = function.__kwdefaults__
     return dict(inspect.signature(bare).parameters)
-
-
-def _is_variadic(function: FunctionType, name: str) -> bool:
-    parameter = _get_parameters(function).get(name)
-    return parameter is not None and parameter.kind is inspect.Parameter.VAR_POSITIONAL
 
 
 def _list_local_names(function: FunctionType) -> tuple[str, ...]:

@@ -158,7 +158,7 @@ def check_app(app: type[Pooled]) -> list[Doubt]:
             if tree is None
             else _find_precedence_mistakes(function, tree)
         )
-    return doubts
+    return [*doubts, *printing.find_unclear_prints(code)]
 
 
 def find_errors(code: AppCode) -> Iterator[tuple[FunctionType, InvalidInput]]:
@@ -586,6 +586,12 @@ def _is_condition(node: ast.expr) -> bool:
 
 def iter_message_nodes(node: ast.AST) -> Iterator[ast.AST]:
     """Yield the nodes of a message, such as that of `tx.require`. Messages may use any syntax."""
+    for message in list_messages(node):
+        yield from ast.walk(message)
+
+
+def list_messages(node: ast.AST) -> list[ast.expr]:
+    """Return the message of a rule, or the arguments of a `print`."""
     messages: list[ast.expr] = []
     match node:
         case ast.Assert(msg=ast.expr() as message):
@@ -599,8 +605,7 @@ def iter_message_nodes(node: ast.AST) -> Iterator[ast.AST]:
             messages = args
         case ast.Raise():
             messages = [node.exc] if node.exc else []
-    for expression in messages:
-        yield from ast.walk(expression)
+    return messages
 
 
 def _is_pure_function(callee: object) -> bool:

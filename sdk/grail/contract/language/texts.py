@@ -8,7 +8,12 @@ from dataclasses import dataclass
 from typing import NoReturn
 
 from grail.contract.edition import Correction
-from grail.contract.language.running import branch_decider, current_flow, record_error
+from grail.contract.language.running import (
+    branch_decider,
+    current_flow,
+    current_traced_call,
+    record_error,
+)
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -46,6 +51,8 @@ def format_symbolic(name: str, value: object = None) -> str:
     is_method = branch_decider.get(None) is not None and not location.is_language_frame(caller)
     if is_method and (flow := current_flow.get()) is not None:
         flow.check_formattable(value)
+    if is_method and (call := current_traced_call.get(None)) is not None:
+        call._layout.formats_values = True  # noqa: SLF001 -- public names belong to the app's methods
     return SYMBOLIC_MARK + name if is_method and Correction.FORMATTED_TEXTS.applies else name
 
 

@@ -9,7 +9,7 @@ import hashlib
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from grail.contract import edition
@@ -34,6 +34,7 @@ from grail.contract.app_class.utxo_classes import (
 from grail.contract.checks import (
     all_mistakes,
     dead_rules,
+    formatted_text,
     ignored_code,
     limits,
     record_writes,
@@ -70,7 +71,12 @@ from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.other_apps import CompiledClass
 from grail.contract.execution.traced.path_data import describe_execution_path
-from grail.contract.execution.tracer_checks import duck_typing, set_order, watched_code
+from grail.contract.execution.tracer_checks import (
+    duck_typing,
+    observations,
+    set_order,
+    watched_code,
+)
 from grail.contract.language import signs
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection import source, traced_code
@@ -200,6 +206,15 @@ class TracedApp:
         """
         if not (edition.Correction.WATCHED_HELPERS.applies and edition.get_variant().checks_source):
             return
+        self._watch_placeholders()
+        if self.layout.formats_values and edition.Correction.FORMATTED_KEYS.applies:
+            formatted_text.check_formatted_text(self.layout.code, self._observations)
+
+    @cached_property
+    def _observations(self) -> observations.Observations:
+        return observations.observe_methods(self.layout, self._trace_all_methods)
+
+    def _watch_placeholders(self) -> None:
         check = partial(watched_code.check_traced_code, self.layout, self._summarize_paths)
         cache = self.layout.method_cache
         if cache is None:
@@ -221,11 +236,11 @@ class TracedApp:
         self.type_queries = check(trace_unwatched, mark_clean)
 
     def find_dead_rules(self) -> list[tuple[dead_rules.SourceLine, str]]:
-        """Return a warning for each rule that no execution path has."""
+        """Return a warning for each rule or test that has no effect."""
         if edition.get_active_edition() < edition.Edition.CURRENT:
             return []  # an earlier compiler may drop a rule that the author wrote correctly
-        paths = self.action_paths | self.view_paths
-        return list(dead_rules.find_dead_rules(self.layout.code, paths))
+        methods = self.actions | self.views
+        return sorted(dead_rules.find_dead_rules(self.layout.code, methods, self._observations))
 
     def _summarize_trace(self, name: str) -> object:
         """Return all paths of a method without their lines, for a key of the method cache."""
@@ -415,7 +430,8 @@ class TracedApp:
 
 def select_traced_code(layout: Layout) -> None:
     """Let traces run an app's functions without their prints and without pytest's asserts."""
-    codes = printing.list_released_code(layout.code)
+    printing.install_print_guards(layout.code)
+    codes = printing.list_guarded_code(layout.code)
     if edition.Correction.SAME_EVERYWHERE.applies:
         with traced_code.swap_function_code(codes):
             codes = codes | printing.compile_without_pytest(layout.code.reachable)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import importlib.util
 import inspect
 import sys
@@ -26,6 +27,8 @@ from grail.runtime.code_origin import (
 
 APP_HOOKS = ("start", "before")
 """Methods of the SDK that an app may override."""
+
+Span = tuple[int, int, int | None, int | None]
 
 _FOREIGN = *SDK, Origin.STANDARD_LIBRARY
 
@@ -166,6 +169,11 @@ def get_stdlib_module(callee: object) -> str:
     name = getattr(function, "__module__", None) or type(owner).__module__
     root = str(name).partition(".")[0]
     return root if callable(callee) and root in sys.stdlib_module_names else ""
+
+
+def get_span(node: ast.expr) -> Span:
+    """Return a node's position, which identifies it in each tree that is parsed from its text."""
+    return node.lineno, node.col_offset, node.end_lineno, node.end_col_offset
 
 
 def parse_function(function: FunctionType) -> FunctionNode | None:

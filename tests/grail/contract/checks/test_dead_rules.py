@@ -1,4 +1,4 @@
-"""A rule that reaches no circuit gets a warning, unless the author's constant switches it off."""
+"""A rule or a test without effect gets a warning, unless its author means it to have none."""
 
 import linecache
 import warnings
@@ -13,6 +13,7 @@ from grail.contract.pipeline import pooled_compiler
 FILES = count()
 
 SOURCE = """
+from dataclasses import dataclass
 from enum import Enum, IntEnum
 from functools import wraps
 from typing import Annotated, NamedTuple
@@ -23,6 +24,7 @@ ON, OFF, CAP, MINIMUM, MODE, BANNED = True, False, None, 0, "open", ()
 BUY, SELL = 1, 2
 PAIRS = iter(())
 CONFIG = dict(on=True, banned=())
+HOOK, PAUSED = abs, "paused"
 SCALAR = numpy.array(3)
 
 def strict(n):
@@ -46,6 +48,13 @@ class Limits(NamedTuple):
             assert n <= self.cap
 
 LIMITS = Limits()
+
+@dataclass
+class Bid:
+    sats: U64 = 0
+    backup: U64 | None = None
+    def is_high(self):
+        return self.sats > 9
 
 class Pausable:
     def before(self, tx):
@@ -72,10 +81,10 @@ DEAD = [
     "assert self.is_healthy, 'too much debt' #!",
     "assert self.is_healthy #!\nassert n > 1",
     "assert n * n * self.debt is not None #!",
-    "if not self.is_healthy:\n raise ValueError('too much debt') #!",
-    "if self.is_healthy: return\nraise ValueError #!",
+    "if not self.is_healthy: #!\n raise ValueError('too much debt')",
+    "if self.is_healthy: return #!\nraise ValueError",
     "tx.require(self.members[tx.sender] is not None, f'members only, {n}') #!",
-    "entry = self.members[tx.sender]\nif entry is None:\n raise ValueError #!",
+    "entry = self.members[tx.sender]\nif entry is None: #!\n raise ValueError",
     "assert n == 1 or 2 #!",
     "assert n == BUY or SELL #!",
     "assert Phase.OPEN #!",
@@ -93,9 +102,61 @@ DEAD = [
     "for step in range(3):\n assert n is not None #!",
     "if CONFIG['on']:\n assert n is not None #!",
     "if MODE == 'open':\n assert self.is_healthy #!",
-    "if n == 1: return\nif self.is_healthy: return\nraise ValueError #!",
-    "if not self.is_healthy:\n assert n < SELL #!",
+    "if n == 1: return\nif self.is_healthy: return #!\nraise ValueError",
+    "if not self.is_healthy: #!\n assert n < SELL",
     "pass---def _check(self, tx):\n tx.require(self.debt < SELL) #!",
+]
+PHASE = "---stage: Phase = Phase.OPEN"
+BEST = "---best: U64 | None = None"
+BID = "---bid: Bid = Bid()"
+CONSTANT_TESTS = [
+    "assert self.is_healthy and n > 0 #!",
+    "tx.require(self.is_healthy and n > 0) #!",
+    "assert (n > 0 and\n self.is_healthy) #!",
+    "self.debt += 0 if self.is_healthy else 5 #!",
+    "if n > 3 and not self.is_healthy: #!\n self.debt = 0",
+    "assert n > 0 and self.members[tx.sender] is not None #!",
+    "assert n > 0 and self.debt == self.debt #!",
+    "assert n > 0 and (n > k for k in (1, 2)) #!",
+    "assert n > 0 and [n > k for k in (1, 2)] #!",
+    "assert all(self.is_healthy for _ in range(2)) #!",
+    "if n == BUY or SELL: #!\n self.debt = 0",
+    "def check():\n assert n > 1 #!",
+    "assert n > 0 and not self._is_bad(n) #!---def _is_bad(self, n):\n self.debt += n",
+    "assert n > 0 and self.stage != 'paused' #!" + PHASE,
+    "assert n > 0 and self.stage != PAUSED #!" + PHASE,
+    "assert n > 0 and self.stage not in (1, 2) #!" + PHASE,
+    "assert n > 0 and self.stage #!" + PHASE,
+    "assert (self.stage, n) != ('paused', 1) #!" + PHASE,
+    "match self.stage:\n case 'paused': #!\n  assert n > 1" + PHASE,
+    "assert self._is_open()" + PHASE + "\ndef _is_open(self):\n return self.stage != 'paused' #!",
+    "assert n > 0 and self.bid.is_high #!" + BID,
+    "assert n > 0 and self.bid.sats is not None #!" + BID,
+]
+ALWAYS_TRUE_ON_PURPOSE = [
+    "tx.require(self.best is not None)\nassert self.best is not None\nself.debt = self.best" + BEST,
+    "self.best = n\nassert self.best is not None" + BEST,
+    "if self.best is None: return\nbest = self.best\nassert best is not None and best > n" + BEST,
+    "tx.require(self.bid.backup is not None)\nassert self.bid.backup is not None" + BID,
+    (
+        "tx.require(self.bids[tx.sender] is not None)\nassert self.bids[tx.sender] is not None"
+        "---bids: Map[Owner, U64 | None] = Map()"
+    ),
+    (
+        "bid = self.bids.get(tx.sender)\ntx.require(bid is not None)\nassert bid\n"
+        "self.debt = bid.sats---bids: Map[Owner, Bid] = Map()"
+    ),
+    "best = None\nfor k in (1, 2):\n best = n + k\nassert best is not None",
+    "best: int | None = n + 1\nassert best is not None",
+    "assert self._find(n) is not None---def _find(self, n):\n for k in (1, 2):\n  return n + k",
+    "self._check(n)---def _check(self, cap):\n if cap is not None:\n  assert self.debt <= cap",
+    "before = self.debt\nself.debt += n\nassert self.debt == before + n",
+    "self.debt = 0\ntx.require(self.debt == 0, 'cleared')",
+    "self.stage = Phase.CLOSED\nassert self.stage == Phase.CLOSED" + PHASE,
+    "parts = [n, n]\nassert parts and len(parts) == 2",
+    "if HOOK and n > 1:\n self.debt = 0",
+    "self.debt += n or SELL",
+    "if n == BUY or ON:\n self.debt = 0",
 ]
 SWITCHED_OFF = [
     "banned = CONFIG['banned']\nassert n not in banned",
@@ -166,7 +227,7 @@ def list_dead_lines(app):
 
 
 @pytest.mark.parametrize("is_merged", [False, True])
-@pytest.mark.parametrize("case", DEAD + SWITCHED_OFF + LIVE)
+@pytest.mark.parametrize("case", DEAD + CONSTANT_TESTS + ALWAYS_TRUE_ON_PURPOSE + SWITCHED_OFF + LIVE)
 def test_only_a_rule_that_a_mistake_has_disabled_is_reported(case, is_merged):
     if is_merged:  # all methods of an app with an enum field merge
         case += ("\n" if "---" in case else "---") + "phase: Phase = Phase.OPEN"
@@ -176,6 +237,16 @@ def test_only_a_rule_that_a_mistake_has_disabled_is_reported(case, is_merged):
 
 def test_a_rule_in_a_hidden_hook_is_reported():
     app, marked = define_app("pass---def before(self, tx):\n self.debt += 1", hook="#!")
+    assert list_dead_lines(app) == marked
+
+
+def test_a_hook_that_a_subclass_replaces_with_its_own_rule_is_not_reported():
+    app, _ = define_app("pass---def before(self, tx):\n tx.require(self.debt != 99)")
+    assert list_dead_lines(app) == []
+
+
+def test_a_hook_that_an_unrelated_rule_hides_is_reported():
+    app, marked = define_app("pass---def before(self, tx):\n assert tx.height < 999", hook="#!")
     assert list_dead_lines(app) == marked
 
 

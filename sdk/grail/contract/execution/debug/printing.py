@@ -3,7 +3,8 @@
 A function that names one of them gets new code, in which all *debug code* is guarded. Debug code is
 a call of the two with its arguments, or an `if` or a `for` that holds only debug code. The compiler
 skips debug code, so it adds no constraint and no execution path. An expression that may change the
-app, such as `print(tx.burn_share(..))`, stays part of the app: only its output is guarded.
+app, such as `print(tx.burn_share(..))`, stays part of the app: only its output is guarded. So does
+a call that reaches a rule or a write, which `printed_effects` finds.
 
 Other side effects of debug code, such as consuming an iterator, must not reach a simulation either.
 After debug code that may have one, `PlainApp.run` takes its result from a second run without debug
@@ -17,7 +18,7 @@ import builtins
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from operator import is_
 from types import CodeType, FunctionType, ModuleType
@@ -26,11 +27,14 @@ from typing import Any
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.values import branch_decider, current_plain_call
 from grail.contract.edition import Correction
+from grail.contract.execution.debug.printed_effects import MUTATING_FUNCTIONS as MUTATING_FUNCTIONS  # noqa: PLC0414 -- exports it
+from grail.contract.execution.debug.printed_effects import EffectFinder
 from grail.contract.execution.debug.recompile import (
     build_hook_call,
     copy_locations,
     recompile_function,
 )
+from grail.contract.language.doubts import Doubt
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode, summarize_own_bytecode
 from grail.contract.reflection.source_match import is_rewritten_by_pytest
@@ -39,14 +43,6 @@ from grail.display import notebook
 from grail.zk import location
 
 DEBUG_FUNCTIONS = frozenset({"print", "breakpoint"})
-
-MUTATING_FUNCTIONS = frozenset(
-    {"pay_in", "pay_out", "leave", "mint", "burn", "buy_shares", "mint_share", "burn_share"}
-    | {"open", "close", "give", "emit", "require", "require_signed", "setattr", "next"}
-    | {"append", "extend", "insert", "pop", "remove", "clear", "add", "discard", "update"}
-    | {"setdefault", "popitem", "sort", "reverse"}
-)
-"""The functions and methods of Python and of the SDK that change something, or state a rule."""
 
 _STORE_OPCODES = frozenset({"STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_SUBSCR"})
 
@@ -64,6 +60,11 @@ class Effects:
 
     changing: frozenset[str]
     refusing: frozenset[str]
+    kept: frozenset[source.Span] = frozenset()
+    """The expressions in this function's debug code that stay in the app."""
+
+
+NO_EFFECTS = Effects(frozenset(), frozenset())
 
 
 @dataclass(frozen=True, eq=False)
@@ -208,43 +209,71 @@ def install_print_guards(code: AppCode) -> None:
 
     Outside an app's calls, such a function works as before. One without source stays as it is.
     """
-    _guard_functions(code.named, code.named)
+    _guard_functions(code, code.named, code.named)
     # Another app may name and guard these, so this app's id must not rest on their original code.
-    _guard_functions(_list_indirect_functions(code), code.print_guarded)
+    _guard_functions(code, _list_indirect_functions(code), code.print_guarded)
 
 
-def list_released_code(code: AppCode) -> dict[FunctionType, CodeType]:
-    """Return the original code of the functions that the compiling edition did not guard."""
-    if Correction.ALL_PRINTS.applies:
-        return {}
-    guarded_functions = (
-        candidate
-        for candidate in _list_indirect_functions(code)
-        if find_print_guard(candidate.__code__)
-    )
-    return {function: get_original_code(function.__code__) for function in guarded_functions}
+def list_guarded_code(code: AppCode) -> dict[FunctionType, CodeType]:
+    """Return the code of the printing functions, as the compiling edition has guarded them.
+
+    A trace keeps it, because another app or edition may install other guards in these functions.
+    """
+    codes = {each: each.__code__ for each in code.print_guarded if find_print_guard(each.__code__)}
+    if not Correction.ALL_PRINTS.applies:
+        codes |= {each: get_original_code(codes[each]) for each in codes if each not in code.named}
+    return codes
 
 
 def _list_indirect_functions(code: AppCode) -> list[FunctionType]:
     return [function for function in code.print_guarded if function not in code.named]
 
 
-def _guard_functions(functions: Iterable[FunctionType], callees: Iterable[FunctionType]) -> None:
+def _guard_functions(
+    app_code: AppCode, functions: Iterable[FunctionType], callees: Iterable[FunctionType]
+) -> None:
     printing_functions = [
         candidate for candidate in functions if uses_debug_function(candidate.__code__)
     ]
     if not printing_functions:
         return
-    effects = _analyze_side_effects(
+    named_effects = _analyze_side_effects(
         [get_original_code(candidate.__code__) for candidate in callees]
     )
+    finder = EffectFinder(app_code)
     for function in printing_functions:
+        effects = named_effects
+        if Correction.PRINTED_RULES.applies:
+            debug_nodes = _find_debug_nodes(function, named_effects)
+            kept = (node for node, is_sure in finder.iter_effects(function, debug_nodes) if is_sure)
+            effects = replace(effects, kept=frozenset(map(source.get_span, kept)))
         code = get_original_code(function.__code__)
         old_guard = find_print_guard(function.__code__)
         if old_guard is None or old_guard.effects != effects:
             function.__code__ = _recompile_with_guards(
                 code, code.co_filename, text_of(code), effects
             )
+
+
+def _find_debug_nodes(function: FunctionType, effects: Effects) -> set[ast.AST]:
+    tree = source.parse_function(function)
+    return set() if tree is None else DebugCodeTransformer(tree, effects).find_debug_nodes()
+
+
+def find_unclear_prints(code: AppCode) -> Iterator[Doubt]:
+    """Yield a warning for each expression of debug code that may reach a rule or a write."""
+    finder = EffectFinder(code)
+    for function in code.print_guarded if Correction.PRINTED_RULES.applies else ():
+        if guard := find_print_guard(function.__code__):
+            for node, _ in finder.iter_effects(
+                function, _find_debug_nodes(function, guard.effects)
+            ):
+                yield Doubt(
+                    (function.__code__.co_filename, node.lineno),
+                    f"`{ast.unparse(node):.60}` may run a rule or change the app, but it stands "
+                    "in a print, which is no part of the app",
+                    "call the function by its name. If it should count, assign its result first",
+                )
 
 
 def compile_without_pytest(functions: Iterable[FunctionType]) -> dict[FunctionType, CodeType]:
@@ -370,10 +399,30 @@ class DebugCodeTransformer(ast.NodeTransformer):
         for node in ast.walk(self._tree):
             if self.is_debug_only(node):
                 debug_nodes.update(ast.walk(node))
+            elif self._is_partly_kept(node):
+                parts = (part for part in ast.walk(node) if not self._has_kept_part(part))
+                kept = (part for part in ast.walk(node) if self._is_kept(part))
+                debug_nodes |= {*parts} - {inner for part in kept for inner in ast.walk(part)}
         return debug_nodes
+
+    def _is_kept(self, node: ast.AST) -> bool:
+        return isinstance(node, ast.expr) and source.get_span(node) in self._effects.kept
+
+    def _has_kept_part(self, node: ast.AST) -> bool:
+        return bool(self._effects.kept) and any(map(self._is_kept, ast.walk(node)))
+
+    def _is_partly_kept(self, node: ast.AST) -> bool:
+        """Return whether this is a `print` that is debug code apart from its kept expressions."""
+        match node:
+            case ast.Call(ast.Name("print")) if "print" in self._names:
+                is_whole = self._has_side_effects(node, self._effects.changing)
+                return self._has_kept_part(node) and not is_whole
+        return False
 
     def is_debug_only(self, node: ast.AST) -> bool:
         """Return whether a statement or expression only prints or stops at a breakpoint."""
+        if self._has_kept_part(node):
+            return False
         match node:
             case ast.Call(func=ast.Name(name)) if name in self._names:
                 return not self._has_side_effects(node, self._effects.changing)
@@ -441,6 +490,7 @@ class DebugCodeTransformer(ast.NodeTransformer):
     def insert_guards(self) -> None:
         """Guard all debug code in the tree, in place."""
         self._debug_nodes = {node for node in ast.walk(self._tree) if self.is_debug_only(node)}
+        self._partly_kept = set(filter(self._is_partly_kept, ast.walk(self._tree)))
         assert isinstance(self._tree, ast.FunctionDef)
         self._tree.body = list(map(self.visit, self._tree.body))
 
@@ -449,6 +499,10 @@ class DebugCodeTransformer(ast.NodeTransformer):
         match node:
             case ast.Name(name, ast.Load()) if name in self._names:
                 return build_hook_call("allowed", node, anchor=node)
+            case ast.Call() if node in self._partly_kept:
+                self._partly_kept -= set(ast.walk(node))
+                self._debug_nodes -= set(ast.walk(node))
+                return self.generic_visit(self._wrap_in_show_hook(node))
             case _ if node not in self._debug_nodes:
                 pass
             case ast.If(test):
@@ -470,29 +524,44 @@ class DebugCodeTransformer(ast.NodeTransformer):
                 return self.generic_visit(self._wrap_in_show_hook(node))
         return self.generic_visit(node)
 
-    @staticmethod
-    def _wrap_in_show_hook(expression: ast.expr) -> ast.expr:
-        """Wrap an expression in a lambda. `locals()` and `super()` stay outside, as defaults."""
-        hoister = _FrameCallHoister()
-        body = hoister.visit(expression)
-        names = [ast.arg(f"_frame{i}") for i in range(len(hoister.calls))]
-        parameters = ast.arguments([], names, ast.arg("_look"), [], [], None, hoister.calls)
+    def _wrap_in_show_hook(self, expression: ast.expr) -> ast.expr:
+        """Wrap an expression in a lambda. What must run outside becomes its defaults."""
+        defaults: list[ast.expr] = []
+        kept_left = set(filter(self._is_kept, ast.walk(expression)))
+
+        def hoist(node: Any) -> Any:
+            if (isinstance(node, ast.expr) and node in kept_left) or _depends_on_frame(node):
+                kept_left.difference_update(ast.walk(node))
+                defaults.append(node)
+            elif kept_left and _reads_state(node) and not self._has_kept_part(node):
+                defaults.append(self._wrap_in_show_hook(node))  # before a kept write changes it
+            else:
+                for name, child in ast.iter_fields(node) if isinstance(node, ast.AST) else ():
+                    setattr(
+                        node, name, [*map(hoist, child)] if type(child) is list else hoist(child)
+                    )
+                return node
+            return copy_locations(ast.Name(f"_frame{len(defaults) - 1}", ast.Load()), node)
+
+        body = hoist(expression)
+        names = [ast.arg(f"_frame{i}") for i in range(len(defaults))]
+        parameters = ast.arguments([], names, ast.arg("_look"), [], [], None, defaults)
         return build_hook_call(
             "show", copy_locations(ast.Lambda(parameters, body), expression), anchor=expression
         )
 
 
-class _FrameCallHoister(ast.NodeTransformer):
-    """Replaces the calls whose results depend on their frame by names."""
+def _depends_on_frame(node: object) -> bool:
+    match node:
+        case ast.Call(ast.Name(name), []):
+            return name in _FRAME_DEPENDENT_FUNCTIONS
+    return False
 
-    def __init__(self) -> None:
-        self.calls: list[ast.expr] = []
 
-    def visit_Call(self, node: ast.Call) -> ast.AST:
-        if node.args or getattr(node.func, "id", "") not in _FRAME_DEPENDENT_FUNCTIONS:
-            return self.generic_visit(node)
-        self.calls.append(node)
-        return copy_locations(ast.Name(f"_frame{len(self.calls) - 1}", ast.Load()), node)
+def _reads_state(node: object) -> bool:
+    """Return whether a node is a whole expression, whose value a later write may change."""
+    parts = ast.Constant, ast.Name, ast.Starred, ast.FormattedValue, ast.Slice
+    return isinstance(node, ast.expr) and not isinstance(node, parts)
 
 
 def _iter_name_nodes(tree: ast.AST) -> Iterator[ast.Name]:

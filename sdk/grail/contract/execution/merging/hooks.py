@@ -57,7 +57,7 @@ from grail.contract.execution.merging.lookups import (
 from grail.contract.execution.merging.numbers import Kind, Mixed, split_by_kind, unmask_operands
 from grail.contract.execution.merging.plan import ITERATORS, CannotMerge, ExactOption
 from grail.contract.execution.merging.rewrite import rewrite_control_flow
-from grail.contract.execution.tracer_checks import set_order
+from grail.contract.execution.tracer_checks import observations, set_order
 from grail.contract.language.running import NO_ITEM, get_flow, resolve_condition
 from grail.contract.language.texts import clean_message
 from grail.contract.reflection import source, traced_code
@@ -262,15 +262,17 @@ def is_rewritten(code: CodeType) -> bool:
 
 @lru_cache(512)
 def _compile_merging_code(
-    code: CodeType, _file: str, text: str, needs_values: bool, needs_slices: bool
+    code: CodeType, file: str, text: str, needs_values: bool, needs_slices: bool
 ) -> CodeType | None:
-    """Rewrite a function. `_file` is in the cache key, as equal code may differ in its file."""
+    """Rewrite a function. `file` is in the cache key, as equal code may differ in its file."""
     unsorted_code = set_order.get_unsorted_code(code)
     print_guard = printing.find_print_guard(unsorted_code)
 
     def apply_rewrites(tree: Any) -> None:
         if print_guard is not None:
             printing.DebugCodeTransformer(tree, print_guard.effects).insert_guards()
+        if isinstance(print_guard, observations.Probes):
+            observations.insert_probes(tree, file)
         if unsorted_code is not code:
             set_order.sort_sets(tree)
         if needs_slices:
@@ -305,6 +307,9 @@ class Hooks:
 
     show = staticmethod(printing.Guard.show)
     allowed = staticmethod(printing.Guard.allowed)
+    observe = staticmethod(observations.Probes.observe)
+    count_observed = staticmethod(observations.Probes.count_observed)
+    forget_observed = staticmethod(observations.Probes.forget_observed)
     in_order = staticmethod(set_order.in_order)
     negated = staticmethod(negated)
     boolean = staticmethod(boolean)

@@ -391,6 +391,8 @@ def _allow_optional(node: ast.expr) -> ast.expr:
     match node:
         case ast.Call(ast.Attribute(attr="read"), [name]) if is_hook_call(node):
             return build_hook_call("read_optional", name, anchor=name)
+        case ast.Call(ast.Attribute(attr="observe"), [site, value]) if is_hook_call(node):
+            return build_hook_call("observe", site, _allow_optional(value), anchor=node)
     return _allow_optional_field(node)
 
 

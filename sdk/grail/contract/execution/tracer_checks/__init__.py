@@ -10,6 +10,7 @@ Code that inspects a placeholder:
 - `caught_errors`: finds code that has caught one of the compiler's errors.
 - `duck_typing`: finds code that has caught an `AttributeError` or a `TypeError`.
 - `type_errors`, `python_values`, `unknown_results`: what real values would have done there.
+- `observations`: records the values of tests and lookups, for checks of the whole class.
 
 Code that depends on its process:
 

@@ -159,7 +159,7 @@ def _recompile_with_timeouts(code: CodeType, _file: str, text: str) -> CodeType:
     """Add loop timeouts. `_file` is in the cache key, as equal code may differ in its file."""
     guard = printing.find_print_guard(code)
     original = printing.get_original_code(code)
-    effects = guard.effects if guard else printing.Effects(frozenset(), frozenset())
+    effects = guard.effects if guard else printing.NO_EFFECTS
 
     def insert_ticks(tree: ast.FunctionDef) -> None:
         if guard is not None:
@@ -173,7 +173,7 @@ def compile_with_loop_timeouts(
     tree: ast.FunctionDef, original: CodeType, compile_: Callable[[ast.FunctionDef], CodeType]
 ) -> CodeType:
     """Compile a changed tree of a function so that its loops count their rounds."""
-    counter = _Counter(original, printing.Effects(frozenset(), frozenset()))
+    counter = _Counter(original, printing.NO_EFFECTS)
     return bind_hook_target(compile_(_LoopTickInserter().visit(deepcopy(tree))), counter)
 
 

@@ -55,7 +55,7 @@ def check_set_order(layout: Layout, trace_methods: Callable[[], Outline]) -> lis
     if not any(map(_has_set, reachable)):
         return []
     codes = {value: value.__code__ for value in reachable if isinstance(value, FunctionType)}
-    codes |= printing.list_released_code(layout.code)
+    codes |= printing.list_guarded_code(layout.code)
     sorting_codes = {function: _compile_with_sorted_sets(code) for function, code in codes.items()}
     previous_codes = traced_code.replacements_by_layout.get(layout, {})
     traced_code.replacements_by_layout[layout] = sorting_codes

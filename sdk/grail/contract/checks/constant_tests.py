@@ -1,0 +1,217 @@
+"""Finds each test of an app that has one outcome in all execution paths, and should not.
+
+A test is a comparison, or an operand of `and`, `or`, `not`, `if` or a rule. One outcome is right
+for an author's switch, a postcondition, and an `assert` that narrows a type. Those compare values
+of one type, or test a number, a bool or a value that may be None. The other tests are reported.
+"""
+
+from __future__ import annotations
+
+import ast
+import inspect
+from collections.abc import Iterator
+from dataclasses import is_dataclass
+from enum import Enum, Flag
+from functools import partial
+from itertools import product
+from types import FunctionType
+from typing import Any, NamedTuple
+
+from grail.contract.checks.source_index import SourceIndex, walk_source
+from grail.contract.datatypes.bytes32.traced import Bytes32
+from grail.contract.datatypes.composites.enums import Choice
+from grail.contract.datatypes.list_fields import Cells
+from grail.contract.datatypes.values import Condition, Number, Text
+from grail.contract.execution.merging.states import MaybeNone
+from grail.contract.execution.tracer_checks.observations import Observations, iter_tests
+from grail.contract.reflection import source
+from grail.contract.reflection.instructions import can_return_value
+
+_PYTHON_TYPES: dict[type, tuple[type, ...]] = {
+    int: (int, float, Number, Condition),
+    str: (str, Text),
+    bytes: (bytes, Bytes32),
+    list: (list, Cells),
+    tuple: (tuple,),
+}
+"""Each type of Python, with the classes whose values can equal its values."""
+
+_OTHER_TYPES = "it compares different types. Hint: compare with a value of the same type"
+
+
+class ConstantTest(NamedTuple):
+    """A test, its only outcome, and the probable mistake with a hint."""
+
+    node: ast.expr
+    outcome: bool
+    cause: str
+
+
+class FunctionTests:
+    """Judges the tests of one function by their observed values."""
+
+    def __init__(
+        self, function: FunctionType, index: SourceIndex, observations: Observations
+    ) -> None:
+        self._function = function
+        self._index = index
+        self._list_values = partial(observations.list_values, function)
+
+    def iter_constant_tests(self) -> Iterator[ConstantTest]:
+        """Yield the mistaken tests. One that belongs to several nodes comes several times."""
+        for node in walk_source(self._function):
+            if isinstance(node, ast.Compare):
+                yield from self._judge_comparison(node)
+            elif isinstance(node, ast.Match):
+                yield from self._judge_cases(node)
+            elif isinstance(node, ast.BoolOp):
+                yield from self._judge_alternatives(node)
+            if not isinstance(node, ast.Call) or not self._index.calls_own_require(node):
+                for test in iter_tests(node):
+                    yield from self._judge_truth(test)
+
+    def _find_only_outcome(self, test: ast.expr) -> bool | None:
+        outcomes = set(map(_get_fixed_truth, self._list_values(test)))
+        return outcomes.pop() if len(outcomes) == 1 else None
+
+    def _is_switch(self, node: ast.expr) -> bool:
+        return self._index.is_constant(self._function, node)
+
+    def _judge_comparison(self, test: ast.Compare) -> Iterator[ConstantTest]:
+        outcome = self._find_only_outcome(test)
+        if outcome is None or self._is_switch(test):
+            return
+        match test:
+            case ast.Compare(value, _, [ast.Constant(None)]):
+                # A helper may serve other apps, which pass None.
+                is_passed = self._index.is_helper_parameter(self._function, value)
+                if not is_passed and not self._index.may_be_none(self._function, value):
+                    cause = "this value is never None. Hint: test a map's key with `in`"
+                    yield ConstantTest(test, outcome, cause)
+            case ast.Compare(left, _, [right]) if ast.dump(left) == ast.dump(right):
+                yield ConstantTest(test, outcome, "both sides are the same. Hint: correct one")
+            case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
+                containers = self._list_values(right)
+                if all(type(each) in {tuple, list, set, frozenset, dict} for each in containers):
+                    items = [item for container in containers for item in container]
+                    if _have_other_types(self._list_values(left), items):
+                        yield ConstantTest(test, outcome, _OTHER_TYPES)
+            case ast.Compare(left, _, [right]):
+                if _have_other_types(self._list_values(left), self._list_values(right)):
+                    yield ConstantTest(test, outcome, _OTHER_TYPES)
+
+    def _judge_cases(self, match: ast.Match) -> Iterator[ConstantTest]:
+        subjects = [] if self._is_switch(match.subject) else self._list_values(match.subject)
+        for case in match.cases:
+            whole = case.pattern
+            for pattern in whole.patterns if isinstance(whole, ast.MatchOr) else [whole]:
+                if isinstance(pattern, ast.MatchValue):
+                    value = self._index.look_up(self._function, pattern.value)
+                    if _have_other_types(subjects, [value]):
+                        test = ast.Compare(match.subject, [ast.Eq()], [pattern.value])
+                        yield ConstantTest(ast.copy_location(test, pattern), False, _OTHER_TYPES)
+
+    def _judge_alternatives(self, chain: ast.BoolOp) -> Iterator[ConstantTest]:
+        """Find `side == BUY or SELL`."""
+        match chain.values:
+            case [ast.Compare(_, [ast.Eq() | ast.NotEq()]) as first, *others]:
+                tests = {test for node in walk_source(self._function) for test in iter_tests(node)}
+                for other in others if self._list_values(first) else ():
+                    value = self._index.look_up(self._function, other)
+                    compared = self._index.look_up(self._function, first.comparators[0])
+                    is_alternative = type(value) is type(compared) and type(value) in {int, str}
+                    if other in tests and is_alternative:
+                        cause = "it lacks its comparison. Hint: write `x in (a, b)`"
+                        yield ConstantTest(other, bool(value), cause)
+
+    def _judge_truth(self, test: ast.expr) -> Iterator[ConstantTest]:
+        outcome = self._find_only_outcome(test)
+        if outcome is None or isinstance(test, ast.Compare):
+            return
+        value = self._list_values(test)[0]
+        if cause := self._explain_result(test, value) or self._explain_object(test, value):
+            yield ConstantTest(test, outcome, cause)
+
+    def _explain_result(self, test: ast.expr, value: object) -> str:
+        """Explain the constant result of a function that has no test of its own to blame."""
+        if not isinstance(test, ast.Call):
+            return ""
+        callee = source.unwrap_function(self._index.look_up(self._function, test.func))
+        if callee is None or not source.is_outside_sdk(callee):
+            return ""
+        if callee in self._index.functions:
+            lacks_result = value is None and not can_return_value(callee.__code__)
+            return "this function returns nothing. Hint: add its `return`" if lacks_result else ""
+        if isinstance(value, bool) and not self._is_switch(test):
+            return "this library cannot see the app's values. Hint: write the test in the app"
+        return ""
+
+    def _explain_object(self, test: ast.expr, value: object) -> str:
+        """Explain a test of an object that is true whatever it stands for."""
+        if isinstance(test, ast.Constant | ast.JoinedStr) and isinstance(value, str):
+            return "it is a string. Hint: put the condition before its message"
+        if isinstance(test, ast.List | ast.Tuple | ast.ListComp) or inspect.isgenerator(value):
+            is_filtered = any(loop.ifs for loop in getattr(test, "generators", ()))
+            is_unconditional = inspect.isgenerator(value) or (bool(value) and not is_filtered)
+            return "it is a collection. Hint: write all(..) or any(..)" if is_unconditional else ""
+        if not _is_always_true(value):
+            return ""
+        own_name = value.name if isinstance(value, Enum) else ""
+        if inspect.isroutine(value):
+            own_name = value.__name__
+        # Under another name, as in `if HOOK:`, the value may be an option.
+        if getattr(test, "attr", getattr(test, "id", None)) != own_name and (
+            self._index.look_up(self._function, test) is value
+            or self._is_switch(test)
+            or self._index.may_be_none(self._function, test)
+        ):
+            return ""
+        if inspect.isroutine(value):
+            return f"it is a function. Hint: call it, as in {own_name}()"
+        return "such a value is never false. Hint: compare it, or test one of its parts"
+
+
+def _is_always_true(value: Any) -> bool:
+    kind = type(value)
+    if issubclass(kind, Choice | Enum):
+        enum = _get_enum(value)
+        return not issubclass(enum, Flag) and all(map(bool, enum))
+    has_own_truth = hasattr(kind, "__bool__") or hasattr(kind, "__len__")
+    is_record = is_dataclass(kind) and kind is not MaybeNone and not has_own_truth
+    return is_record or kind is Cells or inspect.isroutine(value) or inspect.isgenerator(value)
+
+
+def _get_fixed_truth(value: Any) -> bool | None:
+    """Return a value's truth, or None if it may depend on the call."""
+    if isinstance(value, Condition):
+        return bool(value.element.value) if value.element.is_constant else None
+    if value is None or type(value) in {bool, str, list, tuple}:
+        return bool(value)
+    return True if _is_always_true(value) else None
+
+
+def _get_enum(value: Choice | Enum) -> Any:
+    return value.ENUM if isinstance(value, Choice) else type(value)
+
+
+def _list_types(value: object) -> set[object]:
+    """Return the types whose values can equal this one. It is empty if they are unknown."""
+    if inspect.isroutine(value):
+        return {FunctionType}
+    enums = {_get_enum(value)} if isinstance(value, Choice | Enum) else set()
+    kind = next(iter(enums), type(value))
+    return enums | {name for name, classes in _PYTHON_TYPES.items() if issubclass(kind, classes)}
+
+
+def _have_other_types(lefts: list[Any], rights: list[Any]) -> bool:
+    """Return whether there are values on both sides, and none can equal one of the other side."""
+    pairs = product(lefts, rights)
+    return bool(lefts and rights) and all(_cannot_equal(left, right) for left, right in pairs)
+
+
+def _cannot_equal(left: Any, right: Any) -> bool:
+    if type(left) is type(right) is tuple:
+        return any(map(_cannot_equal, left, right))
+    left_types = _list_types(left)
+    right_types = _list_types(right)
+    return bool(left_types and right_types) and left_types.isdisjoint(right_types)
