@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import gc
 import warnings
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from contextvars import Context
 from dataclasses import dataclass, replace
@@ -51,6 +51,7 @@ from grail.contract.checks.budget import OutOfBudget
 from grail.contract.checks.constant_quotients import find_rounded_up_constants
 from grail.contract.checks.edited_source import warn_if_source_differs
 from grail.contract.checks.limit_forecast import LimitForecast
+from grail.contract.checks.python_version import warn_if_python_is_untested
 from grail.contract.checks.size_limits import CircuitSizeLimiter, count_cbor_items
 from grail.contract.circuits import zkapp
 from grail.contract.circuits.action_spec import ActionSpec
@@ -81,6 +82,7 @@ from grail.contract.execution.app_cache import (
     SourceLine,
     UnreachedGoals,
 )
+from grail.contract.execution.debug.recorded import Recorded
 from grail.contract.execution.merging.plan import Plan, plans_by_layout
 from grail.contract.execution.plain.leftovers import remove_simulated_values
 from grail.contract.execution.plain.outline import (
@@ -335,6 +337,7 @@ def describe(app: type[Pooled], *, warns: bool = True) -> Description:
     """
     with nullcontext() if warns else _postpone_warnings():
         if warns:
+            warn_if_python_is_untested()
             warn_if_source_differs(app)
         return _compile_with_all_errors(app, None).cached.description
 
@@ -375,15 +378,22 @@ class CheckResult(NamedTuple):
 
 
 def check_class(
-    app: type[Pooled], check_description: Callable[[Description], object] | None = None
+    app: type[Pooled],
+    check_description: Callable[[Description], object] | None = None,
+    calls: Iterable[Recorded] = (),
 ) -> CheckResult:
     """Raise and warn as `packed_description` does, but skip what an edit has not changed.
 
     A method's samples lack the literals of other methods, and a compressed size that is well within
-    the limit is only estimated. The class is not compared with its files.
+    the limit is only estimated. The class is not compared with its files. A simulation's `calls`
+    serve as further samples.
     """
-    # The trials take much memory, so they are dropped at once.
-    cached, unreached = _compile_with_all_errors(app, open_method_cache(app))[1:]
+    compilation, cached, unreached = _compile_with_all_errors(app, open_method_cache(app))
+    methods = {method for method, _ in unreached}
+    if unreached and (useful_calls := [call for call in calls if call.name in methods]):
+        with debuggers.suspend_breakpoints():
+            unreached = compilation.compare_with_python(cached.provisional, useful_calls)
+    del compilation  # its trials take much memory
     if cached.packed is None and not cached.fits_by_estimate:
         cached.fits_by_estimate = app_cache.store_if_small(cached)
         if not cached.fits_by_estimate:

@@ -58,6 +58,7 @@ from grail.contract.execution import branches, syntax
 from grail.contract.execution.app_cache import PathFingerprint, UnreachedGoals
 from grail.contract.execution.branches import list_successful_calls
 from grail.contract.execution.debug import printing
+from grail.contract.execution.debug.recorded import Recorded
 from grail.contract.execution.merging.plan import Plan, plans_by_layout, use_temporary_plans
 from grail.contract.execution.plain.deep_copy import list_record_and_enum_classes
 from grail.contract.execution.plain.leftovers import remove_simulated_values
@@ -389,7 +390,9 @@ class TracedApp:
         inputs = self.key(with_lines=False), list_size_limits()
         return hashlib.sha256(repr(inputs).encode()).hexdigest()
 
-    def compare_with_python(self, description: Description) -> UnreachedGoals:
+    def compare_with_python(
+        self, description: Description, calls: Sequence[Recorded] = ()
+    ) -> UnreachedGoals:
         """Compare sample calls in Python and on trial circuits, which prove no map or signature."""
         methods = self.view_descriptions | {
             name: replace(
@@ -406,7 +409,7 @@ class TracedApp:
         try:
             with watched_code.patch_type_builtin(self.layout, self.type_queries):
                 return same_meaning.check_circuits_match_python(
-                    trial_app, runs, extra_values, self._summarize_trace
+                    trial_app, runs, extra_values, self._summarize_trace, calls
                 )
         except same_meaning.MeaningDiffers as mismatch:
             if self.type_queries:  # its line tells more

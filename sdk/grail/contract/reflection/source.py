@@ -6,9 +6,11 @@ import ast
 import importlib.util
 import inspect
 import sys
+import types
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from types import CellType, FunctionType, MemberDescriptorType, MethodType, ModuleType
+from typing import Any, cast
 
 from grail.contract.edition import Correction
 from grail.contract.reflection.instructions import iter_code_objects as iter_code_objects  # noqa: PLC0414 -- exports it
@@ -29,6 +31,8 @@ APP_HOOKS = ("start", "before")
 """Methods of the SDK that an app may override."""
 
 Span = tuple[int, int, int | None, int | None]
+
+_LAZY_IMPORT = getattr(types, "LazyImportType", None)  # since Python 3.15
 
 _FOREIGN = *SDK, Origin.STANDARD_LIBRARY
 
@@ -70,14 +74,19 @@ def iter_referenced_values(function: FunctionType) -> Iterator[object]:
     code = summarize_bytecode(function.__code__)
     read_names = code.globals if Correction.WHOLE_CLASS.applies else code.names
     cells = (cell.cell_contents for cell in function.__closure__ or () if _is_cell_filled(cell))
-    for value in (*cells, *(function.__globals__.get(n) for n in code.names if n in read_names)):
+    for value in (
+        *cells,
+        *(read_global(function.__globals__, n) for n in code.names if n in read_names),
+    ):
         if isinstance(value, ModuleType):
             paths = (path for path in code.paths if resolve_name(function, path[0]) is value)
             attribute_names = {path[1] if path[1:] else None for path in paths}
             # it gets no alias
             is_exact = None not in attribute_names and Correction.WHOLE_CLASS.applies
             yield from (
-                vars(value).get(n) for n in code.names if n in attribute_names or not is_exact
+                read_global(vars(value), n)
+                for n in code.names
+                if n in attribute_names or not is_exact
             )
         else:
             yield value
@@ -120,7 +129,19 @@ def resolve_name(function: FunctionType, name: str) -> object:
     cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
     if name in cells:
         return cells[name].cell_contents if _is_cell_filled(cells[name]) else None
-    return function.__globals__.get(name)
+    return read_global(function.__globals__, name)
+
+
+def read_global(namespace: dict[str, Any], name: str) -> Any:
+    """Return a module's variable, or None. A `lazy import` happens now, as at its first use.
+
+    The walks over an app's code begin with this, so later readers find the imported value.
+    """
+    value = namespace.get(name)
+    if type(value) is _LAZY_IMPORT and Correction.LAZY_IMPORTS.applies:
+        with suppress(Exception):  # the import reports its error where the app uses the name
+            namespace[name] = cast(Any, value).resolve()
+    return namespace.get(name)
 
 
 def _is_cell_filled(cell: CellType) -> bool:

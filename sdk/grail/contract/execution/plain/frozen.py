@@ -331,7 +331,7 @@ class ClassCopier:
         for name in code_summary.globals:
             if name in old_globals:
                 new_globals[name] = self._copy_variable(
-                    old.__module__, name, old_globals[name], names
+                    old.__module__, name, source.read_global(old_globals, name), names
                 )
         for imported in source.iter_imported_values(old, self._modules):
             self.shared += expand_module_attributes(imported, names)
@@ -363,7 +363,7 @@ class ClassCopier:
         module_copy = self._copies[id(value)]
         for attribute in names:
             if attribute in vars(value):
-                member = vars(value)[attribute]
+                member = source.read_global(vars(value), attribute)
                 if isinstance(member, ModuleType):
                     member = self._copy_submodule(member, names)
                 else:
@@ -381,7 +381,7 @@ def expand_module_attributes(value: object, names: Sequence[str]) -> list[object
     """Return a value; or of a module, the attributes with these names."""
     if not isinstance(value, ModuleType):
         return [value]
-    return [vars(value)[name] for name in names if name in vars(value)]
+    return [source.read_global(vars(value), name) for name in names if name in vars(value)]
 
 
 def is_python_class(kind: type) -> bool:
