@@ -92,7 +92,6 @@ class Correction(Enum):
     TWO_DEFINITIONS = Edition.NINTH, "no rule is lost to two definitions of one enum"
     PRINTED_RULES = Edition.CURRENT, "a rule or a write that a `print` reaches stays in the app"
     FORMATTED_KEYS = Edition.CURRENT, "no comparison or lookup uses a formatted value of the app"
-    LAZY_IMPORTS = Edition.CURRENT, "the checks follow a `lazy import`"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 import sys
-import warnings
+
+from grail.calls import user_warnings
 
 NEWEST_TESTED_PYTHON = 3, 15
 
 
 def warn_if_python_is_untested() -> None:
-    """Warn that the checks may miss a lost rule. Python shows equal warnings of a line once."""
+    """Warn that the compiler's checks may miss a lost rule."""
     if sys.version_info[:2] > NEWEST_TESTED_PYTHON:
-        running, tested = (
-            "{}.{}".format(*each) for each in (sys.version_info, NEWEST_TESTED_PYTHON)
-        )
-        warnings.warn(
+        running = ".".join(map(str, sys.version_info[:2]))
+        tested = ".".join(map(str, NEWEST_TESTED_PYTHON))
+        message = (
             f"this version of Grail Pro is tested up to Python {tested}, but this is Python "
             f"{running}. Its compiler reads Python's bytecode, so an app may lose a rule without "
-            f"an error. Hint: deploy with Python {tested}, or upgrade Grail Pro",
-            stacklevel=1,
+            f"an error. Hint: deploy with Python {tested}, or upgrade Grail Pro"
         )
+        user_warnings.warn(UserWarning(message))

@@ -51,9 +51,13 @@ def format_symbolic(name: str, value: object = None) -> str:
     is_method = branch_decider.get(None) is not None and not location.is_language_frame(caller)
     if is_method and (flow := current_flow.get()) is not None:
         flow.check_formattable(value)
-    if is_method and (call := current_traced_call.get(None)) is not None:
+    # A merged method computes `"%s" % n` in a hook, and not in its own frame.
+    is_hook = caller.f_code.co_qualname == "arithmetic" and Correction.FORMATTED_KEYS.applies
+    if not (is_method or is_hook) or not Correction.FORMATTED_TEXTS.applies:
+        return name
+    if (call := current_traced_call.get(None)) is not None:
         call._layout.formats_values = True  # noqa: SLF001 -- public names belong to the app's methods
-    return SYMBOLIC_MARK + name if is_method and Correction.FORMATTED_TEXTS.applies else name
+    return SYMBOLIC_MARK + name
 
 
 def clean_message(message: str) -> str:

@@ -113,6 +113,7 @@ from grail.contract.pipeline.traced_app import (
 )
 from grail.contract.reflection import debuggers
 from grail.errors import GrailError, InvalidInput, TooLarge
+from grail.runtime.code_origin import OURS, find_origin
 from grail.zk import location
 from grail.zk.circuit import Circuit
 
@@ -337,7 +338,6 @@ def describe(app: type[Pooled], *, warns: bool = True) -> Description:
     """
     with nullcontext() if warns else _postpone_warnings():
         if warns:
-            warn_if_python_is_untested()
             warn_if_source_differs(app)
         return _compile_with_all_errors(app, None).cached.description
 
@@ -404,6 +404,9 @@ def check_class(
 
 
 def _compile_with_all_errors(app: type[Pooled], method_cache: MethodCache | None) -> _Result:
+    is_new = not any(app in cached.warned_classes for cached in list(_compiled_apps.values()))
+    if is_new and find_origin(app.__module__) not in OURS:
+        warn_if_python_is_untested()
     with _pause_garbage_collector(), debuggers.suspend_breakpoints():
         try:
             return _compile_cached(app, method_cache)

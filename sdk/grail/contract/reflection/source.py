@@ -138,9 +138,15 @@ def read_global(namespace: dict[str, Any], name: str) -> Any:
     The walks over an app's code begin with this, so later readers find the imported value.
     """
     value = namespace.get(name)
-    if type(value) is _LAZY_IMPORT and Correction.LAZY_IMPORTS.applies:
-        with suppress(Exception):  # the import reports its error where the app uses the name
+    try:
+        if type(value) is _LAZY_IMPORT:
             namespace[name] = cast(Any, value).resolve()
+        elif value is None and _LAZY_IMPORT is not None and "__path__" in namespace:
+            package = sys.modules[namespace["__name__"]]
+            if "__getattr__" not in namespace:  # else a library would load what the app never uses
+                getattr(package, name, None)  # after `lazy import package.name`
+    except Exception:  # noqa: BLE001 -- the import reports its error where the app uses the name
+        return value
     return namespace.get(name)
 
 

@@ -227,7 +227,9 @@ def list_dead_lines(app):
 
 
 @pytest.mark.parametrize("is_merged", [False, True])
-@pytest.mark.parametrize("case", DEAD + CONSTANT_TESTS + ALWAYS_TRUE_ON_PURPOSE + SWITCHED_OFF + LIVE)
+@pytest.mark.parametrize(
+    "case", DEAD + CONSTANT_TESTS + ALWAYS_TRUE_ON_PURPOSE + SWITCHED_OFF + LIVE
+)
 def test_only_a_rule_that_a_mistake_has_disabled_is_reported(case, is_merged):
     if is_merged:  # all methods of an app with an enum field merge
         case += ("\n" if "---" in case else "---") + "phase: Phase = Phase.OPEN"

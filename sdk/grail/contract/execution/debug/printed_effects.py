@@ -83,9 +83,10 @@ class EffectFinder:
         arguments = getattr(node, "args", ()) if isinstance(node, ast.Call) else ()
         has_generator = any(isinstance(argument, ast.GeneratorExp) for argument in arguments)
         is_print = getattr(getattr(node, "func", None), "id", "") == "print"
+        is_unpacked = isinstance(node, ast.Starred) and isinstance(node.value, ast.GeneratorExp)
         if isinstance(node, ast.Lambda | ast.GeneratorExp):  # they run only when they are used
             return self._combine(function, ast.walk(node), in_print=True).weaken()
-        if isinstance(node, _CONDITIONAL_NODES) or (has_generator and not is_print):
+        if isinstance(node, _CONDITIONAL_NODES) or is_unpacked or (has_generator and not is_print):
             return self._combine(function, ast.walk(node), in_print=True) & _SURE
         return self._find_node_effect(function, node, in_print=True)
 

@@ -530,6 +530,9 @@ class DebugCodeTransformer(ast.NodeTransformer):
         kept_left = set(filter(self._is_kept, ast.walk(expression)))
 
         def hoist(node: Any) -> Any:
+            if isinstance(node, ast.Starred) and node in kept_left:
+                kept_left.add(items := copy_locations(ast.List([node], ast.Load()), node))
+                return copy_locations(ast.Starred(hoist(items), ast.Load()), node)
             if (isinstance(node, ast.expr) and node in kept_left) or _depends_on_frame(node):
                 kept_left.difference_update(ast.walk(node))
                 defaults.append(node)

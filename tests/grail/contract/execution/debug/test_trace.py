@@ -137,3 +137,18 @@ def test_a_trace_has_the_token_that_a_new_coin_names():
 def test_a_payment_has_no_trace(town):
     with pytest.raises(InvalidInput):
         town.net.trace(town.alice.pay(5_000, town.bob))
+
+
+def test_an_action_with_del_has_a_trace():
+    class Deposits(grail.PooledApp):
+        until: grail.Map[grail.Owner, grail.U64] = grail.Map(capacity=3, removes=True)
+
+        @grail.action
+        def leave(self, tx):
+            self.until[tx.sender] = grace = 6
+            rest = [grace, 1, 2]
+            del self.until[tx.sender], rest[0], rest[:1]
+
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    assert "del self.until[tx.sender]" in str(sim.trace(alice.use(alice.deploy(Deposits).leave())))
