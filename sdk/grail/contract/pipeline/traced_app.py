@@ -9,7 +9,7 @@ import hashlib
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from grail.contract import edition
@@ -34,6 +34,7 @@ from grail.contract.app_class.utxo_classes import (
 from grail.contract.checks import (
     all_mistakes,
     dead_rules,
+    formatted_text,
     ignored_code,
     limits,
     record_writes,
@@ -57,6 +58,7 @@ from grail.contract.execution import branches, syntax
 from grail.contract.execution.app_cache import PathFingerprint, UnreachedGoals
 from grail.contract.execution.branches import list_successful_calls
 from grail.contract.execution.debug import printing
+from grail.contract.execution.debug.recorded import Recorded
 from grail.contract.execution.merging.plan import Plan, plans_by_layout, use_temporary_plans
 from grail.contract.execution.plain.deep_copy import list_record_and_enum_classes
 from grail.contract.execution.plain.leftovers import remove_simulated_values
@@ -70,7 +72,12 @@ from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.other_apps import CompiledClass
 from grail.contract.execution.traced.path_data import describe_execution_path
-from grail.contract.execution.tracer_checks import duck_typing, set_order, watched_code
+from grail.contract.execution.tracer_checks import (
+    duck_typing,
+    observations,
+    set_order,
+    watched_code,
+)
 from grail.contract.language import signs
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection import source, traced_code
@@ -200,6 +207,15 @@ class TracedApp:
         """
         if not (edition.Correction.WATCHED_HELPERS.applies and edition.get_variant().checks_source):
             return
+        self._watch_placeholders()
+        if self.layout.formats_values and edition.Correction.FORMATTED_KEYS.applies:
+            formatted_text.check_formatted_text(self.layout.code, self._observations)
+
+    @cached_property
+    def _observations(self) -> observations.Observations:
+        return observations.observe_methods(self.layout, self._trace_all_methods)
+
+    def _watch_placeholders(self) -> None:
         check = partial(watched_code.check_traced_code, self.layout, self._summarize_paths)
         cache = self.layout.method_cache
         if cache is None:
@@ -221,11 +237,11 @@ class TracedApp:
         self.type_queries = check(trace_unwatched, mark_clean)
 
     def find_dead_rules(self) -> list[tuple[dead_rules.SourceLine, str]]:
-        """Return a warning for each rule that no execution path has."""
+        """Return a warning for each rule or test that has no effect."""
         if edition.get_active_edition() < edition.Edition.CURRENT:
             return []  # an earlier compiler may drop a rule that the author wrote correctly
-        paths = self.action_paths | self.view_paths
-        return list(dead_rules.find_dead_rules(self.layout.code, paths))
+        methods = self.actions | self.views
+        return sorted(dead_rules.find_dead_rules(self.layout.code, methods, self._observations))
 
     def _summarize_trace(self, name: str) -> object:
         """Return all paths of a method without their lines, for a key of the method cache."""
@@ -374,7 +390,9 @@ class TracedApp:
         inputs = self.key(with_lines=False), list_size_limits()
         return hashlib.sha256(repr(inputs).encode()).hexdigest()
 
-    def compare_with_python(self, description: Description) -> UnreachedGoals:
+    def compare_with_python(
+        self, description: Description, calls: Sequence[Recorded] = ()
+    ) -> UnreachedGoals:
         """Compare sample calls in Python and on trial circuits, which prove no map or signature."""
         methods = self.view_descriptions | {
             name: replace(
@@ -391,7 +409,7 @@ class TracedApp:
         try:
             with watched_code.patch_type_builtin(self.layout, self.type_queries):
                 return same_meaning.check_circuits_match_python(
-                    trial_app, runs, extra_values, self._summarize_trace
+                    trial_app, runs, extra_values, self._summarize_trace, calls
                 )
         except same_meaning.MeaningDiffers as mismatch:
             if self.type_queries:  # its line tells more
@@ -415,7 +433,8 @@ class TracedApp:
 
 def select_traced_code(layout: Layout) -> None:
     """Let traces run an app's functions without their prints and without pytest's asserts."""
-    codes = printing.list_released_code(layout.code)
+    printing.install_print_guards(layout.code)
+    codes = printing.list_guarded_code(layout.code)
     if edition.Correction.SAME_EVERYWHERE.applies:
         with traced_code.swap_function_code(codes):
             codes = codes | printing.compile_without_pytest(layout.code.reachable)
