@@ -81,11 +81,73 @@ def vote_from_a_new_wallet(sim):
     sim.wallet("booth").use(poll.vote(alice.note(poll, 0), yes=True))
 
 
+class TypedAuction(grail.PooledApp):
+    best: U64 | None = None
+    raised: U64 = 0
+
+    @action
+    def bid(self, _tx, first: U64, second: U64):
+        best = None
+        for sats in first, second:
+            best = sats if best is None else max(best, sats)
+        assert best is not None
+        self.best = best
+
+    @action
+    def settle(self, tx):
+        tx.require(self.best is not None, "nobody has bid")
+        assert self.best is not None
+        self.raised += self.best
+        self.best = None
+
+
+def narrow_types_with_asserts(sim):
+    alice = sim.wallet("alice")
+    auction = alice.deploy(TypedAuction)
+    alice.use(auction.bid(5, 7))
+    alice.use(auction.settle())
+    assert auction.state.raised == 7
+
+
+class Fundraiser(grail.PooledApp):
+    raised: U64 = 0
+
+    def before(self, tx):
+        assert tx.height < 1_000, "it is over"
+
+    @action
+    def give(self, tx, sats: U64):
+        raised_before = self.raised
+        self.raised += sats
+        tx.pay_in(SATS, sats)
+        assert self.raised == raised_before + sats
+
+
+class LongerFundraiser(Fundraiser):
+    def before(self, tx):
+        assert tx.height < 2_000, "it is over"
+
+
+def state_a_postcondition(sim):
+    alice = sim.wallet("alice")
+    alice.use(alice.deploy(Fundraiser).give(5_000))
+
+
+def move_the_deadline_of_a_base_class(sim):
+    alice = sim.wallet("alice")
+    fundraiser = alice.deploy(LongerFundraiser)
+    sim.mine(1_000)
+    alice.use(fundraiser.give(5_000))
+
+
 PROGRAMS = [
     commit_to_a_name,
     reveal_a_sealed_bid,
     hash_text_that_begins_with_a_number,
     vote_from_a_new_wallet,
+    narrow_types_with_asserts,
+    state_a_postcondition,
+    move_the_deadline_of_a_base_class,
 ]
 
 NOTEBOOKS = {
