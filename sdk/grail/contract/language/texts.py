@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import sys
 from dataclasses import dataclass
-from typing import NoReturn
+from typing import NoReturn, cast
 
 from grail.contract.edition import Correction
 from grail.contract.language.running import (
@@ -44,6 +44,16 @@ SYMBOLIC_MARK = "\ufdd0"
 
 _MEMORY_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]{8,16}(?=>)")
 
+_DEFAULT_REPR = re.compile(r"<grail\.contract\.([\w.]+)(?= object at 0x)")
+_RELEASED_PREFIXES = {
+    "datatypes.composites.": "forms.",
+    "app_class.utxo_classes.": "held.",
+    "datatypes.": "",
+    "app_class.": "",
+    "execution.": "",
+}
+"""A message such as f"{tx}" names a module of the compiler. Ids keep its name of release 0.11."""
+
 
 def format_symbolic(name: str, value: object = None) -> str:
     """Format a traced value as its name, with `SYMBOLIC_MARK` if a method formats it."""
@@ -65,8 +75,17 @@ def clean_message(message: str) -> str:
 
     A message is part of the app's id, so it loses memory addresses, such as pytest's `assert` adds.
     """
-    is_string = isinstance(message, str)  # an app may pass any object
-    return _MEMORY_ADDRESS.sub("", message.replace(SYMBOLIC_MARK, "")) if is_string else message
+    if not isinstance(cast(object, message), str):  # an app may pass any object
+        return message
+    text = _DEFAULT_REPR.sub(_restore_released_module, message.replace(SYMBOLIC_MARK, ""))
+    return _MEMORY_ADDRESS.sub("", text)
+
+
+def _restore_released_module(match: re.Match[str]) -> str:
+    for prefix, released in _RELEASED_PREFIXES.items():
+        if match[1].startswith(prefix):
+            return match[0].replace(prefix, released, 1)
+    return match[0]
 
 
 def check_fixed(text: str) -> None:

@@ -49,9 +49,9 @@ def test_a_message_may_name_a_number_and_keeps_its_id(rule):
 @pytest.mark.parametrize("rule", ["tx.require(n < 9, {})", "assert n < 9, {}"])
 def test_a_message_that_shows_an_object_gives_one_id(rule):
     lines = rule.format('f"{tx} of {self}"'), "self.last = n"
-    assert not any(
-        "0x" in each for each in messages(describe(app_with("last: U64 = 0", "n: U64", *lines)))
-    )
+    texts = messages(describe(app_with("last: U64 = 0", "n: U64", *lines)))
+    assert not any("0x" in each for each in texts)
+    assert any("<grail.contract.traced.call.TracedCall object>" in each for each in texts)
 
 
 def test_a_message_has_no_memory_address():

@@ -228,8 +228,10 @@ class EffectFinder:
             case ast.Attribute(ast.Name("self"), name) if self._code.named.get(function):
                 return [inspect.getattr_static(self._code.named[function], name, None)]
             case ast.Attribute(ast.Call(ast.Name("super")), name):
-                others = (each for each in self._code.functions if each is not function)
-                return [each for each in others if each.__name__ == name]
+                owner_class = source.resolve_name(function, "__class__")
+                mros = (each.__mro__ for each in self._classes if owner_class in each.__mro__)
+                bases = (base for mro in mros for base in mro[mro.index(owner_class) + 1 :])
+                return [vars(base)[name] for base in bases if name in vars(base)][:1]
             case ast.Attribute(ast.Constant() | ast.JoinedStr()):
                 return [None]
             case ast.Attribute(owner, name):

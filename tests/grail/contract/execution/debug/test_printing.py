@@ -61,7 +61,7 @@ LOOKS = {
     "print(grail.ceil_div(a, b), self.seen[fee])": "4 0",
     "print(tx.blocks_since_last, tx.sender)": "5 alice",
     "print(told(a), json.dumps([a]))": "0.00000010 [10]",
-    "print(self._fee(a), super()._fee(a * 1_000))": "1 30",
+    "print(super()._fee(a * 1_000))": "30",
     "print(locals()['fee'])": "3",
     "if fee:\n    print('some')\nelif a * b > 3:\n    pass\nelse:\n    print('none')": "some",
     "for each in (a * b, a - b):\n    print(each)": "30\n7",
@@ -184,6 +184,7 @@ def test_looks_leave_the_id_as_it_is_and_do_nothing_in_the_compiler(load, capsys
     ("look", "without"),
     [
         ("print(self._count())", "self._count()"),
+        ("print(self._fee(a), super()._fee(a * 1_000))", "self._fee(a)"),
         ("print(tx.burn_share(a, b))", "tx.burn_share(a, b)"),
         ("if self._fee(a) > 1:\n    print(a)", "if self._fee(a) > 1:\n    pass"),
     ],
