@@ -409,7 +409,12 @@ class TracedApp:
         try:
             with watched_code.patch_type_builtin(self.layout, self.type_queries):
                 return same_meaning.check_circuits_match_python(
-                    trial_app, runs, extra_values, self._summarize_trace, calls
+                    trial_app,
+                    runs,
+                    extra_values,
+                    self._summarize_trace,
+                    calls,
+                    is_suspect=bool(self.type_queries),
                 )
         except same_meaning.MeaningDiffers as mismatch:
             if self.type_queries:  # its line tells more
