@@ -36,7 +36,7 @@ def warn_of_hidden_token(description: Description, has_shares: Callable[[], bool
     if not is_internal_frame(reader) and not has_shares():
         message = (
             f"app.token is the token of the app's own shares, which {description.name} never "
-            "mints. For its field, read app.state.token"
+            "mints. For its field, read app.state.token; for the shares, app.contract.token"
         )
         warn(AppWarning(message))
 
