@@ -5,10 +5,15 @@ from __future__ import annotations
 import re
 import sys
 from dataclasses import dataclass
-from typing import NoReturn
+from typing import NoReturn, cast
 
 from grail.contract.edition import Correction
-from grail.contract.language.running import branch_decider, current_flow, record_error
+from grail.contract.language.running import (
+    branch_decider,
+    current_flow,
+    current_traced_call,
+    record_error,
+)
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -39,6 +44,16 @@ SYMBOLIC_MARK = "\ufdd0"
 
 _MEMORY_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]{8,16}(?=>)")
 
+_DEFAULT_REPR = re.compile(r"<grail\.contract\.([\w.]+)(?= object at 0x)")
+_RELEASED_PREFIXES = {
+    "datatypes.composites.": "forms.",
+    "app_class.utxo_classes.": "held.",
+    "datatypes.": "",
+    "app_class.": "",
+    "execution.": "",
+}
+"""A message such as f"{tx}" names a module of the compiler. Ids keep its name of release 0.11."""
+
 
 def format_symbolic(name: str, value: object = None) -> str:
     """Format a traced value as its name, with `SYMBOLIC_MARK` if a method formats it."""
@@ -46,7 +61,13 @@ def format_symbolic(name: str, value: object = None) -> str:
     is_method = branch_decider.get(None) is not None and not location.is_language_frame(caller)
     if is_method and (flow := current_flow.get()) is not None:
         flow.check_formattable(value)
-    return SYMBOLIC_MARK + name if is_method and Correction.FORMATTED_TEXTS.applies else name
+    # A merged method computes `"%s" % n` in a hook, and not in its own frame.
+    is_hook = caller.f_code.co_qualname == "arithmetic" and Correction.FORMATTED_KEYS.applies
+    if not (is_method or is_hook) or not Correction.FORMATTED_TEXTS.applies:
+        return name
+    if (call := current_traced_call.get(None)) is not None:
+        call._layout.formats_values = True  # noqa: SLF001 -- public names belong to the app's methods
+    return SYMBOLIC_MARK + name
 
 
 def clean_message(message: str) -> str:
@@ -54,8 +75,17 @@ def clean_message(message: str) -> str:
 
     A message is part of the app's id, so it loses memory addresses, such as pytest's `assert` adds.
     """
-    is_string = isinstance(message, str)  # an app may pass any object
-    return _MEMORY_ADDRESS.sub("", message.replace(SYMBOLIC_MARK, "")) if is_string else message
+    if not isinstance(cast(object, message), str):  # an app may pass any object
+        return message
+    text = _DEFAULT_REPR.sub(_restore_released_module, message.replace(SYMBOLIC_MARK, ""))
+    return _MEMORY_ADDRESS.sub("", text)
+
+
+def _restore_released_module(match: re.Match[str]) -> str:
+    for prefix, released in _RELEASED_PREFIXES.items():
+        if match[1].startswith(prefix):
+            return match[0].replace(prefix, released, 1)
+    return match[0]
 
 
 def check_fixed(text: str) -> None:
