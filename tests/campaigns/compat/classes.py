@@ -12,7 +12,7 @@ from types import ModuleType
 
 import grail
 from compat.facts import attempt, facts_of
-from grail.contract.pooled_compiler import describe
+from compat.internals import describe
 
 PRELUDE = """import functools, math, grail
 from grail import *

@@ -15,7 +15,8 @@ from unittest.mock import patch
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from grail.contract.compiler import CompiledApp
+import grail
+from compat.internals import CompiledApp
 from grail.crypto.frost import GroupKey, Share
 from grail.crypto.schnorr import KeyPair
 from grail.types import XOnlyKey
@@ -60,15 +61,17 @@ def fixed_keys(proof_cache):
         "grail.crypto.schnorr.KeyPair.generate": lambda: KeyPair(keys.randbytes(32)),
         "grail.crypto.schnorr.secrets": _copy_module(secrets, token_bytes=bytes),  # BIP 340's aux
         "grail.crypto.frost.Share.alone": _make_share,
-        "grail.contract.compiler.CompiledApp.prove": _reuse_proofs(proof_cache),
+        f"{CompiledApp.__module__}.CompiledApp.prove": _reuse_proofs(proof_cache),
         "grail_devnet.local.network.time": _copy_module(time, time=lambda: BLOCK_TIME),
         "grail_devnet.local.network.secrets": _copy_module(
             secrets, token_bytes=Random("operators").randbytes
         ),
     }
-    for module in ("crypto.babyjub", "contract.price", "contract.secret", "contract.maps.hashes"):
-        random = Random(module)
-        replacements[f"grail.{module}.secrets"] = _copy_module(
+    # The compiler's modules have moved between versions, so a class stands for its module.
+    modules = {name: getattr(grail, name).__module__ for name in ("Oracle", "Secret", "Note")}
+    for seed, module in (modules | {"babyjub": "grail.crypto.babyjub"}).items():
+        random = Random(seed)
+        replacements[f"{module}.secrets"] = _copy_module(
             secrets,
             token_bytes=random.randbytes,
             randbits=random.getrandbits,

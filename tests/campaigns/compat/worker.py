@@ -11,7 +11,7 @@ from random import Random
 
 from compat.facts import attempt
 from compat.fixed_keys import fixed_keys
-from grail.contract.key_cache import Cache
+from compat.internals import Cache
 from grail.storage.private_files import cache_root
 
 
