@@ -71,7 +71,17 @@ USERS = ("grail.apps.", "grail.bitcoin.", "grail.contract.", "grail.exchange.", 
 
 @pytest.mark.parametrize(
     "release",
-    ["e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde", "d5f78fd", "2a6371c", "06f2887"],
+    [
+        "e46c316",
+        "cb63ad4",
+        "7af970e",
+        "82f2060",
+        "43f0cde",
+        "d5f78fd",
+        "2a6371c",
+        "06f2887",
+        "3244796",
+    ],
 )
 def test_the_surface_of_a_release(release: str) -> None:
     command = [sys.executable, "-B", "surface.py", "check", f"../{release}/surface.json"]

@@ -38,6 +38,7 @@ CELLS = {
     "d5f78fd": ["d5f78fd/apps.py"],
     "2a6371c": ["2a6371c/apps.py"],
     "06f2887": ["06f2887/apps.py"],
+    "3244796": ["3244796/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -116,6 +117,22 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         yield alice.use(deploy(apps.Leaky).give(5_000)).gets, {"sats": -5_000}
     if apps := cells.get("06f2887/apps.py"):
         yield alice.use(deploy(apps.Savings, usd="A", cap=900).join("500 A")).gets["A"], -500
+    if apps := cells.get("3244796/apps.py"):
+        priced = {"usd": "A", "eth": "B", "oracle": alice}
+        lender = deploy(apps.Lender, **priced, cash=10**6)
+        listing = apps.Listing("title", bytes(32))
+        market = deploy(apps.Market, **priced, listing=listing, rights=apps.Right.TRADE)
+        for app in () if lender.positions else (lender, market):  # a pickle keeps its prices
+            alice.set_price(app, "4 A per B")
+        [loan] = alice.use(lender.borrow(500, 250)).opened
+        yield lender.health_factor(loan), 4.0
+        yield max(alice.use(market.fund(500)).gets.values()), 2_000
+        order, options = apps.Order(apps.Side.SELL, 7), apps.Option.FAST | apps.Option.INSURED
+        yield alice.use(market.trade(order, options)).returned.options, options
+        yield market.last_size(), 7
+        auction, note = deploy(apps.Auction), grail.Note(123)
+        alice.use(auction.commit(order, [5, 6], note))
+        yield auction.state.commitment, grail.hash(order, [5, 6], None, note)
 
 
 def _read_fields(app: type) -> None:

@@ -46,7 +46,17 @@ def verb(line: str, code: int = 0) -> None:
 
 @pytest.mark.parametrize(
     "release",
-    ["e46c316", "cb63ad4", "7af970e", "82f2060", "43f0cde", "d5f78fd", "2a6371c", "06f2887"],
+    [
+        "e46c316",
+        "cb63ad4",
+        "7af970e",
+        "82f2060",
+        "43f0cde",
+        "d5f78fd",
+        "2a6371c",
+        "06f2887",
+        "3244796",
+    ],
 )
 def test_a_stopped_network_starts_signs_and_is_upgraded(release: str, tmp_path: Path) -> None:
     shown = output("sh", RECORDS / release / "open.sh", install(release, tmp_path))
