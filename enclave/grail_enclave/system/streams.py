@@ -11,9 +11,10 @@ from typing import Final
 
 from grail_enclave.system.sockets import Address
 
-PIECE: Final = 32_768
-"""Maximum number of bytes of one write. Linux 6.12 splits a longer write into several buffers, and
-Nitro's vsock device is reported to join these buffers wrongly."""
+PIECE: Final = 16_384
+"""Maximum number of bytes of one write. One vsock buffer of Linux 6.12 holds 32,404 bytes: 32 KiB,
+less the packet's header and the kernel's own data. A longer write can get several buffers, and
+Nitro's vsock device is reported to join these wrongly. A reader does not depend on this size."""
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 

@@ -13,6 +13,9 @@ from grail_enclave.system import streams
 from grail_enclave.system.sockets import Vsock, address
 from grail_enclave.system.streams import PIECE, is_other_side, send
 
+KERNEL_BUFFER = 32_768 - 320 - 44
+"""The payload of one vsock buffer of Linux 6.12: 32 KiB, less the kernel's data and the header."""
+
 
 def test_addresses_are_read_as_settings_name_them() -> None:
     assert address("vsock:16:5000") == Vsock(16, 5_000)
@@ -62,7 +65,7 @@ def test_no_write_is_longer_than_a_piece(size: int, tmp_path: Path) -> None:
             assert await got == raw
 
     asyncio.run(main())
-    assert max(written, default=0) <= PIECE
+    assert max(written, default=0) <= PIECE <= KERNEL_BUFFER
     assert sum(written) >= size
 
 
