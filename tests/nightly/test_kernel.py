@@ -64,7 +64,7 @@ LACKS = {
 @pytest.fixture(scope="module")
 def built() -> tuple[Path, Path]:
     """Debian's tools and the kernel, as `make eif` has them."""
-    return nitro.prepare_tools_and_kernel(RECIPE, print)
+    return nitro.prepare_tools_and_kernel(RECIPE, print, snapshots=None)
 
 
 def test_U2_the_kernel_has_the_same_bytes_when_it_is_built_again(
@@ -72,7 +72,7 @@ def test_U2_the_kernel_has_the_same_bytes_when_it_is_built_again(
 ) -> None:
     tools, linux = built
     (tmp_path / "packages").symlink_to(linux.with_name("packages"))
-    again = kernel.build_kernel(tools, RECIPE, tmp_path, print)
+    again = kernel.build_kernel(tools, RECIPE, tmp_path, print, snapshots=None)
     for name in ("bzImage", "config"):
         assert (again / name).read_bytes() == (linux / name).read_bytes()
 

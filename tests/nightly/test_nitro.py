@@ -36,9 +36,11 @@ VM = "operator-04"
 
 @pytest.fixture(scope="module")
 def eif() -> Path:
-    """What `make eif` writes."""
+    """What `make eif` writes. It fails once apt lacks a package: then update the lock files."""
     target = nitro.ROOT / "dist" / "grail-enclave.eif"
-    subprocess.run([sys.executable, "-m", "grail_devnet.image.nitro", target], check=True)
+    subprocess.run(
+        [sys.executable, "-m", "grail_devnet.image.nitro", "--apt-only", target], check=True
+    )
     return target
 
 
@@ -64,7 +66,7 @@ def test_U2_two_builds_in_two_folders_are_equal(eif: Path, tmp_path: Path) -> No
     packages = ":".join(str(there / name) for name in ("sdk", "enclave", "devnet"))
     out = tmp_path / "second.eif"
     subprocess.run(
-        [sys.executable, "-m", "grail_devnet.image.nitro", out],
+        [sys.executable, "-m", "grail_devnet.image.nitro", "--apt-only", out],
         env={**os.environ, "PYTHONPATH": packages},
         cwd=there,
         umask=0o027,

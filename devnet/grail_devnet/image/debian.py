@@ -15,11 +15,14 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from grail.errors import DecodeError, Unavailable
+from grail_devnet.image.commands import run_command
+from grail_devnet.image.snapshot import DEBIAN_SNAPSHOTS, SnapshotService
 
 Progress = Callable[[str], None]
 
@@ -41,6 +44,11 @@ class Package:
         """The name of the package's file."""
         return PurePosixPath(self.path).name
 
+    @property
+    def architecture(self) -> str:
+        """The architecture in the file's name, such as `amd64` or `all`."""
+        return PurePosixPath(self.path).stem.rpartition("_")[2]
+
 
 def parse_lock_file(text: str) -> tuple[Package, ...]:
     """Return the packages that a lock file names. Raises `DecodeError`."""
@@ -55,42 +63,85 @@ def parse_lock_file(text: str) -> tuple[Package, ...]:
     return tuple(packages)
 
 
-def fetch_package(package: Package, folder: Path) -> Path:
-    """Return the package's file in a folder. If the file is missing, apt fetches it.
+def fetch_package(
+    package: Package,
+    folder: Path,
+    progress: Progress = lambda _text: None,
+    snapshots: SnapshotService | None = None,
+) -> Path:
+    """Return the package's file in a folder. A missing file comes from apt, else from `snapshots`.
 
-    Raises `Unavailable` if the file cannot be fetched, or has the wrong hash.
+    Raises `Unavailable` if neither has a file with the locked hash, or if the folder has a file
+    with another hash. That file is then deleted.
     """
     file = folder / package.file_name
     if not file.exists():
-        partial_dir = folder / f"{package.name}.part"
-        shutil.rmtree(partial_dir, ignore_errors=True)
-        partial_dir.mkdir(parents=True)
-        command = ["apt-get", "download", "-qq", f"{package.name}={package.version}"]
-        _run_command(
-            command,
-            f"fetching {package.name} {package.version}",
-            _format_download_hint(package, file),
-            partial_dir,
-        )
-        (download,) = partial_dir.iterdir()
-        download.rename(file)
-        partial_dir.rmdir()
+        folder.mkdir(parents=True, exist_ok=True)
+        partial_file = file.with_suffix(".part")
+        partial_file.write_bytes(_download_package(package, folder, progress, snapshots))
+        return partial_file.replace(file)
     with file.open("rb") as stream:
         sha256 = hashlib.file_digest(stream, "sha256").hexdigest()
     if sha256 != package.sha256:
         file.unlink()
-        raise Unavailable(f"{file.name}: SHA-256 {sha256}, expected {package.sha256}")
+        raise Unavailable(
+            f"{file.name}: SHA-256 {sha256}, expected {package.sha256}",
+            hint="the file is deleted, so the next build fetches it again",
+        )
     return file
 
 
-def _format_download_hint(package: Package, file: Path) -> str:
-    return (
-        "if this machine is not Debian 12, or apt no longer has this version, put the file from "
-        f"https://snapshot.debian.org/package/{package.name} into {file.parent}"
+def _download_package(
+    package: Package, folder: Path, progress: Progress, snapshots: SnapshotService | None
+) -> bytes:
+    """Return the first download that has the locked hash."""
+    sources: dict[str, Callable[[], bytes]] = {"apt": lambda: _download_with_apt(package, folder)}
+    if snapshots is not None:
+        sources[snapshots.url] = lambda: snapshots.download(
+            package.name, package.version, package.architecture, progress
+        )
+    failures = []
+    for source, download in sources.items():
+        try:
+            raw = download()
+        except Unavailable as exc:
+            failures.append(f"{source}: {exc}")
+            continue
+        sha256 = hashlib.sha256(raw).hexdigest()
+        if sha256 == package.sha256:
+            return raw
+        failures.append(f"{source}: SHA-256 {sha256}, expected {package.sha256}")
+    raise Unavailable(
+        "\n  ".join((f"fetching {package.name} {package.version}:", *failures)),
+        hint=f"try again later, or put {package.file_name} from "
+        f"{DEBIAN_SNAPSHOTS.url}/binary/{package.name}/ into {folder}",
     )
 
 
-def unpack_packages(packages: Iterable[Package], cache: Path, progress: Progress) -> Path:
+def _download_with_apt(package: Package, folder: Path) -> bytes:
+    # Debian's container images turn apt's cache off, and each call would parse all indexes again.
+    cache_option = f"Dir::Cache::pkgcache={folder.resolve() / 'pkgcache.bin'}"
+    command = [
+        "apt-get",
+        "download",
+        "-qq",
+        "-o",
+        cache_option,
+        f"{package.name}={package.version}",
+    ]
+    with tempfile.TemporaryDirectory() as download_dir:
+        run_command(command, "no download", "", Path(download_dir))
+        for download in Path(download_dir).iterdir():
+            return download.read_bytes()
+    raise Unavailable("no download: apt-get wrote no file")
+
+
+def unpack_packages(
+    packages: Iterable[Package],
+    cache: Path,
+    progress: Progress,
+    snapshots: SnapshotService | None = DEBIAN_SNAPSHOTS,
+) -> Path:
     """Return a folder that contains the files of all packages. The folder is cached.
 
     Raises `Unavailable`.
@@ -105,7 +156,7 @@ def unpack_packages(packages: Iterable[Package], cache: Path, progress: Progress
     partial_dir.mkdir(parents=True)
     for number, package in enumerate(packages, 1):
         progress(f"Debian's packages: {number} of {len(packages)}")
-        file = fetch_package(package, cache / "packages")
+        file = fetch_package(package, cache / "packages", progress, snapshots)
         extract_package(file, partial_dir)
     for path, target in LINKS.items():
         link = partial_dir / path
@@ -117,19 +168,8 @@ def unpack_packages(packages: Iterable[Package], cache: Path, progress: Progress
 
 def extract_package(file: Path, folder: Path) -> None:
     """Unpack the files of one package into a folder. Raises `Unavailable`."""
-    _run_command(
-        ["dpkg-deb", "-x", str(file), str(folder)], f"unpacking {file.name}", "install dpkg"
-    )
-
-
-def _run_command(command: list[str], description: str, hint: str, cwd: Path | None = None) -> None:
-    try:
-        process = subprocess.run(command, capture_output=True, text=True, check=False, cwd=cwd)
-    except OSError as exc:
-        raise Unavailable(f"{description}: {command[0]}: {exc.strerror}", hint=hint) from exc
-    if process.returncode != 0:
-        last_error = (process.stderr.strip().splitlines() or ["no error message"])[-1]
-        raise Unavailable(f"{description}: {last_error[:300]}", hint=hint)
+    command = ["dpkg-deb", "-x", str(file), str(folder)]
+    run_command(command, f"unpacking {file.name}", "install dpkg")
 
 
 def update_locked_versions(text: str) -> str:

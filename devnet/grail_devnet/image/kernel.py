@@ -17,6 +17,7 @@ from grail.errors import Unavailable
 from grail_devnet.image import debian
 from grail_devnet.image.build_sandbox import BuildSandbox
 from grail_devnet.image.debian import Progress
+from grail_devnet.image.snapshot import DEBIAN_SNAPSHOTS, SnapshotService
 
 PATCHES: Final = (
     # Linux stops receiving from a vsock while much data waits to be sent. On Nitro, both ends of a
@@ -64,7 +65,13 @@ def parse_kernel_config(text: str) -> dict[str, str]:
     return {name: value or "n" for name, value in matches}
 
 
-def build_kernel(tools: Path, recipe: Path, cache: Path, progress: Progress) -> Path:
+def build_kernel(
+    tools: Path,
+    recipe: Path,
+    cache: Path,
+    progress: Progress,
+    snapshots: SnapshotService | None = DEBIAN_SNAPSHOTS,
+) -> Path:
     """Return a folder with the kernel, `bzImage`, and its complete configuration, `config`.
 
     The kernel is built only if the cache has none for this source, configuration and set of tools.
@@ -84,7 +91,8 @@ def build_kernel(tools: Path, recipe: Path, cache: Path, progress: Progress) -> 
     package.mkdir(parents=True)
     linux.mkdir()
     progress("the kernel's source")
-    debian.extract_package(debian.fetch_package(source, cache / "packages"), package)
+    source_file = debian.fetch_package(source, cache / "packages", progress, snapshots)
+    debian.extract_package(source_file, package)
 
     def run_in_sandbox(*command: str) -> None:
         BuildSandbox(tools).run(

@@ -14,20 +14,22 @@ import hashlib
 import json
 import shutil
 import stat
-import subprocess
 import sys
 from pathlib import Path
 
-from grail.errors import GrailError, InvalidInput, Unavailable
+from grail.errors import GrailError, InvalidInput
 from grail.protocol.attestation.eif import registers, sections
 from grail.storage.private_files import cache_root, private_folder
 from grail_devnet.bitcoin_core.bitcoind_binary import alone, terminal_progress
 from grail_devnet.image import debian, kernel, launch
 from grail_devnet.image.build_sandbox import BuildSandbox
+from grail_devnet.image.commands import run_command
 from grail_devnet.image.cpio import CpioNode, build_cpio_archive, make_file_node, read_file_nodes
 from grail_devnet.image.debian import Progress
 from grail_devnet.image.eif_writer import encode_eif
 from grail_devnet.image.measure import APP_PREFIX
+from grail_devnet.image.rust_toolchain import RustToolchain
+from grail_devnet.image.snapshot import DEBIAN_SNAPSHOTS, SnapshotService
 
 ROOT = Path(__file__).resolve().parents[3]
 """The checkout of the project. The build needs a checkout, because an installed package has neither
@@ -49,27 +51,38 @@ CARGO_ENV = {
     "RUSTFLAGS": "-Cstrip=symbols",
 }
 
+SETUP_HINT = "make setup"
+
 FOLDER = stat.S_IFDIR
 LINK = stat.S_IFLNK
 DEVICE = stat.S_IFCHR
 
 
-def build_eif(root: Path, work_dir: Path, progress: Progress) -> bytes:
+def build_eif(
+    root: Path,
+    work_dir: Path,
+    progress: Progress,
+    rust: RustToolchain,
+    snapshots: SnapshotService | None,
+) -> bytes:
     """Build the image file from the checkout at `root`, and return its bytes.
 
-    `work_dir` keeps files that the next build can use again. Raises `Unavailable` if this machine
-    lacks something. The error's hint then says what to do.
+    `work_dir` keeps files that the next build can use again. Debian's packages come from apt, else
+    from `snapshots`. Raises `Unavailable` if this machine lacks something. The error's hint then
+    says what to do.
     """
-    tools, linux = prepare_tools_and_kernel(root / "enclave/image", progress)
+    tools, linux = prepare_tools_and_kernel(root / "enclave/image", progress, snapshots)
     with alone(work_dir / "lock", "an image", progress):
-        library = _build_native_crate(BuildSandbox(tools), root, work_dir, progress)
+        library = _build_native_crate(BuildSandbox(tools), rust, root, work_dir, progress)
         progress("the enclave's files")
         image = _collect_enclave_files(BuildSandbox(tools), root, work_dir, library)
         ramdisks = build_ramdisks(image, (root / "enclave/image/init").read_bytes())
     return encode_eif((linux / "bzImage").read_bytes(), COMMAND_LINE, ramdisks, "grail-enclave")
 
 
-def prepare_tools_and_kernel(recipe: Path, progress: Progress) -> tuple[Path, Path]:
+def prepare_tools_and_kernel(
+    recipe: Path, progress: Progress, snapshots: SnapshotService | None
+) -> tuple[Path, Path]:
     """Return the folder of Debian's build tools, and the folder of the kernel.
 
     All checkouts on this machine share these folders. Raises `Unavailable`.
@@ -77,12 +90,12 @@ def prepare_tools_and_kernel(recipe: Path, progress: Progress) -> tuple[Path, Pa
     cache = private_folder(cache_root() / "eif")
     with alone(cache / "lock", "a kernel", progress):
         packages = debian.parse_lock_file((recipe / "packages.lock").read_text())
-        tools = debian.unpack_packages(packages, cache, progress)
-        return tools, kernel.build_kernel(tools, recipe, cache, progress)
+        tools = debian.unpack_packages(packages, cache, progress, snapshots)
+        return tools, kernel.build_kernel(tools, recipe, cache, progress, snapshots)
 
 
 def _build_native_crate(
-    sandbox: BuildSandbox, root: Path, work_dir: Path, progress: Progress
+    sandbox: BuildSandbox, rust: RustToolchain, root: Path, work_dir: Path, progress: Progress
 ) -> bytes:
     """Build the Rust crate from vendored sources. Returns the shared library."""
     vendor = work_dir / "vendor"
@@ -93,10 +106,9 @@ def _build_native_crate(
         shutil.rmtree(vendor, ignore_errors=True)
         manifest = str(root / "sdk/native/Cargo.toml")
         command = ["cargo", "vendor", "--locked", "--versioned-dirs", "--manifest-path", manifest]
-        _run_command([*command, str(vendor)], "fetching the crates")
+        run_command([*command, str(vendor)], "fetching the crates", SETUP_HINT)
         stamp.touch()
     target.mkdir(exist_ok=True)
-    rust = Path(_run_command(["rustc", "--print", "sysroot"], "the Rust toolchain").strip())
     command = ["cargo", "build", "--release", "--lib", "--locked", "--offline"]
     command += ["--config", 'source.crates-io.replace-with="vendored"']
     command += ["--config", 'source.vendored.directory="/vendor"']
@@ -104,8 +116,9 @@ def _build_native_crate(
         [*command, "--manifest-path", "/crate/Cargo.toml"],
         "building the crate",
         environment=CARGO_ENV,
-        readable={root / "sdk/native": "/crate", vendor: "/vendor", rust: "/rust"},
+        readable={root / "sdk/native": "/crate", vendor: "/vendor", rust.sysroot: "/rust"},
         writable={target: "/target"},
+        hidden=rust.list_hidden_folders("/rust"),
         on_output=lambda line: progress(
             f"building the crate (up to ten minutes): {line.strip()[:60]}"
         ),
@@ -127,10 +140,9 @@ def _collect_enclave_files(
     out.mkdir()
     uv = str(root / ".tools/bin/uv")
     export_flags = ["--frozen", "--no-default-groups", "--no-emit-project", "--quiet"]
+    export_command = [uv, "export", "--project", str(root), *export_flags]
     requirements = work_dir / "requirements.txt"
-    requirements.write_text(
-        _run_command([uv, "export", "--project", str(root), *export_flags], "reading uv.lock")
-    )
+    requirements.write_text(run_command(export_command, "reading uv.lock", SETUP_HINT))
     wheel_flags = ["--require-hashes", "--no-deps", "--only-binary", ":all:", "--target", str(site)]
     platform_flags = ["--python-version", PYTHON, "--python-platform", "x86_64-manylinux_2_28"]
     command = [
@@ -143,7 +155,7 @@ def _collect_enclave_files(
         "-r",
         str(requirements),
     ]
-    _run_command(command, "fetching Python's packages")
+    run_command(command, "fetching Python's packages", SETUP_HINT)
     for name in ("sdk/grail", "enclave/grail_enclave", "devnet/grail_devnet"):
         ignore = shutil.ignore_patterns("*.so", "__pycache__")
         shutil.copytree(root / name, source / Path(name).name, ignore=ignore)
@@ -176,18 +188,6 @@ def build_ramdisks(image: Path, init: bytes) -> tuple[bytes, bytes]:
     return build_cpio_archive({**boot_files, **system_nodes}), build_cpio_archive(application)
 
 
-def _run_command(command: list[str], description: str) -> str:
-    try:
-        process = subprocess.run(command, capture_output=True, text=True, check=False)
-    except OSError as exc:
-        raise Unavailable(
-            f"{description}: {command[0]}: {exc.strerror}", hint="make setup"
-        ) from exc
-    if process.returncode != 0:
-        raise Unavailable(f"{description}:\n{process.stderr.strip()[-2_000:]}")
-    return process.stdout
-
-
 def compute_measurements(eif: bytes) -> dict[str, dict[str, str]]:
     """Return PCR0, PCR1 and PCR2 in the format of `nitro-cli describe-eif`."""
     pcrs = {f"PCR{index}": pcr.hex() for index, pcr in enumerate(registers(sections(eif)))}
@@ -195,7 +195,7 @@ def compute_measurements(eif: bytes) -> dict[str, dict[str, str]]:
 
 
 def main() -> int:
-    """Write the image file, and a JSON file with its measurements. Print the measurements."""
+    """Write the image file, and a JSON file with its measurements and the Rust version."""
     parser = argparse.ArgumentParser(prog="make eif", description="the image that Nitro boots")
     parser.add_argument("out", type=Path)
     parser.add_argument(
@@ -204,6 +204,11 @@ def main() -> int:
         default=ROOT / "build" / "eif",
         help="the folder for intermediate files",
     )
+    parser.add_argument(
+        "--apt-only",
+        action="store_true",
+        help="fail if apt lacks a locked package, and do not ask Debian's snapshot service",
+    )
     options = parser.parse_args()
     try:
         if not (ROOT / "enclave/image/packages.lock").exists():
@@ -211,7 +216,10 @@ def main() -> int:
                 "the image can be built only in a clone of the project, by `make eif`"
             )
         options.work.mkdir(parents=True, exist_ok=True)
-        eif = build_eif(ROOT, options.work, terminal_progress())
+        rust = RustToolchain.from_path()
+        sys.stderr.write(f"building with {rust.version}\n{rust.format_warning()}")
+        snapshots = None if options.apt_only else DEBIAN_SNAPSHOTS
+        eif = build_eif(ROOT, options.work, terminal_progress(), rust, snapshots)
     except GrailError as exc:
         sys.stderr.write(f"\neif: {exc}\n{exc.hint and f'    {exc.hint}'}\n")
         return 1
@@ -219,9 +227,12 @@ def main() -> int:
     partial_file = options.out.with_suffix(".part")
     partial_file.write_bytes(eif)
     partial_file.replace(options.out)
-    measurements_json = json.dumps(compute_measurements(eif), indent=2) + "\n"
+    measurements_json = (
+        json.dumps({**compute_measurements(eif), "Rust": rust.version}, indent=2) + "\n"
+    )
     options.out.with_suffix(".json").write_text(measurements_json)
     sys.stdout.write(f"{options.out}: {len(eif):,} bytes\n{measurements_json}")
+    sys.stderr.write(rust.format_warning())  # the first warning was many minutes ago
     return 0
 
 

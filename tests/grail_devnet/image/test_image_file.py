@@ -159,7 +159,7 @@ def test_what_the_build_lacks_is_named_with_what_to_do(
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(Unavailable, match="apt-get: No such file") as caught:
         debian.fetch_package(package, tmp_path / "packages")
-    assert f"snapshot.debian.org/package/libx into {tmp_path / 'packages'}" in caught.value.hint
+    assert f"snapshot.debian.org/binary/libx/ into {tmp_path / 'packages'}" in caught.value.hint
     apt = tmp_path / "apt-get"
     apt.write_text("#!/bin/sh\necho 'E: Version 1.0-1 was not found' >&2\nexit 100\n")
     apt.chmod(0o700)
