@@ -19,6 +19,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from grail.display.user_input import as_given, pasted
 from grail.errors import InvalidInput
 from grail.web import api
+from grail.web.codespace import Codespace
 
 HOST_NAMES = ("localhost", "127.0.0.1")
 """The accepted host names. Passkeys work only with `localhost`."""
@@ -82,12 +83,27 @@ class AccessMiddleware:
     Other programs can read a browser's command line, so the token must not appear there. The
     browser is started with a path from `ticket()` instead, which redirects to the page only once.
 
-    `allowed` are the origins of other websites that may use the JSON API.
+    `allowed` are the origins of other websites that may use the JSON API. In a `codespace`, the
+    forwarded address of `port` is the page's own too, and the codespace's editor may frame it.
     """
 
-    def __init__(self, app: ASGIApp, *, port: int, style_hashes: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        app: ASGIApp,
+        *,
+        port: int,
+        style_hashes: Sequence[str] = (),
+        codespace: Codespace | None = None,
+    ) -> None:
         self._app = app
         self._origins = {f"http://{name}:{port}" for name in HOST_NAMES}
+        self._forwarded_host = None
+        frame_ancestors = [FRAME_ANCESTORS]
+        if codespace is not None:
+            self._forwarded_host = codespace.format_host(port)
+            # GitHub's proxy may change the page's own origin to localhost, with either scheme.
+            self._origins |= {codespace.format_origin(port), f"https://localhost:{port}"}
+            frame_ancestors += codespace.editor_origins
         self.allowed = frozenset[str]()
         self.token = secrets.token_urlsafe(16)
         self._tickets = set[str]()
@@ -95,7 +111,7 @@ class AccessMiddleware:
         policy = (
             "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
             f"style-src-attr {attributes}; form-action 'self'; base-uri 'self'; "
-            f"frame-ancestors {FRAME_ANCESTORS}"
+            f"frame-ancestors {' '.join(frame_ancestors)}"
         )
         self._sealed = [
             (b"cache-control", b"no-store"),
@@ -138,7 +154,7 @@ class AccessMiddleware:
             )
 
         handler = self._app
-        if len(hosts) != 1 or not HOST.fullmatch(hosts[0]):
+        if len(hosts) != 1 or not (HOST.fullmatch(hosts[0]) or hosts[0] == self._forwarded_host):
             handler = make_rejection(421, OTHER_HOST)
         elif not is_cors_allowed and not {*origins} <= self._get_own_origins(hosts[0]):
             handler = make_rejection(403, OTHER_SITE)
@@ -163,7 +179,8 @@ class AccessMiddleware:
     def _get_own_origins(self, host: str) -> set[str]:
         """The origins of the page itself, for a request with this `Host` header."""
         origin = f"http://{host}"
-        return self._origins if origin in self._origins else {origin}
+        is_own_port = origin in self._origins or host == self._forwarded_host
+        return self._origins if is_own_port else {origin}
 
 
 def _get_header_values(scope: Scope, header: bytes) -> list[str]:

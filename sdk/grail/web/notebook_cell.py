@@ -11,6 +11,7 @@ import sys
 
 from grail.display import notebook, page, tag
 from grail.markup.card import heading, pad
+from grail.web.codespace import Codespace
 
 HEIGHT = 900
 
@@ -28,12 +29,19 @@ UNREACHABLE_IN_VS_CODE = (
     "If the frame is empty, use the link. If the kernel runs on another machine or in a container, "
     "first forward port {port} to localhost, in VS Code's Ports view or with ssh -L."
 )
+UNREACHABLE_IN_CODESPACE = (
+    "If the frame is empty, open the link once, so that GitHub signs you in, and run the cell "
+    "again. If the link fails too, add port {port} in the Ports view, and keep it private. "
+    "In VS Code on the desktop, net.page().url works too."
+)
 UNREACHABLE_IN_OTHER_EDITORS = (
     "If the frame is empty in your editor, open net.page().url on the kernel's machine."
 )
 
 
-def render_web_ui_cell(port: int, token: str, jupyter_prefix: str | None) -> str:
+def render_web_ui_cell(
+    port: int, token: str, jupyter_prefix: str | None, codespace: Codespace | None = None
+) -> str:
     """Render the cell. `jupyter_prefix` is the path below which Jupyter forwards, if it does."""
     url = f"http://localhost:{port}/{token}/"
     # VS Code shows outputs at an origin of its own, where a path does not lead to Jupyter.
@@ -42,6 +50,9 @@ def render_web_ui_cell(port: int, token: str, jupyter_prefix: str | None) -> str
         advice = UNREACHABLE_IN_OTHER_EDITORS
     elif "google.colab" in sys.modules:
         return page(heading("The web UI is not available on Google Colab"), pad(COLAB_ADVICE))
+    elif codespace is not None:
+        url = f"{codespace.format_origin(port)}/{token}/"
+        advice = UNREACHABLE_IN_CODESPACE.format(port=port)
     elif _is_run_by_vs_code() or "VSCODE_PID" in os.environ:
         advice = UNREACHABLE_IN_VS_CODE.format(port=port)
     else:
