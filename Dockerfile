@@ -80,7 +80,7 @@ RUN touch README.md && /usr/bin/python3 -c "import setuptools.build_meta as b; b
     && uv pip install --quiet --offline --no-deps --compile-bytecode --python /opt/grail --prefix /opt/project /var/tmp/wheel/*.whl \
     && cp /ready/_native.abi3.so /opt/project/lib/python3*/site-packages/grail/
 
-FROM ${BASE}
+FROM ${BASE} AS lab
 RUN apt-get update && apt-get install -y --no-install-recommends python3 tini \
     && rm -rf /var/lib/apt/lists/* && useradd --create-home --uid 1000 grail
 ENV PATH=/opt/grail/bin:$PATH LANG=C.UTF-8
@@ -99,3 +99,14 @@ EXPOSE 8888
 HEALTHCHECK --interval=30s --timeout=5s --start-period=30s CMD ["grail-lab", "--check"]
 ENTRYPOINT ["tini", "--"]
 CMD ["grail-lab", "--ip=0.0.0.0"]
+
+# For .devcontainer/devcontainer.json. An editor replaces the entry point, so no JupyterLab answers a health check.
+FROM lab AS devcontainer
+USER root
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates git \
+    && rm -rf /var/lib/apt/lists/* && usermod --shell /bin/bash grail
+USER grail
+HEALTHCHECK NONE
+
+# `docker build` makes the last stage.
+FROM lab

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import json
 import os
 import re
 import signal
@@ -65,6 +66,20 @@ def test_the_stage_that_makes_a_node_has_all_that_this_imports() -> None:
     needed = imported("grail_devnet.bitcoin_core.bitcoind_binary", set())
     assert len(needed) > 5
     assert needed | {path.with_name("__init__.py") for path in needed} <= copied
+
+
+def test_the_dev_container_names_a_stage_and_files_that_exist() -> None:
+    folder = ROOT / ".devcontainer"
+    settings = json.loads((folder / "devcontainer.json").read_text())
+    build = settings["build"]
+    assert (folder / build["context"]).resolve() == ROOT
+    dockerfile = (folder / build["dockerfile"]).read_text()
+    stages = re.findall(r"^FROM (.*)", dockerfile, re.MULTILINE)
+    assert stages[-2:] == [f"lab AS {build['target']}", "lab"]
+    editors = settings["customizations"]
+    interpreter = Path(editors["vscode"]["settings"]["python.defaultInterpreterPath"])
+    assert f"ENV PATH={interpreter.parent.as_posix()}:" in dockerfile
+    assert all((ROOT / name).is_file() for name in editors["codespaces"]["openFiles"])
 
 
 def test_jupyterlab_starts_and_prints_a_link(tmp_path: Path) -> None:
