@@ -240,7 +240,7 @@ def draft_take_back(
 
     def build_with_fee(fee: int) -> Assembled:
         draft = Draft(context)
-        witness = sizes.recovery_witness(leaf)
+        witness = context.pad_witness(account.script, sizes.recovery_witness(leaf))
         draft.spends.append(Spend(coin, witness, sequence=terms.delay, recovery=leaf))
         if coin.charms:
             draft.finish(funding)

@@ -41,7 +41,7 @@ from grail.protocol.charms.anchor import spent_by_quorum
 from grail.protocol.charms.app import NFT, Contract
 from grail.protocol.requests.evidence import SigningRequest
 from grail.types import OutPoint, Sats, Txid, TxOut
-from grail.wallet.account import Account
+from grail.wallet.account import Account, WatchOnlyAccount
 from grail.wallet.coins import Coin, plain
 
 OPERATION_NAME = hints.FEE_RAISE
@@ -361,6 +361,8 @@ class _FeeBump:
 
     async def send_replacement(self) -> Receipt:
         """Replace the transaction by the same one with less change, and sign it again."""
+        if isinstance(self.account, WatchOnlyAccount):
+            self.account.reject("a replacement", 'raise the fee by a child: by="child"')
         session = self.session
         old_tx = self.tx
         children = set(session.ledger.children(old_tx.txid)) | session.outbox.children(old_tx.txid)

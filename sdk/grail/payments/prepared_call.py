@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from grail.display import Cell, Id, Renderable, amount
+from grail.display import Cell, Id, Renderable
 from grail.errors import InvalidInput
 
 
@@ -19,6 +19,7 @@ class PreparedCall(Renderable):
     - `psbt`: the PSBT in base64. `inputs` are the indexes of the inputs to sign.
     - `fee`: the miners' fee in sats.
     - `gets`: the units that the wallet gets, by token, without the fee. Payments are negative.
+    - `rows`: labels and texts of what the wallet pays and gets, who else is paid, and the fee.
     - `deadline`: the height of the last block for which it can be submitted, if there is one.
     """
 
@@ -28,27 +29,46 @@ class PreparedCall(Renderable):
     summary: str
     fee: int
     gets: Mapping[str, int]
+    rows: tuple[tuple[str, str], ...] = field(repr=False)
     deadline: int | None = None
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""
-        return {**vars(self), "inputs": list(self.inputs), "gets": dict(self.gets)}
+        rows = [list(row) for row in self.rows]
+        return {**vars(self), "inputs": list(self.inputs), "gets": dict(self.gets), "rows": rows}
 
     def _title(self) -> str:
-        return "prepared call: not signed, and not sent"
+        return f"prepared {self.summary.partition(':')[0]}: not sent yet"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows: list[Sequence[Cell]] = [
-            ("summary", self.summary),
-            ("miners' fee", amount(self.fee)),
-            ("txid", Id(self.txid)),
-        ]
+        rows: list[Sequence[Cell]] = [*self.rows, ("txid", Id(self.txid))]
         if self.deadline is not None:
-            rows.append(("submit before block", f"{self.deadline:,}"))
+            rows.append(("expires", f"when block {self.deadline:,} is mined"))
         return [*rows, ("next step", "sign .psbt, and pass the result to wallet.submit")]
 
 
 class SignatureNeeded(InvalidInput):
     """A watch-only wallet has no signer. `prepared` has the PSBT for `wallet.submit`."""
 
+    wallet: str
     prepared: PreparedCall
+
+    @classmethod
+    def of(cls, wallet: str, prepared: PreparedCall) -> SignatureNeeded:
+        """Return the error for a call of the wallet with this name."""
+        error = cls(
+            f"{wallet} is a watch-only wallet, and its PSBT is not signed: nothing was sent",
+            hint="sign the PSBT of wallet.prepare, and pass it to wallet.submit; or give "
+            "net.import_wallet a signer",
+        )
+        error.wallet, error.prepared = wallet, prepared
+        return error
+
+
+def make_has_key_error(wallet: str) -> InvalidInput:
+    """Return the error for `prepare` or `submit` of a wallet that is not watch-only."""
+    return InvalidInput(
+        f"{wallet} has its key here, and needs no PSBT: nothing was sent",
+        hint="make the call directly, or make a watch-only wallet by net.import_wallet(name, "
+        "descriptor), or `grail wallet import`",
+    )

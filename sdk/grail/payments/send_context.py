@@ -56,6 +56,7 @@ class SendContext(Protocol):
     limits: Limits
     slow: Slow
     rate: int
+    watch_only_scripts: frozenset[bytes]
 
     async def refresh(self) -> Context:
         """Read new blocks, and send dropped transactions again."""

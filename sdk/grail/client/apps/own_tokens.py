@@ -33,7 +33,12 @@ def with_token_ids(arguments: Arguments, ids: Mapping[str, int]) -> Arguments:
 
 
 async def create_origin_coin(
-    wallet: Payer, app: Description, *, fee_limit: int | None, fee_rate: int | None
+    wallet: Payer,
+    app: Description,
+    *,
+    once: str | None = None,
+    fee_limit: int | None,
+    fee_rate: int | None,
 ) -> OutPoint:
     """Make the coin from which an app will get its id."""
 
@@ -46,7 +51,7 @@ async def create_origin_coin(
     label = f"{app.name} preparation"
     max_fee = FeeLimit(fee_limit)
     operation = Operation(label, [app.compiled.vk], build, max_fee, coins=CoinPolicy.UNCONFIRMED)
-    return OutPoint((await send(wallet, operation, once=None, fee_rate=fee_rate)).txid, 0)
+    return OutPoint((await send(wallet, operation, once=once, fee_rate=fee_rate)).txid, 0)
 
 
 def exclude_coin(origin: OutPoint, build: TxBuilder) -> TxBuilder:
