@@ -12,7 +12,9 @@ from dataclasses import replace
 from grail.bitcoin import psbt_file
 from grail.bitcoin.psbt import Psbt, PsbtInput, PsbtOutput, TapDerivation, TapLeafScript
 from grail.bitcoin.sizes import Witness
+from grail.bitcoin.taproot import Leaf
 from grail.bitcoin.tx import verify_inputs
+from grail.crypto.schnorr import tagged_hash
 from grail.display.user_input import decode_json_file
 from grail.draft.assembled import Assembled, Spend
 from grail.errors import Incorrect, InvalidInput
@@ -65,6 +67,7 @@ def make_owner_psbt(proven: Assembled, account: WatchOnlyAccount) -> Psbt:
         return replace(
             known,
             tap_internal_key=XOnlyKey(leaf.control_block[1:33]),
+            tap_merkle_root=_compute_merkle_root(leaf),
             tap_leaf_scripts=(TapLeafScript(leaf.control_block, leaf.script),),
             tap_derivations=(TapDerivation(key, b"\x01" + leaf.leaf_hash + account.owner.origin),),
         )
@@ -76,6 +79,14 @@ def make_owner_psbt(proven: Assembled, account: WatchOnlyAccount) -> Psbt:
     )
     inputs = (describe(index, spend) for index, spend in enumerate(proven.spends))
     return Psbt(proven.tx, tuple(inputs), tuple(outputs))
+
+
+def _compute_merkle_root(leaf: Leaf) -> bytes:
+    """Return the root of a leaf's tree, from the path in its control block (BIP 341)."""
+    node, path = leaf.leaf_hash, leaf.control_block[33:]
+    for start in range(0, len(path), 32):
+        node = tagged_hash("TapBranch", b"".join(sorted((node, path[start : start + 32]))))
+    return node
 
 
 def read_signed_psbt(answer: object) -> Psbt:

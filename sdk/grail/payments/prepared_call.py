@@ -65,6 +65,12 @@ class SignatureNeeded(InvalidInput):
         return error
 
 
+class NothingToSign(InvalidInput):
+    """A call needs no PSBT, since it was sent already. `result` is what the call returns."""
+
+    result: object
+
+
 def make_has_key_error(wallet: str) -> InvalidInput:
     """Return the error for `prepare` or `submit` of a wallet that is not watch-only."""
     return InvalidInput(

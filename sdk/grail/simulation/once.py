@@ -82,7 +82,7 @@ def _pay_unless_repeated(
         return result
     if earlier_call[0] != identity:
         raise make_key_reused_error(full_key[1], getattr(earlier_call[1], "what", "a deploy"))
-    repeated_result: T = _mark_as_repeat(earlier_call[1])
+    repeated_result: T = mark_as_repeat(earlier_call[1])
     return repeated_result
 
 
@@ -143,11 +143,12 @@ def _pay_and_stamp_result(world: World, pay: Callable[[], T]) -> T:
     return result
 
 
-def _mark_as_repeat(result: Any) -> Any:
+def mark_as_repeat(result: Any) -> Any:
+    """Return a copy of a receipt, with `earlier` set."""
     if not hasattr(type(result), "earlier"):
         return result
     clone = object.__new__(type(result))
     vars(clone).update(vars(result), earlier=True)
     if "steps" in vars(clone):
-        vars(clone)["steps"] = tuple(map(_mark_as_repeat, clone.steps))
+        vars(clone)["steps"] = tuple(map(mark_as_repeat, clone.steps))
     return clone

@@ -6,6 +6,7 @@ from hashlib import sha256
 
 from grail.client.apps.messages import derive_public_key
 from grail.simulation.world import World
+from grail.wallet.account import WatchOnlyAccount
 
 
 def derive_signing_secret(world: World, wallet: str, class_name: str) -> bytes:
@@ -19,8 +20,10 @@ def derive_signing_secret(world: World, wallet: str, class_name: str) -> bytes:
 def map_keys_to_signers(world: World) -> dict[int, tuple[str, type]]:
     """Return the wallet's name and the app's class for each key of the deployed apps."""
     classes = {state.app.outline.name: state.app.plain.rules.app for state in world.apps.values()}
+    accounts = world.directory.fork.accounts if world.directory.fork else {}
     return {
         int(derive_public_key(derive_signing_secret(world, wallet, name)), 16): (wallet, app)
         for wallet in world.wallets
+        if not isinstance(accounts.get(wallet), WatchOnlyAccount)
         for name, app in classes.items()
     }
