@@ -4,9 +4,11 @@ import base64
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
+from drivers import shell
 from drivers.outside_wallet import OutsideWallet, broadcast, finalize
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -182,7 +184,9 @@ def test_submit_names_what_it_creates_and_other_users_can_open_it(net, carol, ke
     carol.submit(keys.sign(carol.prepare.issue("5000 EUR", "EUR", decimals=2).psbt))
     assert carol.balance().units("EUR") == 500_000
     net.mine()
-    carol.submit(keys.sign(carol.prepare.create_pool("EUR", 400_000, "USD", 90_000, name="FX").psbt))
+    carol.submit(
+        keys.sign(carol.prepare.create_pool("EUR", 400_000, "USD", 90_000, name="FX").psbt)
+    )
     assert net.pool("FX")
 
     class Jar(PooledApp):
@@ -268,7 +272,7 @@ SAVED_FORMS = [
 ]
 
 
-def test_E1_a_saved_psbt_gives_its_signatures_and_a_damaged_one_gives_no_others(carol, keys):
+def test_X1_a_saved_psbt_gives_its_signatures_and_a_damaged_one_gives_no_others(carol, keys):
     asked = psbt_file.read(carol.prepare.swap("POOL", "USD", 1_000).psbt)
     raw = base64.b64decode(keys.sign(asked.to_base64()))
     expected = owner_psbt.extract_witnesses(asked, psbt_file.read(raw))
@@ -293,7 +297,7 @@ def test_E1_a_saved_psbt_gives_its_signatures_and_a_damaged_one_gives_no_others(
 # ---- a signer that is wrong
 
 
-def test_E1_a_changed_unsigned_or_foreign_psbt_is_not_sent(net, alice, carol, keys, paid):
+def test_X1_a_changed_unsigned_or_foreign_psbt_is_not_sent(net, alice, carol, keys, paid):
     prepared = carol.prepare.pay(5_000, "bob")
     asked = psbt_file.read(prepared.psbt)
     outputs = (TxOut(5_000, alice.script), *asked.tx.outputs[1:])
@@ -313,7 +317,7 @@ def test_E1_a_changed_unsigned_or_foreign_psbt_is_not_sent(net, alice, carol, ke
 
 
 @pytest.mark.parametrize("sighash", [0x02, 0x03, 0x81])
-def test_E2_a_signature_over_a_part_of_the_transaction_is_not_sent(carol, keys, paid, sighash):
+def test_X2_a_signature_over_a_part_of_the_transaction_is_not_sent(carol, keys, paid, sighash):
     signed = keys.sign(carol.prepare.pay(5_000, "bob").psbt, sighash)
     assert finalize(signed).inputs[0].witness[0][64] == sighash
     with pytest.raises(InvalidInput):
@@ -324,7 +328,7 @@ def test_E2_a_signature_over_a_part_of_the_transaction_is_not_sent(carol, keys, 
 # ---- a signer that is slow
 
 
-def test_E3_an_overtaken_call_is_not_sent_and_its_repeat_conflicts_with_it(net, alice, carol, keys):
+def test_X3_an_overtaken_call_is_not_sent_and_its_repeat_conflicts_with_it(net, alice, carol, keys):
     old = carol.prepare.swap("POOL", "USD", 1_000)
     alice.swap("POOL", "USD", 10)
     with pytest.raises(Refused) as caught:
@@ -343,7 +347,7 @@ def test_E3_an_overtaken_call_is_not_sent_and_its_repeat_conflicts_with_it(net, 
     assert not net.session.outbox.prepared.has_files(carol.script)
 
 
-def test_E3_an_expired_call_is_not_sent(net, carol, keys):
+def test_X3_an_expired_call_is_not_sent(net, carol, keys):
     assert preparing.HEIGHT_WINDOW == final_rules.HEIGHT_WINDOW
     calls = [
         lambda: carol.prepare.use(net.app("CLUB").stamp()),
@@ -362,7 +366,7 @@ def test_E3_an_expired_call_is_not_sent(net, carol, keys):
         net.mine()
 
 
-def test_E9_a_new_psbt_keeps_the_limits_of_the_first(net, alice, carol):
+def test_X9_a_new_psbt_keeps_the_limits_of_the_first(net, alice, carol):
     def move_price_and_prepare():
         alice.swap("POOL", "USD", 2_000)  # 0.4 %, which one slippage allows
         net.mine(7)
@@ -376,7 +380,7 @@ def test_E9_a_new_psbt_keeps_the_limits_of_the_first(net, alice, carol):
     assert (accepted.gets["GOLD"], accepted.deadline) == (988, None)
 
 
-def test_E9_a_signer_is_asked_again_only_within_the_limits(net, alice, keys):
+def test_X9_a_signer_is_asked_again_only_within_the_limits(net, alice, keys):
     def sign_slowly(psbt):
         alice.swap("POOL", "USD", 2_000)
         net.mine()
@@ -389,7 +393,7 @@ def test_E9_a_signer_is_asked_again_only_within_the_limits(net, alice, keys):
     assert carol.balance().units("USD") == 100_000
 
 
-def test_E10_a_waiting_signer_holds_no_turn_and_no_coin(net, alice, keys, paid):
+def test_X10_a_waiting_signer_holds_no_turn_and_no_coin(net, alice, keys, paid):
     is_asked, may_sign = threading.Event(), threading.Event()
 
     def sign(psbt):
@@ -420,7 +424,7 @@ def test_two_prepared_calls_take_different_coins_and_both_are_sent(carol, keys, 
     assert paid() == 12_000
 
 
-def test_E5_a_declined_prompt_locks_no_coins(net, keys, paid):
+def test_X5_a_declined_prompt_locks_no_coins(net, keys, paid):
     def decline(_):
         raise Declined
 
@@ -437,7 +441,7 @@ def test_E5_a_declined_prompt_locks_no_coins(net, keys, paid):
 
 
 @pytest.mark.parametrize("once", [None, "rent"])
-def test_E4_a_repeat_finds_the_older_psbt_that_its_signer_has_broadcast(
+def test_X4_a_repeat_finds_the_older_psbt_that_its_signer_has_broadcast(
     net, carol, keys, paid, once
 ):
     old = carol.prepare.pay(5_000, "bob", once=once)
@@ -456,7 +460,7 @@ def test_E4_a_repeat_finds_the_older_psbt_that_its_signer_has_broadcast(
 
 
 @pytest.mark.parametrize("once", [None, "rent"])
-def test_E4_an_older_psbt_that_replaces_the_submitted_one_is_the_same_payment(
+def test_X4_an_older_psbt_that_replaces_the_submitted_one_is_the_same_payment(
     net, carol, keys, paid, once
 ):
     old = carol.prepare.pay(899_000, "bob", once=once, fee_rate=50)
@@ -471,7 +475,7 @@ def test_E4_an_older_psbt_that_replaces_the_submitted_one_is_the_same_payment(
     assert (repeat.earlier, paid()) == ((True, 899_000) if once else (False, 2 * 899_000))
 
 
-def test_E4_a_signer_that_broadcasts_and_then_answers_or_fails_pays_once(net, keys, paid):
+def test_X4_a_signer_that_broadcasts_and_then_answers_or_fails_pays_once(net, keys, paid):
     def send_and_answer(psbt):
         broadcast(net, signed := keys.sign(psbt))
         return signed
@@ -489,7 +493,7 @@ def test_E4_a_signer_that_broadcasts_and_then_answers_or_fails_pays_once(net, ke
     assert (paid(), len(keys.asked)) == (10_000, 2)
 
 
-def test_E4_a_fee_bump_by_the_signer_is_the_same_payment(net, carol, keys, paid):
+def test_X4_a_fee_bump_by_the_signer_is_the_same_payment(net, carol, keys, paid):
     asked = psbt_file.read(carol.prepare.pay(5_000, "bob", once="rent").psbt)
     payment, change = asked.tx.outputs
     bumped = replace(asked.tx, outputs=(payment, replace(change, sats=change.sats - 500)))
@@ -498,7 +502,7 @@ def test_E4_a_fee_bump_by_the_signer_is_the_same_payment(net, carol, keys, paid)
     assert (carol.pay(5_000, "bob", once="rent").txid, paid()) == (txid, 5_000)
 
 
-def test_E4_one_transaction_of_two_keys_pays_only_one_of_them(net, carol, keys, paid):
+def test_X4_one_transaction_of_two_keys_pays_only_one_of_them(net, carol, keys, paid):
     first, second = (carol.prepare.pay(1_200_000, "bob", once=key) for key in "ab")
     assert first.txid == second.txid
     txid = broadcast(net, keys.sign(first.psbt))
@@ -508,13 +512,13 @@ def test_E4_one_transaction_of_two_keys_pays_only_one_of_them(net, carol, keys, 
     assert paid() == 2_400_000
 
 
-def test_E4_a_key_with_an_open_psbt_stands_for_no_other_call(carol):
+def test_X4_a_key_with_an_open_psbt_stands_for_no_other_call(carol):
     carol.prepare.pay(5_000, "bob", once="rent")
     with pytest.raises(InvalidInput):
         carol.prepare.pay(6_000, "bob", once="rent")
 
 
-def test_E4_give_up_revokes_the_psbts_of_a_wallet_that_has_too_many(net, carol, keys, monkeypatch):
+def test_X4_give_up_revokes_the_psbts_of_a_wallet_that_has_too_many(net, carol, keys, monkeypatch):
     monkeypatch.setattr(preparing, "MAX_PREPARED", 2)
     calls = [carol.prepare.pay(sats, "bob") for sats in (5_000, 6_000)]
     with pytest.raises(InvalidInput):
@@ -526,7 +530,7 @@ def test_E4_give_up_revokes_the_psbts_of_a_wallet_that_has_too_many(net, carol, 
 
 
 @pytest.mark.parametrize(("content", "error"), [(b"\x82\x02\x40", TooNew), (b"?", DecodeError)])
-def test_E4_a_psbts_file_that_cannot_be_read_is_never_ignored(net, carol, content, error):
+def test_X4_a_psbts_file_that_cannot_be_read_is_never_ignored(net, carol, content, error):
     carol.prepare.pay(5_000, "bob")
     store = net.session.store
     [name] = (f"unfinished/{n}" for n in store.names("unfinished") if n.endswith(".psbt"))
@@ -541,14 +545,14 @@ def test_E4_a_psbts_file_that_cannot_be_read_is_never_ignored(net, carol, conten
 # ---- coins and tokens
 
 
-def test_E7_an_unconfirmed_coin_from_a_watch_only_wallet_is_not_trusted(net, carol):
+def test_X7_an_unconfirmed_coin_from_a_watch_only_wallet_is_not_trusted(net, carol):
     bob = net.wallet("bob")
     carol.pay(500_000, bob)
     with pytest.raises(InsufficientFunds):
         bob.pay(bob.balance().sats - 100_000, "alice")
 
 
-def test_E8_tokens_are_at_an_address_that_the_other_program_does_not_have(net, carol, keys):
+def test_X8_tokens_are_at_an_address_that_the_other_program_does_not_have(net, carol, keys):
     programs_script = taproot.output(carol.inner.account.internal_key).script_pubkey
     outputs = psbt_file.read(carol.prepare.swap("POOL", "USD", 1_000).psbt).tx.outputs
     assert programs_script not in {carol.script, *(output.script for output in outputs)}
@@ -570,3 +574,21 @@ def test_the_json_api_answers_with_a_psbt_and_takes_the_signed_one(net, carol, k
         again = served.post("swap", key="k", **body)
     assert (sent["earlier"], again["earlier"], again["txid"]) == (False, True, sent["txid"])
     assert sent["gets"] == {"USD": "-1000", "GOLD": "996"}
+
+
+def test_a_command_prints_a_psbt_and_submit_reads_the_signed_file(net, paid, tmp_path, monkeypatch):
+    monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(net))
+    monkeypatch.chdir(tmp_path)
+    keys, dave = OutsideWallet("dave"), ("--wallet", "dave")
+    (tmp_path / "export.txt").write_text(f"# Receive:\n{keys.descriptor}\n", encoding="utf-16")
+    imported = shell.told("wallet", "import", "export.txt", *dave)
+    assert shell.told("wallet", "import", keys.descriptor, *dave) == imported
+    net.faucet(imported["address"], 50_000)
+    printed = shell.grail("pay", "5000", "bob", *dave)
+    assert (printed.returncode, paid()) == (0, 0)
+    assert "5,000 sats" in printed.stderr
+    as_json = json.loads(shell.grail("pay", "5000", "bob", *dave, "--json").stdout)
+    assert (as_json["complete"], as_json["psbt"]) == (False, printed.stdout.strip())
+    (tmp_path / "signed.psbt").write_bytes(base64.b64decode(keys.sign(as_json["psbt"])))
+    assert shell.told("submit", "signed.psbt", *dave)["txid"] == as_json["txid"]
+    assert paid() == 5_000

@@ -8,6 +8,7 @@ from textwrap import dedent, indent
 from typing import NamedTuple
 
 import pytest
+from drivers.outside_wallet import OutsideWallet
 from sample_apps.pawnshop import Pawnshop
 
 import grail
@@ -111,7 +112,12 @@ ORDERS = 'market = alice.deploy(Orders(goods="TOK")); net.mine()\n'
 SHOP = 'shop = alice.deploy(Shop(signer=alice.public_key(Shop)), name="SHOP"); net.mine()'
 SWAP = 'receipt = alice.swap("POOL", "TOK", 5_000); net.mine()'
 
+KEYS = "keys = OutsideWallet(); descriptor, sign_psbt = keys.descriptor, keys.sign\n"
+
 BEFORE = {
+    "import_wallet": KEYS,
+    "submit": KEYS + 'carol = net.import_wallet("carol", descriptor); net.faucet(carol, 50_000)\n'
+    "signed_psbt = sign_psbt(carol.prepare.pay(5_000, bob).psbt)",
     **dict.fromkeys(["note", "sign", "app", "verify_app"], SHOP),
     **dict.fromkeys(
         ["reorg", "spell", "raw", "shares", "proof", "tx_status", "fate", "wait"], SWAP
@@ -134,6 +140,7 @@ OPEN_A_BROWSER = {"backup", "page"}
 
 def run_examples(net, skipped=()):
     names = {**globals(), "net": net, "sim": net, "Bank": Bank, "Pawnshop": Pawnshop}
+    names["OutsideWallet"] = OutsideWallet
     run(STAGE, names)
     examples = calls(type(names["alice"])) | calls(type(net))
     # These two choose names that the stage then takes.
@@ -154,7 +161,7 @@ def run_examples(net, skipped=()):
 
 
 def test_the_examples_run_in_a_simulation():
-    run_examples(grail.simulate())
+    run_examples(grail.simulate(), skipped={"submit"})
 
 
 def test_the_examples_that_a_simulation_lacks_run_on_a_chain():

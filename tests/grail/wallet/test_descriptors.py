@@ -121,13 +121,13 @@ def test_each_descriptor_that_cannot_be_used_has_a_reason_of_its_own():
 
 @pytest.mark.parametrize("secret", [CAROL.root, CAROL.root[:-1], WIF, WIF[:-2], "zoo wrong zebra"])
 @pytest.mark.parametrize("form", ["{}", "tr({})", "tr({}/0/*)", "wpkh({})", '{{"desc": "tr({})"}}'])
-def test_E6_a_private_key_is_rejected_and_never_quoted(secret, form):
+def test_X6_a_private_key_is_rejected_and_never_quoted(secret, form):
     with pytest.raises(InvalidInput) as caught:
         parse_descriptor(form.format(secret), REGTEST)
     assert secret[4:14] not in "".join(traceback.format_exception(caught.value))
 
 
-def test_E6_a_private_key_that_is_wrapped_over_lines_is_rejected():
+def test_X6_a_private_key_that_is_wrapped_over_lines_is_rejected():
     with pytest.raises(InvalidInput):
         parse_descriptor(f"tr({CAROL.root[:9]}\n{CAROL.root[9:]}/0/*)", REGTEST)
 

@@ -33,7 +33,9 @@ class OutsideWallet:
         for psbt_input in parsed.inputs:
             if psbt_input.taproot_hd_key_paths:
                 psbt_input.sig_hash_type = sighash
-        signed = self.keys.sign_psbt(parsed, allowed_sig_hash_types={sighash or 0})
+        signed = self.keys.sign_psbt(
+            parsed, require_non_witness_utxo=False, allowed_sig_hash_types={sighash or 0}
+        )
         for psbt_input in signed.inputs:
             psbt_input.sig_hash_type = None  # so that only the signature tells its type
         return signed.b64encode()
