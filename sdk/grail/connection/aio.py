@@ -24,6 +24,7 @@ from grail.calls.sync_calls import STOPPING_SECONDS, StaysHere, SyncWrapper
 from grail.calls.user_warnings import copy_context_with_call_site
 from grail.client.together.block import Together
 from grail.connection.connection import Connection
+from grail.connection.preparer import PreparedTogether, Preparer
 from grail.errors import WrongArguments
 
 AWAITED_PROPERTIES = frozenset({"height", "positions", "roster", "state"})
@@ -111,7 +112,7 @@ class Aio(StaysHere):
 class _AioTogether(Aio):
     """A transaction of several steps. It is not sent while a step has not been awaited."""
 
-    def __init__(self, blocking: Together) -> None:
+    def __init__(self, blocking: Together | PreparedTogether) -> None:
         super().__init__(blocking)
         self._step_coroutines: list[Coroutine[Any, Any, Any]] = []
 
@@ -146,7 +147,9 @@ class _AioTogether(Aio):
 
 
 def _make_async_wrapper(blocking: object) -> Aio:
-    return _AioTogether(blocking) if isinstance(blocking, Together) else Aio(blocking)
+    if isinstance(blocking, Together | PreparedTogether):
+        return _AioTogether(blocking)
+    return Aio(blocking)
 
 
 def aio(blocking: Connection | SyncWrapper[Any] | Aio) -> Aio:
@@ -173,7 +176,7 @@ def _wrap_result(value: Any) -> Any:
         for index, item in enumerate(value):
             if isinstance(item, SyncWrapper):
                 value[index] = Aio(item)
-    makes_calls = isinstance(value, SyncWrapper | AbstractContextManager)
+    makes_calls = isinstance(value, SyncWrapper | Preparer | AbstractContextManager)
     return _make_async_wrapper(value) if makes_calls else value
 
 

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from grail.bitcoin.tx import Tx
 from grail.display import amount
 from grail.draft.assembled import Assembled
+from grail.draft.draft import CARRIER
 from grail.errors import InvalidInput, LimitMissed
 from grail.payments import hints, owner_psbt
 from grail.payments.flow import Flow, flow_of
@@ -199,14 +200,20 @@ def _describe(
         tx = tx.with_witness(index, spend.witness)
     flow = flow_of(tx, session.ledger, session.labels)
     owner = session.labels.owners.get(account.script, account.name)
+    gets = flow.gets(owner, job.fee) if flow else {}
+    rows = [*_iter_rows(flow, owner, job.fee)] if flow else []
+    # `gets` leaves these sats out, but the owner's program shows them.
+    sats = _compute_gains(session, account.script, proven)[SATS]
+    if SATS not in gets and sats != job.fee and abs(sats) == CARRIER:
+        rows.append(("tied to tokens", f"you {'get' if sats > 0 else 'pay'} {amount(CARRIER)}"))
     return PreparedCall(
         unsigned.parsed_psbt.to_base64(),
         unsigned.inputs,
         str(job.txid),
         f"{job.what}: {flow.happened}" if flow and flow.happened else job.what,
         job.fee,
-        flow.gets(owner, job.fee) if flow else {},
-        (*(_iter_rows(flow, owner, job.fee) if flow else ()), ("miners' fee", amount(job.fee))),
+        gets,
+        (*rows, ("miners' fee", amount(job.fee))),
         unsigned.deadline,
     )
 

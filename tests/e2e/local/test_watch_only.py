@@ -1,5 +1,6 @@
 """Wallets whose key is in another program, with signers that are slow, wrong or broadcast."""
 
+import asyncio
 import base64
 import json
 import threading
@@ -145,6 +146,21 @@ def test_a_prepared_call_shows_tokens_and_sends_nothing_until_it_is_submitted(ne
     assert carol.balance().units("GOLD") == 996
 
 
+def test_the_rows_add_up_to_the_sats_that_the_other_program_shows(carol, keys):
+    prepared, before = carol.prepare.transfer("USD", 5, "bob"), carol.balance().sats
+    carol.submit(keys.sign(prepared.psbt))
+    assert before - carol.balance().sats == 1_000 + prepared.fee
+    assert "you pay 1,000 sats" in dict(prepared.rows).values()
+
+
+def test_a_name_is_imported_with_another_key_after_an_undo(net):
+    addresses = set()
+    for seed in ("dave", "erin"):
+        with net.undo():
+            addresses.add(net.import_wallet("guest", OutsideWallet(seed).descriptor).address)
+    assert len(addresses) == 2
+
+
 def test_a_call_without_a_signer_raises_its_psbt(net, keys, paid):
     carol = net.import_wallet("carol", keys.descriptor)
     with pytest.raises(SignatureNeeded) as caught:
@@ -194,7 +210,7 @@ def test_submit_names_what_it_creates_and_other_users_can_open_it(net, carol, ke
 
         @action
         def tip(self, tx: Call):
-            self.tips += 7
+            self.tips += tx.height
 
     signed = keys.sign(carol.prepare.deploy(Jar, name="JAR").psbt)
     broadcast(net, signed)
@@ -234,12 +250,20 @@ def test_what_needs_the_secret_key_is_rejected_and_a_child_raises_a_fee(net, ali
     assert carol.raise_fee(receipt, 20).fee > receipt.fee
 
 
-def test_an_asynchronous_signer_is_awaited(net, keys, paid):
+def test_an_asynchronous_program_awaits_its_signer_and_its_prepared_calls(net, keys, paid):
     async def sign(psbt):
         return keys.sign(psbt)
 
-    net.import_wallet("carol", keys.descriptor, signer=sign).pay(5_000, "bob")
-    assert paid() == 5_000
+    async def run(carol):
+        await carol.pay(5_000, "bob")
+        await carol.submit(await sign((await carol.prepare.pay(6_000, "bob")).psbt))
+        await grail.aio(net).mine()
+        async with carol.prepare.together() as t:
+            await t.use(net.app("CLUB").set_dues(4))
+        return t.prepared
+
+    prepared = asyncio.run(run(grail.aio(net.import_wallet("carol", keys.descriptor, signer=sign))))
+    assert (paid(), len(prepared.inputs)) == (11_000, 1)
 
 
 @pytest.mark.parametrize("sighash", [None, SIGHASH_ALL])
@@ -518,7 +542,7 @@ def test_X4_a_key_with_an_open_psbt_stands_for_no_other_call(carol):
         carol.prepare.pay(6_000, "bob", once="rent")
 
 
-def test_X4_give_up_revokes_the_psbts_of_a_wallet_that_has_too_many(net, carol, keys, monkeypatch):
+def test_X4_give_up_revokes_the_psbts_of_a_wallet_that_has_too_many(net, carol, monkeypatch):
     monkeypatch.setattr(preparing, "MAX_PREPARED", 2)
     calls = [carol.prepare.pay(sats, "bob") for sats in (5_000, 6_000)]
     with pytest.raises(InvalidInput):
@@ -563,7 +587,7 @@ def test_X8_tokens_are_at_an_address_that_the_other_program_does_not_have(net, c
     assert shared.pay(5_000, "bob").txid
 
 
-def test_the_json_api_answers_with_a_psbt_and_takes_the_signed_one(net, carol, keys):
+def test_the_json_api_answers_with_a_psbt_and_takes_the_signed_one(net, keys):
     body = {"wallet": "carol", "pools": ["POOL"], "give": "USD", "amount": "1000"}
     with Served(net) as served:
         needed = served.post("swap", key="k", status=400, **body)
