@@ -5,7 +5,7 @@ import base64
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import nullcontext
+from contextlib import asynccontextmanager, nullcontext
 from dataclasses import replace
 
 import pytest
@@ -417,8 +417,20 @@ def test_X9_a_signer_is_asked_again_only_within_the_limits(net, alice, keys):
     assert carol.balance().units("USD") == 100_000
 
 
-def test_X10_a_waiting_signer_holds_no_turn_and_no_coin(net, alice, keys, paid):
-    is_asked, may_sign = threading.Event(), threading.Event()
+def test_X10_a_waiting_signer_holds_no_turn_and_no_coin(net, alice, keys, paid, monkeypatch):
+    is_asked, may_sign, turns = threading.Event(), threading.Event(), []
+    take_turn = net.session.turn
+
+    @asynccontextmanager
+    async def record_turn(app):
+        async with take_turn(app) as turn:
+            turns.append("taken")
+            try:
+                yield turn
+            finally:
+                turns.append("released")
+
+    monkeypatch.setattr(net.session, "turn", record_turn)
 
     def sign(psbt):
         if not is_asked.is_set():
@@ -431,6 +443,7 @@ def test_X10_a_waiting_signer_holds_no_turn_and_no_coin(net, alice, keys, paid):
         swap = threads.submit(carol.swap, "POOL", "USD", 1_000)
         try:
             assert is_asked.wait(60)
+            assert turns == ["taken", "released"]
             assert_nothing_pending(net, carol)
             alice.swap("POOL", "USD", 10)
             carol.pay(1_500_000, "bob")  # this needs both of her coins
