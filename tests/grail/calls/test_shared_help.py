@@ -161,7 +161,7 @@ def run_examples(net, skipped=()):
 
 
 def test_the_examples_run_in_a_simulation():
-    run_examples(grail.simulate(), skipped={"submit"})
+    run_examples(grail.simulate())
 
 
 def test_the_examples_that_a_simulation_lacks_run_on_a_chain():
