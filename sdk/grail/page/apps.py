@@ -23,6 +23,7 @@ from grail.page.api.values import format_app_id, format_app_name, resolve_contra
 from grail.page.app_activity import iter_app_transactions
 from grail.page.app_view import render_app_view
 from grail.page.forms import render_card, render_docstring
+from grail.page.public.session import is_visitor
 from grail.page.transaction_list import render_tx_list
 from grail.page.transactions import render_coin_table
 from grail.page.widgets import render_named_link
@@ -58,9 +59,8 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
             cards.append(
                 render_card(title, facts(("Holds", holdings or "nothing")), description=about)
             )
-    empty = tag(
-        "p", "No apps yet. Deploy one from Python, and it appears here.", class_="card empty"
-    )
+    advice = "" if is_visitor(session) else " Deploy one from Python, and it appears here."
+    empty = tag("p", f"No apps yet.{advice}", class_="card empty")
     return PageResponse(
         "Apps",
         [
@@ -114,7 +114,8 @@ async def render_app_page(request: PageRequest) -> PageResponse:
                 session, _list_guarded_coins(session, contract), "Guarded coins", "None."
             )
         )
-        parts.append(section("theft", app_forms.render_theft_form(format_app_id(contract))))
+        if not is_visitor(session):
+            parts.append(section("theft", app_forms.render_theft_form(format_app_id(contract))))
     elif kind == "token":
         intro = tag("p", "A token. To send some, open a wallet that holds it.")
         ids = tag("details", tag("summary", "Token id"), facts(("id", whole(contract.token))))

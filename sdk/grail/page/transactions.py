@@ -21,6 +21,7 @@ from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
 from grail.page.names import build_named_flow, find_view_path
+from grail.page.public.session import is_visitor
 from grail.page.requests import render_signers_section
 from grail.page.transaction_list import compute_fee, describe_transaction, list_sender_calls
 from grail.payments.flow import VAULT, Flow, Part, format_charms, format_senders, named
@@ -111,7 +112,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         location = "dropped from the mempool"
     fee = compute_fee(flow)
     rate = f"{amount(fee)}, {fee / tx.vsize:.1f} sat/vB" if fee else ""
-    has_trace = bool(list_actions_in_tx(session, tx))
+    has_trace = bool(list_actions_in_tx(session, tx)) and not is_visitor(session)
     summary = facts(
         ("txid", whole(txid)),
         ("calls", ", ".join(_format_app_actions(session, tx, flow))),

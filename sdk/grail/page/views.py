@@ -47,7 +47,9 @@ async def handle_search(request: PageRequest) -> PageResponse | str:
     )
 
 
-def _add_toolbar(view: View) -> View:
+def add_toolbar(view: View) -> View:
+    """Add what every view has: the acting wallet, the newest block and the unfinished calls."""
+
     async def render_with_toolbar(request: PageRequest) -> PageResponse | str:
         response = await view.make(request)
         if isinstance(response, str):
@@ -85,7 +87,7 @@ _VIEWS = (
     _CLASS_VIEW,
 )
 
-VIEWS: Sequence[View] = tuple(map(_add_toolbar, _VIEWS))
+VIEWS: Sequence[View] = tuple(map(add_toolbar, _VIEWS))
 
 ACTIONS: Sequence[Action | Endpoint | Stream] = (
     Action("/backup", start_backup),

@@ -13,8 +13,8 @@
 
 const OUTCOME_POLL_MS = 1000;
 
-// In Jupyter, the pages of several networks share one storage.
-const STORAGE_PREFIX = `grail call ${document.body.dataset.network} `;
+// In Jupyter, the pages of several networks share one storage. So do a visitor's wallets.
+const STORAGE_PREFIX = `grail call ${document.body.dataset.network}${visitorAddress()} `;
 
 // Each form's newest attempt, and the unanswered attempts of this browser tab by their keys.
 const attempts = new WeakMap();

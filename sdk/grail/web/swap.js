@@ -52,6 +52,7 @@ function showOffer(form, offer, notices = []) {
 // The button's text, and whether it can be pressed.
 function describeSwapButton(form) {
   if (form.ariaBusy) return ["Swapping…", false];
+  if (needsConnection()) return ["Connect wallet", true];
   if (!form.elements.amount.value.trim()) return ["Enter an amount", false];
   if (!card.offer) return [form.querySelector("#swap-notices > *") ? "No quote" : "Getting a quote…", false];
   const { quote, attempt, wallet, give } = card.offer;
@@ -229,6 +230,7 @@ document.addEventListener("submit", async (event) => {
   const form = event.target;
   if (form !== swapForm()) return;
   event.preventDefault();
+  if (needsConnection()) return openConnectDialog();
   const offer = card.offer;
   if (!describeSwapButton(form)[1]) return;
   // Scripts and the Back button change fields without an input event.

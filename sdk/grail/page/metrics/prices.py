@@ -20,6 +20,7 @@ from grail.page.api.metrics import list_price_values
 from grail.page.api.values import format_app_id
 from grail.page.forms import render_form, render_hidden_field
 from grail.page.metrics.cards import render_problems, render_value
+from grail.page.public.session import is_visitor
 from grail.page.widgets import render_avatar
 from grail.wallet.payee import wallet_names
 
@@ -70,7 +71,8 @@ class PriceCard:
         """Render the card. `web/metrics.js` withdraws previews when `data-prices` changes."""
         if not (self.signers or self.problem):
             return ""
-        names = ("the teacher" if name == TEACHER else name for name in self.signers.values())
+        sharer = "the site's author" if is_visitor(self.app.session) else "the teacher"
+        names = (sharer if name == TEACHER else name for name in self.signers.values())
         signed_by = ", ".join(dict.fromkeys(names))
         subtitle = tag("small", f"Test feed, signed by {signed_by}") if signed_by else ""
         return tag(

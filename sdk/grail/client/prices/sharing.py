@@ -1,15 +1,16 @@
-"""Gives a class the declarations and the signed standing prices of the teacher's apps.
+"""Gives students and visitors the declarations and the signed standing prices of a user's apps.
 
-Nothing here comes from a request, so a student can choose neither a value nor a height.
+Nothing here comes from a request, so they can choose neither a value nor a height.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
 import msgspec
 
+from grail.bitcoin.network import Network
 from grail.client.apps.amount_declarations import load_declarations
 from grail.client.prices import records
 from grail.client.prices.declarations import list_signed_prices
@@ -17,33 +18,42 @@ from grail.client.prices.signing import load_oracle_secret, sign_standing_price
 from grail.errors import GrailError
 from grail.payments.teacher_apps import SharedPrice, TeacherApps
 from grail.protocol.charms.app import Contract, fe
-from grail.protocol.requests.configuration import Configuration
 from grail.storage.store import APPS, Store
 from grail.wallet.oracle_cache import OracleCache
 
 _DECLARATIONS_SUFFIX = ".amounts"
 
 
-class ClassApps:
-    """Builds the answer for students, and keeps it until a file or the newest block changes."""
+class AppSharer:
+    """Builds the `TeacherApps`, and keeps them until a file or the newest block changes."""
 
-    def __init__(self, store: Store, configuration: Configuration) -> None:
+    def __init__(self, store: Store, network: Network) -> None:
         self._store = store
-        self._network = configuration.network
-        self._cached: tuple[object, bytes] = None, b""
+        self._network = network
+        self._cached: tuple[object, TeacherApps] = None, TeacherApps()
         self._oracle_cache = OracleCache()
 
     async def encode(self, fetch_height: Callable[[], Awaitable[int]]) -> bytes:
         """Return the `TeacherApps` as JSON."""
-        suffixes = records.SUFFIX, _DECLARATIONS_SUFFIX
-        names = [name for name in self._store.names(APPS) if name.endswith(suffixes)]
+        names = self._list_files()
         has_prices = any(name.endswith(records.SUFFIX) for name in names)
         # The height comes first. Otherwise a price could be signed for a block after its end.
         height = await fetch_height() if has_prices else 0
+        return msgspec.json.encode(self._read_apps(names, height))
+
+    def collect(self, height: int) -> TeacherApps:
+        """Return the apps, with their prices signed for the block at `height`."""
+        return self._read_apps(self._list_files(), height)
+
+    def _list_files(self) -> list[str]:
+        suffixes = records.SUFFIX, _DECLARATIONS_SUFFIX
+        return [name for name in self._store.names(APPS) if name.endswith(suffixes)]
+
+    def _read_apps(self, names: Sequence[str], height: int) -> TeacherApps:
         files = {name: self._store.read(f"{APPS}/{name}") for name in names}
         if self._cached[0] != (height, files):
             apps = self._collect_apps(files, height)
-            self._cached = None if apps.problems else (height, files), msgspec.json.encode(apps)
+            self._cached = None if apps.problems else (height, files), apps
         return self._cached[1]
 
     def _collect_apps(self, files: Mapping[str, bytes | None], height: int) -> TeacherApps:

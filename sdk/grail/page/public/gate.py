@@ -1,0 +1,198 @@
+"""Checks each request to a public web UI, and passes it to its visitor's site (threats V2 to V5).
+
+A reverse proxy passes on `Host` and `Origin`. Headers such as `X-Forwarded-Host` are never read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from contextlib import ExitStack
+from http import HTTPStatus
+from typing import TypeVar
+
+import msgspec
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import PlainTextResponse, Response
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from grail.bitcoin.network import Chain
+from grail.errors import GrailError, InvalidInput, Unavailable
+from grail.page.api.values import Input
+from grail.page.public import limits
+from grail.page.public.session import WALLET_NAME
+from grail.page.public.sign_in import Challenges
+from grail.page.public.visitors import Visitor, Visitors
+from grail.wallet.account import WatchOnlyAccount
+from grail.wallet.descriptors import parse_descriptor
+from grail.web import api
+from grail.web.site_app import STYLE_HASH, parse_post_body
+
+T = TypeVar("T")
+
+_POLICY = (
+    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
+    f"style-src-attr 'unsafe-hashes' {STYLE_HASH}; form-action 'self'; base-uri 'self'; "
+    "frame-ancestors 'none'"
+)
+
+_SECURITY_HEADERS = (
+    (b"cache-control", b"no-store"),
+    (b"content-security-policy", _POLICY.encode()),
+    (b"cross-origin-resource-policy", b"same-origin"),
+    (b"referrer-policy", b"same-origin"),
+    (b"x-content-type-options", b"nosniff"),
+    (b"x-accel-buffering", b"no"),  # otherwise nginx holds live updates back
+)
+
+
+class _Key(Input):
+    """A public descriptor, or a public key."""
+
+    descriptor: str
+
+
+class _Answer(_Key):
+    """A challenge with its BIP 322 `signature`, or with its signed `psbt`."""
+
+    challenge: str
+    signature: str = ""
+    psbt: str = ""
+
+
+class VisitorGate:
+    """The ASGI app of a public web UI that visitors reach at `origin`."""
+
+    def __init__(self, origin: str, chain: Chain, open_visitor: Callable[[str], Visitor]) -> None:
+        self._origin = origin
+        self._chain = chain
+        scheme, _, host = origin.partition("://")
+        self._is_secure = scheme == "https"
+        self._hosts = {host, f"{host}:{443 if self._is_secure else 80}"}
+        # A browser sends a host's cookies to all its ports. The prefix keeps out sibling domains.
+        port_suffix = host.partition(":")[2].strip(":]")
+        self._cookie_name = f"{'__Host-' if self._is_secure else ''}grail{port_suffix}"
+        self._requests = limits.Slots(limits.REQUESTS)
+        self._live_views = limits.Slots(limits.LIVE_VIEWS)
+        self._sign_in_rate = api.RateLimit(*limits.SIGN_IN_RATE)
+        self._challenges = Challenges(origin)
+        self._anonymous = open_visitor(limits.ANONYMOUS)
+        self.visitors = Visitors(open_visitor, self._is_busy)
+        self._sign_in_routes: dict[str, Callable[[Request], Awaitable[Response]]] = {
+            f"{api.PREFIX}challenge": self._issue_challenge,
+            f"{api.PREFIX}connect": self._connect,
+            f"{api.PREFIX}disconnect": self._disconnect,
+        }
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer a request."""
+        if scope["type"] != "http":
+            return
+
+        async def send_with_headers(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                message["headers"] = [*message.get("headers", ()), *_SECURITY_HEADERS]
+            await send(message)
+
+        request = Request(scope, receive)
+        with ExitStack() as held_slots:
+            try:
+                handler = self._reject(request) or await self._choose_handler(request, held_slots)
+            except GrailError as exc:
+                status = api.choose_http_status(exc)
+                handler = _make_json_response(api.error_to_problem(exc), status)
+                if not scope["path"].startswith(api.PREFIX):
+                    handler = PlainTextResponse(f"{exc}\n{exc.hint}\n", status)
+            except ClientDisconnect:
+                return
+            await handler(scope, receive, send_with_headers)
+
+    def _reject(self, request: Request) -> Response | None:
+        """The answer to a request for another host, from another website, or of too many bytes."""
+        hosts = request.headers.getlist("host")
+        if len(hosts) != 1 or hosts[0].lower() not in self._hosts:
+            return api.make_error_response(
+                HTTPStatus.MISDIRECTED_REQUEST,
+                f"this site is served only as {self._origin}",
+                "a reverse proxy must pass on the header Host, and the server needs its origin",
+            )
+        if not set(request.headers.getlist("origin")) <= {self._origin}:
+            return api.make_error_response(
+                HTTPStatus.FORBIDDEN, "pages of other sites may not send requests to this one"
+            )
+        if int(request.headers.get("content-length", 0)) > api.MOST_SENT:
+            return api.make_error_response(
+                HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
+                f"more than {api.MOST_SENT:,} bytes were sent",
+                "send less",
+            )
+        return None
+
+    async def _choose_handler(self, request: Request, held_slots: ExitStack) -> ASGIApp:
+        visitor = self.visitors.find(self._read_cookie(request)) or self._anonymous
+        is_live_view = "text/event-stream" in request.headers.get("accept", "")
+        slots = self._live_views if is_live_view else self._requests
+        held_slots.enter_context(slots.hold(visitor.address))
+        sign_in = self._sign_in_routes.get(request.scope["path"])
+        if sign_in is None or request.method != "POST":
+            return visitor.site
+        if not self._sign_in_rate.try_acquire():
+            raise Unavailable("too many wallets are connecting", hint="try again in a few seconds")
+        return await sign_in(request)
+
+    def _is_busy(self, address: str) -> bool:
+        return self._requests.is_used_by(address) or self._live_views.is_used_by(address)
+
+    def _read_cookie(self, request: Request) -> str:
+        return request.cookies.get(self._cookie_name, "")
+
+    # ---- connecting a wallet
+
+    async def _issue_challenge(self, request: Request) -> Response:
+        account = self._make_account(await _read_json(request, _Key))
+        challenge = self._challenges.issue()
+        message = self._challenges.make_message(challenge, account)
+        psbt = message.to_psbt(account.origin).to_base64()
+        return _make_json_response({"challenge": challenge, "message": message.text, "psbt": psbt})
+
+    async def _connect(self, request: Request) -> Response:
+        answer = await _read_json(request, _Answer)
+        account = self._make_account(answer)
+        self._challenges.verify(
+            answer.challenge, account, signature=answer.signature, psbt=answer.psbt
+        )
+        cookie = self.visitors.connect(account)
+        self.visitors.disconnect(self._read_cookie(request))
+        response = _make_json_response({"name": WALLET_NAME, "address": account.address})
+        self._set_cookie(response, cookie, limits.COOKIE_SECONDS)
+        return response
+
+    async def _disconnect(self, request: Request) -> Response:
+        await _read_json(request, Input)
+        self.visitors.disconnect(self._read_cookie(request))
+        response = _make_json_response({})
+        self._set_cookie(response, "", 0)
+        return response
+
+    def _make_account(self, body: _Key) -> WatchOnlyAccount:
+        key, origin = parse_descriptor(body.descriptor)
+        return WatchOnlyAccount(WALLET_NAME, key, self._chain, origin)
+
+    def _set_cookie(self, response: Response, value: str, seconds: int) -> None:
+        response.set_cookie(
+            self._cookie_name, value, seconds, secure=self._is_secure, httponly=True, samesite="lax"
+        )
+
+
+async def _read_json(request: Request, input_type: type[T]) -> T:
+    """Raises `InvalidInput`. Another website's form cannot send this content type."""
+    if not request.headers.get("content-type", "").startswith("application/json"):
+        raise InvalidInput("expected JSON", hint="send the header Content-Type: application/json")
+    try:
+        fields = await parse_post_body(request, is_json=True)
+        return msgspec.json.decode(msgspec.json.encode(fields), type=input_type)
+    except (msgspec.ValidationError, UnicodeError, RecursionError) as exc:
+        raise InvalidInput(f"the request cannot be read: {str(exc)[:200]}") from exc
+
+
+def _make_json_response(value: object, status: int = 200) -> Response:
+    return Response(api.encode_json(value), status, media_type="application/json")

@@ -1,0 +1,130 @@
+"""The routes of the JSON API that visitors may use. A new route is not public until it is listed."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any, cast
+
+from grail.calls.sync_calls import Portal
+from grail.errors import InsufficientFunds, InvalidInput
+from grail.page.api.routes import ROUTES
+from grail.page.api.values import Receipt, open_local_wallet, to_api_receipt
+from grail.page.public.faucet import Faucet
+from grail.page.public.limits import ANONYMOUS, Slots
+from grail.page.public.session import WALLET_NAME
+from grail.payments.session import Session
+from grail.web.api import ApiCall, Endpoint
+
+_READING = {
+    "network",
+    "transactions/{txid}",
+    "quote",
+    "apps",
+    "apps/{app}",
+    "apps/{app}/state",
+    "apps/{app}/metrics",
+    "apps/{app}/history",
+    "apps/{app}/events",
+    "apps/{app}/maps/{map}",
+    "apps/{app}/ask/{question}",
+}
+"""The paths that need no wallet."""
+
+_WITH_WALLET = {
+    "wallets/{wallet}",
+    "wallets/{wallet}/pending",
+    "wallets/{wallet}/progress",
+    "outcome",
+    "apps/{app}/preview/{action}",
+    "submit",
+    "retry",
+    "dismiss",
+}
+
+_PROVING = {
+    "pay",
+    "deposit",
+    "peg-in",
+    "recover",
+    "peg-out",
+    "swap",
+    "cancel",
+    "apps/{app}/use/{action}",
+    "apps/{app}/place",
+    "apps/{app}/take-back",
+}
+"""The paths that build a transaction, and may make a proof."""
+
+
+class NotConnected(InvalidInput):
+    """A request needs a wallet, and its browser has connected none."""
+
+
+@dataclass
+class VisitorNetwork:
+    """What a visitor's views and routes have in place of the author's connection.
+
+    `proofs` is shared by all visitors, and used only in the network's event loop.
+    """
+
+    session: Session
+    portal: Portal
+    name: str
+    address: str
+    proofs: Slots
+    faucet: Faucet | None
+
+
+def _get_visitor(call: ApiCall) -> VisitorNetwork:
+    network = cast(VisitorNetwork, call.network)
+    if network.address == ANONYMOUS:
+        raise NotConnected("no wallet is connected", hint="press Connect wallet")
+    return network
+
+
+def _require_wallet(endpoint: Endpoint) -> Endpoint:
+    @functools.wraps(endpoint.handle)
+    async def handle(call: ApiCall, *inputs: object) -> Any:
+        _get_visitor(call)
+        return await endpoint.handle(call, *inputs)
+
+    return replace(endpoint, handle=handle)
+
+
+def _limit_proofs(endpoint: Endpoint) -> Endpoint:
+    @functools.wraps(endpoint.handle)
+    async def handle(call: ApiCall, *inputs: object) -> Any:
+        visitor = _get_visitor(call)
+        with visitor.proofs.hold(visitor.address):
+            return await endpoint.handle(call, *inputs)
+
+    return replace(endpoint, handle=handle)
+
+
+def use_faucet(call: ApiCall) -> Receipt:
+    """Get play money for the connected wallet. A repeat pays nothing more."""
+    visitor = _get_visitor(call)
+    if visitor.faucet is None:
+        raise InvalidInput("this site has no faucet", hint="pay sats to your address")
+    receipt = visitor.faucet.pay(visitor.address)
+
+    async def describe_receipt() -> Receipt:
+        await call.session.refresh()
+        wallet = open_local_wallet(call.session, WALLET_NAME)
+        return await to_api_receipt(wallet, replace(receipt, flow=None))  # it has the author's names
+
+    return visitor.portal.call(describe_receipt)
+
+
+def _select_endpoints(paths: set[str]) -> list[Endpoint]:
+    return [route for route in ROUTES if isinstance(route, Endpoint) and route.path in paths]
+
+
+PUBLIC_ROUTES: Sequence[Endpoint] = (
+    *_select_endpoints(_READING),
+    *map(_require_wallet, _select_endpoints(_WITH_WALLET)),
+    *map(_limit_proofs, _select_endpoints(_PROVING)),
+    Endpoint("POST", "faucet", use_faucet),
+)

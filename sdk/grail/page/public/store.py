@@ -1,0 +1,70 @@
+"""A visitor's files: their own, and a read-only choice of the author's (threat V1)."""
+
+from __future__ import annotations
+
+import shutil
+from contextlib import AbstractContextManager
+from pathlib import Path
+
+from grail.storage.private_files import private_folder
+from grail.storage.store import APPS, FOLDERS, DiskStore, MemoryStore, Store
+from grail.wallet import names
+
+VISITORS = "visitors"
+"""The subfolder of a network's folder that has a store for each visitor, named by their address."""
+
+_SHARED_SUFFIXES = ".amounts", ".class", ".defaults", ".edition", ".lines", ".types", ".verified"
+"""The files in `apps/` that say how to show and call an app. Prices and maps are not among them."""
+
+
+class VisitorStore:
+    """A `Store` whose own files are in `folder`, or in memory without one."""
+
+    def __init__(self, author: Store, folder: Path | None = None) -> None:
+        self._author = author
+        self._folder = folder
+        self._own: Store = MemoryStore()
+        if folder is not None:
+            private_folder(folder.parent)
+            private_folder(folder)
+            self._own = DiskStore.open(folder)
+        self._caches = MemoryStore()  # what a session learns about apps is not worth a visitor's disk
+
+    def delete_if_unused(self) -> None:
+        """Delete the folder if it has only the wallet's file, which the next visit writes again."""
+        if self._folder and sum(len(self._own.names(folder)) for folder in FOLDERS) <= 1:
+            shutil.rmtree(self._folder, ignore_errors=True)
+
+    def read(self, name: str, *, secret: bool = False) -> bytes | None:
+        """See `Store.read`."""
+        is_app_file = name.startswith(f"{APPS}/") and name.endswith(_SHARED_SUFFIXES)
+        if (is_app_file or name == names.FILE) and (shared := self._author.read(name)) is not None:
+            return shared
+        return self._choose_store(name).read(name, secret=secret)
+
+    def write(self, name: str, data: bytes, *, lasting: bool = False) -> None:
+        """See `Store.write`."""
+        self._choose_store(name).write(name, data, lasting=lasting)
+
+    def create(self, name: str, data: bytes) -> None:
+        """See `Store.create`."""
+        self._choose_store(name).create(name, data)
+
+    def remove(self, name: str) -> None:
+        """See `Store.remove`."""
+        self._choose_store(name).remove(name)
+
+    def names(self, folder: str) -> list[str]:
+        """See `Store.names`. The author's files are never listed."""
+        return self._choose_store(folder).names(folder)
+
+    def locked(self) -> AbstractContextManager[object]:
+        """See `Store.locked`."""
+        return self._own.locked()
+
+    def shown(self, name: str) -> str:
+        """See `Store.shown`. Visitors do not learn the server's paths."""
+        return f"{name} (on the server)"
+
+    def _choose_store(self, name: str) -> Store:
+        return self._caches if name.partition("/")[0] == APPS else self._own

@@ -1,0 +1,119 @@
+"""The views that visitors may open, and the parts that only they see."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import cast
+
+from grail.display import Html, amount, tag
+from grail.page.apps import render_app_page, render_apps_page
+from grail.page.chain import render_block_page, render_chain_page
+from grail.page.forms import render_form, render_hidden_field, render_labelled_field
+from grail.page.public.routes import VisitorNetwork
+from grail.page.public.session import WALLET_NAME
+from grail.page.toolbar import render_wallet_choice
+from grail.page.transactions import render_transaction_page
+from grail.page.views import add_toolbar, handle_search
+from grail.page.wallets import render_address_page, render_wallet_view
+from grail.page.widgets import Tab
+from grail.web.site import PageRequest, PageResponse, View, link, section, whole
+
+
+def _get_visitor(request: PageRequest) -> VisitorNetwork:
+    return cast(VisitorNetwork, request.network)
+
+
+async def _redirect_to_apps(_request: PageRequest) -> str:
+    return "apps"
+
+
+async def _render_own_wallet(request: PageRequest) -> PageResponse | str:
+    if not _get_visitor(request).address:
+        await request.session.refresh()
+        text = "Connect your wallet to see its balances and transactions."
+        return PageResponse("Wallet", [section("no-wallet", tag("p", text))])
+    if request.named.get("name") != WALLET_NAME:
+        return f"wallets/{WALLET_NAME}"
+    tabs = [_render_funding_tab(_get_visitor(request)), _render_signed_psbt_tab()]
+    return await render_wallet_view(request, WALLET_NAME, tabs)
+
+
+def _render_funding_tab(visitor: VisitorNetwork) -> Tab:
+    parts = [
+        tag("p", "Calls need sats for the miners' fee. Pay some to your address on this site:"),
+        tag("p", whole(visitor.address)),
+        tag("button", "Copy address", data_copy=visitor.address),
+        tag(
+            "p",
+            "Only your key can spend from it. It is separate from your wallet's usual addresses, "
+            "so that your wallet never destroys tokens. Your wallet does not show its balance: "
+            "use Pay to take sats out, and Peg to turn sats into zkBTC.",
+            class_="soft",
+        ),
+    ]
+    if visitor.faucet is not None:
+        label = f"Get {amount(visitor.faucet.sats)} of play money"
+        parts.append(render_form("faucet", "faucet", label, answer="retry"))
+    return Tab("faucet", "Fund", Html("".join(parts)))
+
+
+def _render_signed_psbt_tab() -> Tab:
+    about = "If you left the page while you signed a call, hand back its PSBT here."
+    control = tag("textarea", name="psbt", required="", rows=4, spellcheck="false")
+    fields = render_hidden_field("wallet", WALLET_NAME), render_labelled_field("Signed PSBT", control)
+    form = render_form("submit", "submit", "Send", *fields, answer="retry")
+    return Tab("psbt", "PSBT", Html(tag("p", about, class_="soft") + form))
+
+
+def _render_toolbar(visitor: VisitorNetwork) -> Html:
+    """`web/connect.js` handles the buttons."""
+    if not visitor.address:
+        button = tag("button", "Connect wallet", id="connect", class_="main")
+        return tag("section", button, id="toolbar", class_="visitor", aria_label="Your wallet")
+    return tag(
+        "section",
+        *render_wallet_choice([WALLET_NAME]),
+        tag("button", "Disconnect", id="disconnect"),
+        id="toolbar",
+        class_="visitor wallet card",
+        aria_label="Your wallet",
+        data_address=visitor.address,
+    )
+
+
+def _render_funding_notice(visitor: VisitorNetwork) -> Html:
+    session = visitor.session
+    is_funded = not visitor.address or session.ledger.coins(session.payee(WALLET_NAME))
+    funding_link = link("Fund your address", "wallets", WALLET_NAME, class_="link")
+    notice = tag("p", "You have no sats here yet. ", funding_link, class_="card padded")
+    return tag("div", "" if is_funded else notice, id="funding")
+
+
+def _add_visitor_toolbar(view: View) -> View:
+    async def render_for_visitor(request: PageRequest) -> PageResponse | str:
+        response = await view.make(request)
+        if isinstance(response, str):
+            return response
+        visitor = _get_visitor(request)
+        notices = [] if view.make is _render_own_wallet else [_render_funding_notice(visitor)]
+        sections = [*notices, *response.sections]
+        return replace(response, toolbar=[_render_toolbar(visitor)], sections=sections)
+
+    return add_toolbar(replace(view, make=render_for_visitor))
+
+
+_VIEWS = (
+    View("/", _redirect_to_apps),
+    View("/apps", render_apps_page, menu="Apps"),
+    View("/apps/{name:path}", render_app_page),
+    View("/wallets", _render_own_wallet, menu="Wallet"),
+    View("/wallets/{name}", _render_own_wallet),
+    View("/chain", render_chain_page, menu="Chain"),
+    View("/blocks/{height}", render_block_page),
+    View("/transactions/{txid}", render_transaction_page),
+    View("/addresses/{address}", render_address_page),
+    View("/search", handle_search),
+)
+
+PUBLIC_VIEWS: Sequence[View] = tuple(map(_add_visitor_toolbar, _VIEWS))

@@ -1,0 +1,129 @@
+// Gets the PSBT of a watch-only wallet's call signed, in a dialog that shows what the call does.
+"use strict";
+
+const MAX_PROMPTS = 3;
+const CONFLICT_RULES = ["InputSpent", "OutpointTaken"];
+
+const DECLINED = { error: "NotSigned", message: "You closed the request for a signature.", hint: "send the form again if you still want it" };
+
+// ---- dialogs
+
+// Shows a modal dialog. Its content is outside `main`, so live updates leave it alone.
+function openDialog(id, title) {
+  const close = element("button", { "aria-label": "Close" }, "✕");
+  const body = element("div", { class: "stack" });
+  const output = element("output", { "data-own": "", role: "alert" });
+  const heading = element("div", { class: "split" }, element("h2", { id: `${id}-title` }, title), close);
+  const dialog = element("dialog", { id, class: "card", "aria-labelledby": `${id}-title` }, element("div", { class: "padded" }, heading, body, output));
+  close.addEventListener("click", () => dialog.close());
+  dialog.addEventListener("close", () => dialog.remove());
+  document.body.append(dialog);
+  dialog.showModal();
+  return {
+    dialog,
+    setBody: (...parts) => show(body, body.className, parts),
+    // A button for one step. If the step fails, the dialog says why, and the user can try again.
+    renderButton(text, step, attributes = { class: "main" }) {
+      const button = element("button", attributes, text);
+      button.addEventListener("click", async () => {
+        if (button.ariaDisabled) return;
+        button.ariaDisabled = "true";
+        show(output, "", []);
+        await step().catch((error) => show(output, "failed", problem(error)));
+        button.ariaDisabled = null;
+        output.scrollIntoView({ block: "nearest" });
+      });
+      return button;
+    },
+  };
+}
+
+function decodeBase64(text) {
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+function encodeHex(bytes) {
+  return [...bytes].map((byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+// A file has a PSBT either as bytes or as text.
+async function readPsbtFile(file) {
+  const bytes = new Uint8Array(await file.arrayBuffer());
+  return encodeHex(bytes.slice(0, 5)) === "70736274ff" ? encodeHex(bytes) : file.text();
+}
+
+// The controls with which a user takes a PSBT to another program, and hands back the signed one.
+function renderPsbtExchange(view, psbt, buttonText, useSigned) {
+  const unsigned = element("textarea", { readonly: "", rows: 2, class: "code" }, psbt);
+  const href = URL.createObjectURL(new Blob([decodeBase64(psbt)], { type: "application/octet-stream" }));
+  view.dialog.addEventListener("close", () => URL.revokeObjectURL(href));
+  const signed = element("textarea", { rows: 2, class: "code", spellcheck: "false" });
+  const file = element("input", { type: "file", "aria-label": "File with the signed PSBT" });
+  file.addEventListener("change", async () => file.files.length && (signed.value = await readPsbtFile(file.files[0])));
+  const handBack = async () => {
+    if (!signed.value.trim()) throw { error: "NotSigned", message: "The signed PSBT is missing.", hint: "paste it, or choose its file" };
+    await useSigned(signed.value);
+  };
+  return element(
+    "div",
+    { class: "stack" },
+    element("label", {}, element("span", {}, "PSBT to sign"), unsigned),
+    element("p", {}, element("button", { "data-copy": psbt }, "Copy"), " ", element("a", { href, download: "unsigned.psbt", class: "link" }, "Download")),
+    element("label", {}, element("span", {}, "Signed PSBT"), signed),
+    file,
+    view.renderButton(buttonText, handBack),
+  );
+}
+
+document.addEventListener("click", async ({ target }) => {
+  if (!target.dataset.copy) return;
+  await navigator.clipboard.writeText(target.dataset.copy).then(
+    () => (target.textContent = "Copied"),
+    () => (target.textContent = "Not copied: select the text"),
+  );
+});
+
+// ---- a call's signature
+
+// Resolves to the receipt of the signed PSBT. After a PSBT that the server cannot use, the dialog stays open.
+function askForSignature(needed, wallet, notice) {
+  return new Promise((resolve, reject) => {
+    const view = openDialog("signing", "Check and sign");
+    let submission = null;
+    // If the dialog closes while a signed PSBT is on its way, the call may pay.
+    view.dialog.addEventListener("close", () => (submission ? submission.then(resolve, reject) : reject(DECLINED)));
+    const send = async (psbt) => {
+      if (!view.dialog.open || submission) return;
+      submission = callOnce("submit", { wallet, psbt });
+      const error = await submission.then(() => null, (thrown) => thrown);
+      if (!["InvalidInput", "DecodeError", "Truncated", "TrailingBytes", "NotCanonical"].includes(error?.error)) return view.dialog.close();
+      submission = null;
+      throw error;
+    };
+    const browserWallet = findConnectedProvider();
+    const exchange = renderPsbtExchange(view, needed.psbt, "Send", send);
+    view.setBody(
+      notice && element("p", { class: "bad" }, notice),
+      facts(needed.rows),
+      element("p", { class: "soft" }, "Your wallet shows only the sats of this transaction. For its tokens, you rely on the rows above. This server makes the proof, so it sees private arguments."),
+      browserWallet && view.renderButton(`Sign with ${browserWallet.name}`, async () => send(await browserWallet.signPsbt(needed.psbt, needed.inputs))),
+      browserWallet ? element("details", {}, element("summary", {}, "Sign in another program"), exchange) : exchange,
+    );
+  });
+}
+
+// Finishes a call that has answered with a PSBT. `repeat` sends its request again, with the same key and limits.
+async function signAndSend(needed, path, wallet, repeat, prompts = 1) {
+  const notice = prompts > 1 && "Somebody else used the app first, so your signature was not used. Check the new result, and sign again.";
+  let sent;
+  try {
+    sent = await askForSignature(needed, wallet, notice);
+  } catch (error) {
+    if (!CONFLICT_RULES.includes(error.rule)) throw error;
+    if (prompts >= MAX_PROMPTS) throw { ...error, message: `Others used the app first, ${MAX_PROMPTS} times.`, hint: "send the form again, and sign sooner" };
+    return repeat().catch((next) => (next.psbt ? signAndSend(next, path, wallet, repeat, prompts + 1) : Promise.reject(next)));
+  }
+  if (path === "cancel") return { receipt: sent };
+  // Only the call's own receipt has an action's result. The repeat pays nothing.
+  return repeat().then((whole) => ({ ...whole, earlier: sent.earlier, signers: sent.signers }), () => sent);
+}
