@@ -2,7 +2,8 @@
 "use strict";
 
 const MAX_PROMPTS = 3;
-const CONFLICT_RULES = ["InputSpent", "OutpointTaken"];
+// The rules by which a signed PSBT is rejected after another call of the app, or after new blocks.
+const OUTDATED_RULES = ["InputSpent", "OutpointTaken", "StaleTip", "HeightStale"];
 
 const DECLINED = { error: "NotSigned", message: "You closed the request for a signature.", hint: "send the form again if you still want it" };
 
@@ -114,13 +115,13 @@ function askForSignature(needed, wallet, notice) {
 
 // Finishes a call that has answered with a PSBT. `repeat` sends its request again, with the same key and limits.
 async function signAndSend(needed, path, wallet, repeat, prompts = 1) {
-  const notice = prompts > 1 && "Somebody else used the app first, so your signature was not used. Check the new result, and sign again.";
+  const notice = prompts > 1 && "Another call or a new block came first, so your signature was not used. Check the new result, and sign again.";
   let sent;
   try {
     sent = await askForSignature(needed, wallet, notice);
   } catch (error) {
-    if (!CONFLICT_RULES.includes(error.rule)) throw error;
-    if (prompts >= MAX_PROMPTS) throw { ...error, message: `Others used the app first, ${MAX_PROMPTS} times.`, hint: "send the form again, and sign sooner" };
+    if (!OUTDATED_RULES.includes(error.rule)) throw error;
+    if (prompts >= MAX_PROMPTS) throw { ...error, message: `Other calls or new blocks came first, ${MAX_PROMPTS} times.`, hint: "send the form again, and sign sooner" };
     return repeat().catch((next) => (next.psbt ? signAndSend(next, path, wallet, repeat, prompts + 1) : Promise.reject(next)));
   }
   if (path === "cancel") return { receipt: sent };

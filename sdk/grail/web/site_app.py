@@ -1,4 +1,4 @@
-"""The ASGI app of the web UI: views, actions, the JSON API and static files. It checks no access."""
+"""The ASGI app of the web UI: views, actions, the JSON API and files. It checks no access."""
 
 from __future__ import annotations
 

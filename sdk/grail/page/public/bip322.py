@@ -5,21 +5,18 @@ The signature spends an output of a transaction that can never be valid, so it c
 
 from __future__ import annotations
 
-import base64
 from dataclasses import dataclass, replace
 
-from grail.bitcoin import taproot
+from btclib.script.witness import Witness
+from btclib_wallet import bip322
+
+from grail.bitcoin import addresses, taproot
+from grail.bitcoin.network import Chain
 from grail.bitcoin.psbt import Psbt, PsbtInput, TapDerivation
-from grail.bitcoin.script import op_return, push
-from grail.bitcoin.tx import Tx, TxIn, verify_input
-from grail.crypto.schnorr import tagged_hash
+from grail.bitcoin.tx import Tx
 from grail.errors import Incorrect
-from grail.types import OutPoint, Sats, Txid, TxOut, XOnlyKey
-
-_SIMPLE_PREFIX = "smp"
-"""The newest version of the BIP puts this before a signature. Older wallets leave it out."""
-
-_SIGHASH_SUFFIXES = b"", b"\x01"  # SIGHASH_DEFAULT, SIGHASH_ALL
+from grail.types import Sats, TxOut
+from grail.wallet.descriptors import OwnerKey
 
 
 @dataclass(frozen=True)
@@ -27,44 +24,43 @@ class MessageToSign:
     """A message, and the taproot internal key that is to sign it."""
 
     text: str
-    key: XOnlyKey
+    owner: OwnerKey
+    chain: Chain
 
-    def to_psbt(self, key_origin: bytes) -> Psbt:
+    def to_psbt(self) -> Psbt:
         """The message as a PSBT, for wallet programs that sign only transactions."""
-        to_spend, to_sign = self._build_transactions()
+        to_sign = bip322.to_sign(bip322.to_spend(self.text.encode(), self._script))
+        psbt = Psbt.of(Tx.parse(to_sign.serialize(include_witness=False)))
         psbt_input = PsbtInput(
-            witness_utxo=to_spend.outputs[0],
-            tap_internal_key=self.key,
-            tap_derivations=(TapDerivation(self.key, b"\x00" + key_origin),),
+            witness_utxo=TxOut(Sats(0), self._script),
+            tap_internal_key=self.owner.key,
+            tap_derivations=(TapDerivation(self.owner.key, b"\x00" + self.owner.origin),),
         )
-        return replace(Psbt.of(to_sign), inputs=(psbt_input,))
+        return replace(psbt, inputs=(psbt_input,))
 
     def verify_psbt(self, signed: Psbt) -> None:
         """Raise `Incorrect` unless this is `to_psbt()` with the key's signature."""
         first = signed.inputs[0]
-        self._verify(next(iter(first.final_script_witness or ()), first.tap_key_sig or b""))
+        self._verify(Witness(first.final_script_witness or [first.tap_key_sig or b""]))
 
     def verify_signature(self, encoded: str) -> None:
         """Raise `Incorrect` unless this is the key's signature: a witness stack in base64."""
         try:
-            witness = base64.b64decode(encoded.strip().removeprefix(_SIMPLE_PREFIX), validate=True)
-        except ValueError as exc:
-            raise Incorrect("the signature is not in base64") from exc
-        signature = witness[2:]
-        if [*witness[:2]] != [1, len(signature)]:
-            raise Incorrect("the signature is not a witness with one item")
-        self._verify(signature)
+            payload = bip322.Sig.b64decode(encoded).payload
+        except (ValueError, RuntimeError) as exc:
+            raise Incorrect("the signature cannot be read") from exc
+        self._verify(payload)
 
-    def _verify(self, signature: bytes) -> None:
-        if len(signature) < 64 or signature[64:] not in _SIGHASH_SUFFIXES:
-            raise Incorrect("there is no signature with SIGHASH_DEFAULT or SIGHASH_ALL")
-        to_spend, to_sign = self._build_transactions()
-        verify_input(to_sign.with_witness(0, [signature]), to_spend.outputs, 0)
+    @property
+    def _script(self) -> bytes:
+        return taproot.output(self.owner.key).script_pubkey
 
-    def _build_transactions(self) -> tuple[Tx, Tx]:
-        """The BIP's `to_spend` and `to_sign`."""
-        digest = tagged_hash("BIP0322-signed-message", self.text.encode())
-        no_coin = TxIn(OutPoint(Txid(bytes(32)), 0xFFFFFFFF), b"\x00" + push(digest), sequence=0)
-        to_spend = Tx(0, (no_coin,), (TxOut(Sats(0), taproot.output(self.key).script_pubkey),))
-        to_sign = Tx(0, (TxIn(to_spend.outpoint(0), sequence=0),), (TxOut(Sats(0), op_return()),))
-        return to_spend, to_sign
+    def _verify(self, witness: object) -> None:
+        # No stranger's script is run.
+        if not isinstance(witness, Witness) or len(witness.stack) != 1:
+            raise Incorrect("the signature is not one for a taproot key")
+        address = addresses.to_address(self._script, self.chain.hrp)
+        try:
+            bip322.assert_as_valid(self.text.encode(), address, bip322.Sig(witness))
+        except (ValueError, RuntimeError) as exc:
+            raise Incorrect("the signature is missing or wrong") from exc

@@ -10,6 +10,7 @@ from contextlib import ExitStack
 from http import HTTPStatus
 from typing import TypeVar
 
+import anyio
 import msgspec
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response
@@ -23,7 +24,6 @@ from grail.page.public.session import WALLET_NAME
 from grail.page.public.sign_in import Challenges
 from grail.page.public.visitors import Visitor, Visitors
 from grail.wallet.account import WatchOnlyAccount
-from grail.wallet.descriptors import parse_descriptor
 from grail.web import api
 from grail.web.site_app import STYLE_HASH, parse_post_body
 
@@ -148,15 +148,15 @@ class VisitorGate:
     # ---- connecting a wallet
 
     async def _issue_challenge(self, request: Request) -> Response:
-        account = self._make_account(await _read_json(request, _Key))
+        account = await self._make_account(await _read_json(request, _Key))
         challenge = self._challenges.issue()
         message = self._challenges.make_message(challenge, account)
-        psbt = message.to_psbt(account.origin).to_base64()
+        psbt = message.to_psbt().to_base64()
         return _make_json_response({"challenge": challenge, "message": message.text, "psbt": psbt})
 
     async def _connect(self, request: Request) -> Response:
         answer = await _read_json(request, _Answer)
-        account = self._make_account(answer)
+        account = await self._make_account(answer)
         self._challenges.verify(
             answer.challenge, account, signature=answer.signature, psbt=answer.psbt
         )
@@ -173,9 +173,10 @@ class VisitorGate:
         self._set_cookie(response, "", 0)
         return response
 
-    def _make_account(self, body: _Key) -> WatchOnlyAccount:
-        key, origin = parse_descriptor(body.descriptor)
-        return WatchOnlyAccount(WALLET_NAME, key, self._chain, origin)
+    async def _make_account(self, body: _Key) -> WatchOnlyAccount:
+        return await anyio.to_thread.run_sync(
+            WatchOnlyAccount.from_descriptor, WALLET_NAME, body.descriptor, self._chain
+        )
 
     def _set_cookie(self, response: Response, value: str, seconds: int) -> None:
         response.set_cookie(

@@ -1,4 +1,4 @@
-"""The routes of the JSON API that visitors may use. A new route is not public until it is listed."""
+"""The routes of the JSON API that visitors may use. A route is public only if it is listed."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any, cast
 
 from grail.calls.sync_calls import Portal
-from grail.errors import InsufficientFunds, InvalidInput
+from grail.errors import InvalidInput
 from grail.page.api.routes import ROUTES
 from grail.page.api.values import Receipt, open_local_wallet, to_api_receipt
 from grail.page.public.faucet import Faucet
@@ -113,7 +113,9 @@ def use_faucet(call: ApiCall) -> Receipt:
     async def describe_receipt() -> Receipt:
         await call.session.refresh()
         wallet = open_local_wallet(call.session, WALLET_NAME)
-        return await to_api_receipt(wallet, replace(receipt, flow=None))  # it has the author's names
+        return await to_api_receipt(
+            wallet, replace(receipt, flow=None)
+        )  # it has the author's names
 
     return visitor.portal.call(describe_receipt)
 

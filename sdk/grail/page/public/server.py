@@ -63,7 +63,11 @@ class PublicPage(Renderable):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         faucet = f"{amount(self.faucet)} for each visitor" if self.faucet else "off"
-        return [("address", self.url), ("listens at", f"{LOOPBACK}:{self.port}"), ("faucet", faucet)]
+        return [
+            ("address", self.url),
+            ("listens at", f"{LOOPBACK}:{self.port}"),
+            ("faucet", faucet),
+        ]
 
 
 def open_public_page(

@@ -46,7 +46,7 @@ class VisitorSession(Session):
         super().__init__(author.file, author.configuration, author.node, author.apps, store=store)
         self._author = author
         self._sharer = sharer
-        self._lock = author._lock  # it guards the ledger
+        self._lock = author._lock  # noqa: SLF001 -- it guards the shared ledger
         self.ledger = author.ledger
         self.decimals_index = author.decimals_index
         self.known_apps = author.known_apps
@@ -70,7 +70,7 @@ class VisitorSession(Session):
         if self.ledger.selective:
             self.ledger.watch_scripts(scripts(self.store, self.network.chain))
             self._author.visitor_outboxes.add(self.outbox)
-        await self._author._follow_node()
+        await self._author._follow_node()  # noqa: SLF001 -- the caller has the shared lock
         self._just_sent -= just_sent
         self.automine = self._author.automine
         self.labels.read()

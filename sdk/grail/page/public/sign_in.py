@@ -14,7 +14,7 @@ from grail.bitcoin import psbt_file
 from grail.errors import Incorrect, InvalidInput
 from grail.page.public import limits
 from grail.page.public.bip322 import MessageToSign
-from grail.wallet.account import Account
+from grail.wallet.account import WatchOnlyAccount
 
 _START_AGAIN = "press Connect wallet, and sign the new message"
 
@@ -33,7 +33,7 @@ class Challenges:
         expiry = int(self._clock()) + limits.CHALLENGE_SECONDS
         return self._add_mac(f"{expiry}-{secrets.token_hex(8)}")
 
-    def make_message(self, challenge: str, account: Account) -> MessageToSign:
+    def make_message(self, challenge: str, account: WatchOnlyAccount) -> MessageToSign:
         """Return what the visitor signs. It names this site, so it is worthless for another one."""
         text = (
             f"Connect this wallet to {self._origin}\n"
@@ -41,9 +41,11 @@ class Challenges:
             f"Address there: {account.address}\n"
             f"Challenge: {challenge}"
         )
-        return MessageToSign(text, account.internal_key)
+        return MessageToSign(text, account.owner, account.chain)
 
-    def verify(self, challenge: str, account: Account, *, signature: str, psbt: str) -> None:
+    def verify(
+        self, challenge: str, account: WatchOnlyAccount, *, signature: str, psbt: str
+    ) -> None:
         """Accept one answer, as a message's signature or else as a PSBT. Raises `InvalidInput`."""
         now = self._clock()
         self._answered = {old: expiry for old, expiry in self._answered.items() if expiry > now}

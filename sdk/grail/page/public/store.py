@@ -28,7 +28,7 @@ class VisitorStore:
             private_folder(folder.parent)
             private_folder(folder)
             self._own = DiskStore.open(folder)
-        self._caches = MemoryStore()  # what a session learns about apps is not worth a visitor's disk
+        self._caches = MemoryStore()  # for `apps/`, whose files can be made again
 
     def delete_if_unused(self) -> None:
         """Delete the folder if it has only the wallet's file, which the next visit writes again."""

@@ -61,7 +61,10 @@ def _render_funding_tab(visitor: VisitorNetwork) -> Tab:
 def _render_signed_psbt_tab() -> Tab:
     about = "If you left the page while you signed a call, hand back its PSBT here."
     control = tag("textarea", name="psbt", required="", rows=4, spellcheck="false")
-    fields = render_hidden_field("wallet", WALLET_NAME), render_labelled_field("Signed PSBT", control)
+    fields = (
+        render_hidden_field("wallet", WALLET_NAME),
+        render_labelled_field("Signed PSBT", control),
+    )
     form = render_form("submit", "submit", "Send", *fields, answer="retry")
     return Tab("psbt", "PSBT", Html(tag("p", about, class_="soft") + form))
 
