@@ -1,98 +1,98 @@
-"""A public host on a real port, with TLS, a real enclave, and a node that is answered by hand."""
+"""An author's exchange and lender, and a visitor who uses their public web UI's API."""
 
 from __future__ import annotations
 
-import contextlib
-import socket
-from collections.abc import AsyncIterator
-from dataclasses import dataclass
-from pathlib import Path
-from unittest.mock import patch
+from typing import Annotated
 
-from grail.crypto.schnorr import KeyPair
-from grail.quorum.transport import Host
-from grail_host.process import HostProcess
-from grail_host.runtime.card_peers import CardPeer, CardPeers
-from grail_host.runtime.certificate import TlsIdentity, generate_tls_identity
-from grail_host.runtime.settings import NodeSettings, PublicSettings, Settings
-from grail_host.serving.public_server import PublicServer
-from scenarios.enclave_world import World
-from scenarios.host_world import TOKEN, FakeNode, served
+import httpx
+from browsers.wallet_stand_ins import VisitorKey
 
-NAME = "ann.example.org"
-ANN, BOB, EVE = (KeyPair(bytes([n]) * 32) for n in (1, 2, 3))
-"""Card keys. The host is ann's, bob is her peer, and eve is not."""
+import grail
+from grail import U64, Guarded, OracleKey, Owner, PooledApp, Price, Token, action
 
-IDENTITY = generate_tls_identity(NAME)
+FAUCET_SATS = 1_000_000
+
+Dollars = Annotated[U64, grail.AmountOf("usd")]
+Ounces = Annotated[U64, grail.AmountOf("gold")]
+Quote = Annotated[Price, grail.PriceOf("gold", "usd")]
 
 
-def settings_of(world: World, folder: Path, port: int, tls: TlsIdentity = IDENTITY, **public):
-    """The settings of ann's host, whose files are written into `folder`."""
-    (folder / "configuration.json").write_text(world.configuration.to_json())
-    (folder / "key.pem").write_bytes(tls.key)
-    (folder / "certificate.pem").write_bytes(tls.certificate_pem)
-    files = {"key": str(folder / "key.pem"), "certificate": str(folder / "certificate.pem")}
-    return Settings(
-        str(folder / "e.sock"),
-        port,
-        TOKEN,
-        NodeSettings("http://node.invalid", ""),
-        str(folder / "configuration.json"),
-        public=PublicSettings(
-            **{"url": f"https://{NAME}", "address": "127.0.0.1"} | files | public
-        ),
-    )
+class Lender(PooledApp):
+    """Lends dollars against gold, for up to half of its price."""
+
+    gold: Token
+    usd: Token
+    oracle: OracleKey
+
+    class Loan(Guarded):
+        owner: Owner
+        debt: Dollars
+
+    def start(self, tx, reserve: Dollars):
+        tx.pay_in(self.usd, reserve)
+
+    @action
+    def borrow(self, tx, collateral: Ounces, amount: Dollars, price: Quote):
+        price.require_signed(self.oracle, within=6)
+        tx.require(2 * amount <= price.of(collateral), "too little collateral")
+        tx.open(self.Loan(owner=tx.sender, debt=amount), {self.gold: collateral})
+        tx.pay_out(self.usd, amount)
+
+    @grail.metric(minimum=1)
+    def health_factor(self, loan: Loan, price: Quote) -> float:
+        return price.of(loan.holds(self.gold)) / (2 * loan.debt)
 
 
-def process_of(
-    world: World, folder: Path, settings: Settings, peers: list[CardPeer]
-) -> HostProcess:
-    """Ann's host. It calls no peer, since the tests' peers have no hosts."""
-    cards = CardPeers(ANN, world.network.id, lambda: peers)
-    with patch("grail_host.process.Node", lambda *_: FakeNode(world).client(folder)):
-        process = HostProcess(settings, peers=cards)
-    process.host._loops.clear()
-    return process
+def deploy_apps(net):
+    """Alice has GOLD and USD, their pool POOL, and the lender LOANS with the oracle olga."""
+    alice, olga = net.wallet("alice"), net.wallet("olga")
+    alice.issue("10000 GOLD", "GOLD", decimals=4)
+    alice.issue("10000000 USD", "USD", decimals=2)
+    alice.create_pool("GOLD", "1000 GOLD", "USD", "2000000 USD", name="POOL")
+    terms = {"gold": "GOLD", "usd": "USD", "oracle": olga, "reserve": "100000 USD"}
+    olga.set_price(alice.deploy(Lender, name="LOANS", **terms), "2000 USD per GOLD")
 
 
-@dataclass
-class PublicHost:
-    """A running host. `peers` may be changed while it runs."""
+class VisitorClient:
+    """One browser, without its scripts. It has its own cookies."""
 
-    world: World
-    process: HostProcess
-    server: PublicServer
-    port: int
-    peers: list[CardPeer]
+    def __init__(self, page, key=None, **options):
+        self.key = key or VisitorKey()
+        self.http = httpx.Client(base_url=page.url, timeout=120, **{"verify": False, **options})
 
-    @property
-    def url(self) -> str:
-        return f"https://127.0.0.1:{self.port}"
+    def get(self, path, status=200, **query):
+        return _check(self.http.get(f"api/{path}", params=query), status)
 
-    def seen_by(self, caller: KeyPair | None = None) -> Host:
-        """The host for the operator with this card key, or for a wallet."""
-        if caller is None:
-            return Host(self.url, certificate=IDENTITY.certificate)
-        ann = CardPeer(ANN.public, self.url, IDENTITY.certificate)
-        return CardPeers(caller, self.world.network.id, list).build_host(ann)
+    def post(self, path, status=200, key=None, **body):
+        headers = {} if key is None else {"Idempotency-Key": key}
+        return _check(self.http.post(f"api/{path}", json=body, headers=headers), status)
+
+    def answer_challenge(self):
+        """Return the body of a request to `connect`."""
+        issued = self.post("challenge", descriptor=self.key.descriptor)
+        psbt = self.key.sign_psbt(issued["psbt"])
+        return {"descriptor": self.key.descriptor, "challenge": issued["challenge"], "psbt": psbt}
+
+    def connect(self):
+        self.address = self.post("connect", **self.answer_challenge())["address"]
+        return self
+
+    def prepare(self, path, key=None, **body):
+        """Return the answer that asks for a signature."""
+        needed = self.post(path, 400, key, wallet="my-wallet", **body)
+        assert needed["error"] == "SignatureNeeded", needed
+        return needed
+
+    def submit(self, needed, status=200):
+        psbt = self.key.sign_psbt(needed["psbt"])
+        return self.post("submit", status, wallet="my-wallet", psbt=psbt)
+
+    def read_holdings(self):
+        wallet = self.get("wallets/my-wallet")
+        tokens = {token["name"]: int(token["amount"]) for token in wallet["tokens"]}
+        return {"sats": int(wallet["sats"]), **tokens}
 
 
-@contextlib.asynccontextmanager
-async def public_host(
-    world: World, folder: Path, *, endpoints=lambda _process: (), loops=(), tls=IDENTITY, **public
-) -> AsyncIterator[PublicHost]:
-    """Ann's host, listening at a free port of this machine."""
-    with socket.create_server(("127.0.0.1", 0), backlog=1_024) as listener:
-        port = listener.getsockname()[1]
-        peers = [CardPeer(BOB.public, "https://bob.invalid", b"")]
-        process = process_of(world, folder, settings_of(world, folder, port, tls, **public), peers)
-        with patch("uvicorn.Config.configure_logging"):
-            server = process.build_server(endpoints(process), loops)
-        async with served(folder / "e.sock", world.enclave()):
-            server.config.load()
-            server.lifespan = server.config.lifespan_class(server.config)
-            await server.startup([listener])
-            try:
-                yield PublicHost(world, process, server, port, peers)
-            finally:
-                await server.shutdown()
+def _check(response, status):
+    assert response.status_code == status, response.text
+    return response.json()
