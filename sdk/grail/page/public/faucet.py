@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from dataclasses import replace
 
 from grail.errors import InsufficientFunds, Unavailable
 from grail.page.api.wallets import BlockingConnection
@@ -16,20 +17,23 @@ class Faucet:
     def __init__(self, connection: BlockingConnection, sats: int) -> None:
         self.sats = sats
         self._connection = connection
-        self._payments = 0
+        self._receipts: dict[str, Receipt] = {}
+        self._attempts = 0
         self._lock = threading.Lock()
 
     def pay(self, address: str) -> Receipt:
         """Pay a visitor, or return the earlier receipt. Raises `Unavailable` if it is used up."""
         used_up = Unavailable("the faucet is used up", hint="ask the site's author for sats")
         with self._lock:
-            if self._payments >= limits.MAX_FAUCET_PAYMENTS:
+            # The connection would not pay again either, but it would mine a block each time.
+            if address in self._receipts:
+                return replace(self._receipts[address], earlier=True)
+            if self._attempts >= limits.MAX_FAUCET_PAYMENTS:
                 raise used_up
             key = f"{address}-{self.sats}"  # it is stored, so a restart does not pay again
-            self._payments += 1  # a call that fails may have paid
+            self._attempts += 1  # a call that fails may have paid
             try:
-                receipt = self._connection.faucet(address, self.sats, once=key)
+                self._receipts[address] = self._connection.faucet(address, self.sats, once=key)
             except InsufficientFunds as exc:
                 raise used_up from exc
-            self._payments -= receipt.earlier
-            return receipt
+            return self._receipts[address]
