@@ -58,7 +58,9 @@ class VisitorClient:
 
     def __init__(self, page, key=None, **options):
         self.key = key or VisitorKey()
-        self.http = httpx.Client(base_url=page.url, timeout=120, **{"verify": False, **options})
+        no_keep_alive = httpx.Limits(max_keepalive_connections=0)  # so it needs no `close`
+        options = {"verify": False, "limits": no_keep_alive, **options}
+        self.http = httpx.Client(base_url=page.url, timeout=120, **options)
 
     def get(self, path, status=200, **query):
         return _check(self.http.get(f"api/{path}", params=query), status)

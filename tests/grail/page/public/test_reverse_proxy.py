@@ -9,7 +9,6 @@ import ssl
 import subprocess
 from pathlib import Path
 
-import httpx
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -92,8 +91,7 @@ def test_V4_a_visitor_pays_through_the_guides_reverse_proxy(tmp_path):
         run_nginx(tmp_path, port, page.port),
     ):
         tls = ssl.create_default_context(cafile=tmp_path / "fullchain.pem")
-        transport = httpx.HTTPTransport(verify=tls, local_address="127.0.0.1")
-        visitor = VisitorClient(page, transport=transport, headers={"Origin": origin})
+        visitor = VisitorClient(page, verify=tls, headers={"Origin": origin})
         response = visitor.http.post("api/connect", json=visitor.answer_challenge())
         cookie = response.headers["set-cookie"]
         assert cookie.startswith("__Host-")
