@@ -121,8 +121,8 @@ def test_a_visitor_borrows_at_the_authors_present_price(net, new_visitor):
 def test_a_visitor_sees_a_token_that_the_author_issues_later(net, new_visitor):
     visitor = new_visitor()
     net.wallet("alice").issue("5 LATE", "LATE", decimals=3)
-    net.wallet("alice").transfer("LATE", "1.5 LATE", visitor.address)
-    assert "1.500 LATE" in [each["text"] for each in visitor.get("wallets/my-wallet")["tokens"]]
+    net.wallet("alice").transfer("LATE", "1.125 LATE", visitor.address)
+    assert "1.125 LATE" in [each["text"] for each in visitor.get("wallets/my-wallet")["tokens"]]
 
 
 def test_a_visitor_pegs_in_and_out(net, new_visitor):

@@ -125,7 +125,7 @@ def test_two_visitors_trade_and_borrow_at_once(new_tab, tmp_path):
         signed = leather.key.sign_psbt(base64.b64encode(download.value.path().read_bytes()).decode())
         dialog.get_by_label("Signed PSBT", exact=True).fill(signed)
         dialog.get_by_role("button", name="Send").click()
-        expect(form.locator("output")).to_contain_text("Done: my-wallet paid 500,000 sats")
+        expect(form.locator("output")).to_contain_text(f"paid {leather.key.address} 500,000 sats")
         tab.get_by_role("button", name="Disconnect").click()
         expect(tab.locator("#connect")).to_be_visible()
         assert [each.errors for each in (*tabs, tab)] == [[], [], []]
