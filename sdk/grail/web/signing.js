@@ -113,18 +113,26 @@ function askForSignature(needed, wallet, notice) {
   });
 }
 
-// Finishes a call that has answered with a PSBT. `repeat` sends its request again, with the same key and limits.
-async function signAndSend(needed, path, wallet, repeat, prompts = 1) {
+// Finishes a call if its error asks for a signature. A repeat has the same key and limits.
+async function signAndSend(needed, request, prompts = 1) {
+  if (!needed.psbt) throw needed;
+  const { path, body, key } = request;
   const notice = prompts > 1 && "Another call or a new block came first, so your signature was not used. Check the new result, and sign again.";
   let sent;
   try {
-    sent = await askForSignature(needed, wallet, notice);
+    sent = await askForSignature(needed, body.wallet, notice);
   } catch (error) {
     if (!OUTDATED_RULES.includes(error.rule)) throw error;
     if (prompts >= MAX_PROMPTS) throw { ...error, message: `Other calls or new blocks came first, ${MAX_PROMPTS} times.`, hint: "send the form again, and sign sooner" };
-    return repeat().catch((next) => (next.psbt ? signAndSend(next, path, wallet, repeat, prompts + 1) : Promise.reject(next)));
+    return callOnce(path, body, key).catch((next) => signAndSend(next, request, prompts + 1));
   }
   if (path === "cancel") return { receipt: sent };
   // Only the call's own receipt has an action's result. The repeat pays nothing.
-  return repeat().then((whole) => ({ ...whole, earlier: sent.earlier, signers: sent.signers }), () => sent);
+  try {
+    return { ...(await callOnce(path, body, key)), earlier: sent.earlier, signers: sent.signers };
+  } catch (error) {
+    // The signed transaction may only have split the wallet's tokens for the call.
+    const { state } = await fetchOutcome({ key, wallet: body.wallet });
+    return state === "paid" ? sent : signAndSend(state === "unknown" ? NO_ANSWER : error, request);
+  }
 }

@@ -99,7 +99,8 @@ class VisitorGate:
                 handler = self._reject(request) or await self._choose_handler(request, held_slots)
             except GrailError as exc:
                 status = api.choose_http_status(exc)
-                handler = _make_json_response(api.error_to_problem(exc), status)
+                problem = api.Problem(type(exc).__name__, str(exc), exc.hint)
+                handler = _make_json_response(problem, status)
                 if not scope["path"].startswith(api.PREFIX):
                     handler = PlainTextResponse(f"{exc}\n{exc.hint}\n", status)
             except ClientDisconnect:

@@ -93,8 +93,10 @@ class _VisitorSites:
         self._connect = connect
         self._author = connect()
         self._faucet = faucet
+        session = self._author.session
+        self._faucet_script = session.faucet().script if session.mines else None
         self._proofs = limits.Slots(limits.PROOFS)
-        self._sharer = AppSharer(self._author.session.store, self._author.session.network)
+        self._sharer = AppSharer(session.store, session.network)
 
     def open_visitor(self, address: str) -> Visitor:
         author = self._author
@@ -102,6 +104,8 @@ class _VisitorSites:
         folder = author.session.file.folder / VISITORS / address if is_stored else None
         store = VisitorStore(author.session.store, folder)
         session = VisitorSession(author.session, store, self._sharer)
+        if self._faucet_script is not None:
+            session.labels.owners[self._faucet_script] = "faucet"
         network = VisitorNetwork(
             session, author.portal, author.name, address, self._proofs, self._faucet
         )

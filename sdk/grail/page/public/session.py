@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Mapping, Sequence
 
 from grail.client.prices.sharing import AppSharer
@@ -49,7 +50,8 @@ class VisitorSession(Session):
         self._lock = author._lock  # noqa: SLF001 -- it guards the shared ledger
         self.ledger = author.ledger
         self.decimals_index = author.decimals_index
-        self.known_apps = author.known_apps
+        self.known_apps = copy.copy(author.known_apps)
+        self.known_apps.metric_programs = {}  # a program has its session's names of wallets
         self.limits = author.limits
         self.slow = author.slow
         self.labels = _VisitorLabels(store, author.labels)

@@ -52,10 +52,11 @@ def _render_funding_tab(visitor: VisitorNetwork) -> Tab:
             class_="soft",
         ),
     ]
+    panel = tag("div", *parts, id="own-address", class_="padded")
     if visitor.faucet is not None:
         label = f"Get {amount(visitor.faucet.sats)} of play money"
-        parts.append(render_form("faucet", "faucet", label, answer="retry"))
-    return Tab("faucet", "Fund", Html("".join(parts)))
+        panel = Html(panel + render_form("faucet", "faucet", label, answer="retry"))
+    return Tab("faucet", "Fund", panel)
 
 
 def _render_signed_psbt_tab() -> Tab:
@@ -87,9 +88,11 @@ def _render_toolbar(visitor: VisitorNetwork) -> Html:
 
 def _render_funding_notice(visitor: VisitorNetwork) -> Html:
     session = visitor.session
-    is_funded = not visitor.address or session.ledger.coins(session.payee(WALLET_NAME))
+    is_funded = not visitor.address or any(
+        not coin.charms for coin in session.ledger.coins(session.payee(WALLET_NAME))
+    )
     funding_link = link("Fund your address", "wallets", WALLET_NAME, class_="link")
-    notice = tag("p", "You have no sats here yet. ", funding_link, class_="card padded")
+    notice = tag("p", "You have no sats for fees here yet. ", funding_link, class_="card padded")
     return tag("div", "" if is_funded else notice, id="funding")
 
 

@@ -12,12 +12,16 @@ from browsers.wallet_stand_ins import VisitorKey
 from scenarios.public_world import FAUCET_SATS, VisitorClient, deploy_apps
 
 import grail
+from grail.client.find_app import find_app
+from grail.client.metrics.chain_state import find_program
 from grail.client.prices.records import make_file_name
+from grail.client.prices.sharing import AppSharer
 from grail.errors import InvalidInput, Unavailable
 from grail.page.api.routes import ROUTES
 from grail.page.public import limits
 from grail.page.public.routes import PUBLIC_ROUTES
 from grail.page.public.server import PublicPage, open_public_page
+from grail.page.public.session import VisitorSession
 from grail.page.public.sign_in import Challenges
 from grail.page.public.store import VisitorStore
 from grail.page.public.visitors import Visitor, Visitors
@@ -107,6 +111,16 @@ def test_V1_a_visitors_store_has_no_key_of_the_author_and_changes_no_file(net):
     assert store.read("labels.json") == author.read("labels.json") == labels
 
 
+def test_V1_a_metric_does_not_name_owners_as_the_author_does(net):
+    author = net.session.known_apps
+    assert net.app("LOANS").metrics() is not None
+    program = author.metric_programs[net.app("LOANS").contract]
+    sharer = AppSharer(net.session.store, net.session.network)
+    session = VisitorSession(net.session, VisitorStore(net.session.store), sharer)
+    app = net.portal.call(find_app, session, net.app("LOANS").contract)
+    assert find_program(app.reader) not in (program, None)
+
+
 def test_a_visitor_borrows_at_the_authors_present_price(net, new_visitor):
     visitor = new_visitor()
     net.wallet("alice").transfer("GOLD", "1 GOLD", visitor.address)
@@ -189,6 +203,10 @@ def test_V2_a_challenge_names_its_site_expires_and_cannot_be_forged(net):
         answer(second)
 
 
+def test_a_wrong_descriptor_gets_an_example_of_a_right_one(page):
+    assert "tr([" in VisitorClient(page).post("challenge", 400, descriptor="bcrt1qxyz")["hint"]
+
+
 def test_V2_a_cookie_is_worthless_after_disconnecting(page):
     visitor = VisitorClient(page).connect()
     copy = VisitorClient(page, cookies=dict(visitor.http.cookies))
@@ -208,6 +226,27 @@ def test_V3_a_visitor_cannot_replace_submit_or_see_the_call_of_another(new_visit
     assert victim.get("outcome", wallet="my-wallet", key="same-key")["state"] == "paid"
     assert stranger.get("outcome", wallet="my-wallet", key="same-key")["state"] == "unpaid"
     assert (victim.read_holdings()["USD"], stranger.read_holdings()["USD"]) == (90_000, 100_000)
+
+
+def test_V3_only_its_visitor_sees_and_finishes_a_pending_call(net, page, new_visitor):
+    victim, stranger = new_visitor(), new_visitor()
+    needed = victim.prepare("swap", "key", **SWAP)
+    net.network.kill("operator-01/host")
+    try:
+        victim.submit(needed, 503)
+    finally:
+        net.network.restart("operator-01")
+    [call] = victim.get("wallets/my-wallet/pending")
+    assert stranger.get("wallets/my-wallet/pending") == []
+    assert call["txid"] not in stranger.http.get("apps").text
+    for path in ("retry", "cancel"):
+        response = stranger.http.post(f"api/{path}", json={"wallet": "my-wallet", "txid": call["txid"]})
+        assert response.is_client_error
+        assert "psbt" not in response.json()
+    new_browser = VisitorClient(page, victim.key).connect()
+    assert call["txid"] in new_browser.http.get("apps").text
+    new_browser.post("retry", wallet="my-wallet", txid=call["txid"])
+    assert victim.read_holdings()["USD"] == 90_000
 
 
 def test_a_new_browser_finishes_the_call_that_the_old_one_prepared(page, new_visitor):
