@@ -7,6 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import httpx
 import pytest
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples"
@@ -23,6 +24,16 @@ def run(name: str, folder: Path, *arguments: str) -> subprocess.CompletedProcess
         cwd=folder,
         timeout=600,
     )
+
+
+def test_public_web_ui(tmp_path: Path) -> None:
+    command = [sys.executable, "-u", str(EXAMPLES / "public_web_ui.py")]
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen(command, text=True, cwd=tmp_path, **pipes) as script:
+        url = next(line.split()[-1] for line in script.stdout if line.startswith("address"))
+        assert "Connect wallet" in httpx.get(f"{url}apps/POOL", timeout=120).text
+        script.communicate("\n", timeout=120)
+    assert script.returncode == 0
 
 
 def test_peg(tmp_path: Path) -> None:

@@ -29,9 +29,13 @@ class VisitorKey:
         self._signer = SoftwareSigner(root)
         self._secret = int.from_bytes(BIP32KeyData.b58decode(derive(root, KEY_PATH)).key)
         fingerprint = self._signer.master_fingerprint.hex()
-        self.descriptor = f"tr([{fingerprint}{ACCOUNT_PATH[1:]}]{self._signer.xpub(ACCOUNT_PATH)}/0/*)"
+        self.descriptor = (
+            f"tr([{fingerprint}{ACCOUNT_PATH[1:]}]{self._signer.xpub(ACCOUNT_PATH)}/0/*)"
+        )
         self.public_key = BIP32KeyData.b58decode(self._signer.xpub(KEY_PATH)).key
-        self.address = addresses.to_address(taproot.output(self.public_key[1:]).script_pubkey, "bcrt")
+        self.address = addresses.to_address(
+            taproot.output(self.public_key[1:]).script_pubkey, "bcrt"
+        )
 
     def sign_message(self, message):
         """A BIP 322 signature, without the newer prefix."""

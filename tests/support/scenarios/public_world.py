@@ -43,14 +43,19 @@ class Lender(PooledApp):
         return price.of(loan.holds(self.gold)) / (2 * loan.debt)
 
 
-def deploy_apps(net):
+def deploy_apps(net, confirm=lambda: None):
     """Alice has GOLD and USD, their pool POOL, and the lender LOANS with the oracle olga."""
     alice, olga = net.wallet("alice"), net.wallet("olga")
     alice.issue("10000 GOLD", "GOLD", decimals=4)
+    confirm()
     alice.issue("10000000 USD", "USD", decimals=2)
+    confirm()
     alice.create_pool("GOLD", "1000 GOLD", "USD", "2000000 USD", name="POOL")
+    confirm()
     terms = {"gold": "GOLD", "usd": "USD", "oracle": olga, "reserve": "100000 USD"}
-    olga.set_price(alice.deploy(Lender, name="LOANS", **terms), "2000 USD per GOLD")
+    lender = alice.deploy(Lender, name="LOANS", **terms)
+    confirm()
+    olga.set_price(lender, "2000 USD per GOLD")
 
 
 class VisitorClient:

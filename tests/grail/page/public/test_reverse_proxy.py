@@ -103,7 +103,10 @@ def test_V4_a_visitor_pays_through_the_guides_reverse_proxy(tmp_path):
         assert visitor.http.get("", follow_redirects=True).url == f"{origin}/apps"
         with visitor.http.stream("GET", "apps", headers={"Accept": "text/event-stream"}) as live:
             assert next(live.iter_lines()).startswith("data: ")
-        for headers, status in (({"Origin": "https://other.test"}, 403), ({"Host": "other.test"}, 421)):
+        for headers, status in (
+            ({"Origin": "https://other.test"}, 403),
+            ({"Host": "other.test"}, 421),
+        ):
             assert visitor.http.get("api/network", headers=headers).status_code == status
 
 

@@ -10,17 +10,19 @@ import httpx
 import pytest
 from browsers.wallet_stand_ins import VisitorKey
 from scenarios.public_world import FAUCET_SATS, VisitorClient, deploy_apps
+from typer.testing import CliRunner
 
 import grail
 from grail.client.find_app import find_app
 from grail.client.metrics.chain_state import find_program
 from grail.client.prices.records import make_file_name
 from grail.client.prices.sharing import AppSharer
+from grail.commands.join import verbs
 from grail.errors import InvalidInput, Unavailable
 from grail.page.api.routes import ROUTES
 from grail.page.public import limits
 from grail.page.public.routes import PUBLIC_ROUTES
-from grail.page.public.server import PublicPage, open_public_page
+from grail.page.public.server import PublicPage
 from grail.page.public.session import VisitorSession
 from grail.page.public.sign_in import Challenges
 from grail.page.public.store import VisitorStore
@@ -168,7 +170,9 @@ def test_V2_a_public_key_or_descriptor_does_not_connect(page):
             {"psbt": stranger.answer_challenge()["psbt"]},
         )
         for answer in answers:
-            stranger.post("connect", 400, descriptor=descriptor, challenge=issued["challenge"], **answer)
+            stranger.post(
+                "connect", 400, descriptor=descriptor, challenge=issued["challenge"], **answer
+            )
     assert not stranger.http.cookies
     assert stranger.get("wallets/my-wallet", 400)["error"] == "NotConnected"
     assert stranger.post("swap", 400, wallet="my-wallet", **SWAP)["error"] == "NotConnected"
@@ -240,7 +244,9 @@ def test_V3_only_its_visitor_sees_and_finishes_a_pending_call(net, page, new_vis
     assert stranger.get("wallets/my-wallet/pending") == []
     assert call["txid"] not in stranger.http.get("apps").text
     for path in ("retry", "cancel"):
-        response = stranger.http.post(f"api/{path}", json={"wallet": "my-wallet", "txid": call["txid"]})
+        response = stranger.http.post(
+            f"api/{path}", json={"wallet": "my-wallet", "txid": call["txid"]}
+        )
         assert response.is_client_error
         assert "psbt" not in response.json()
     new_browser = VisitorClient(page, victim.key).connect()
@@ -347,7 +353,9 @@ def test_V5_further_proofs_are_rejected_at_once(net, open_page, monkeypatch):
             for visitor, rejected in ((visitors[0], visitors[0]), (visitors[1], visitors[2])):
                 running.append(pool.submit(visitor.prepare, "pay", **payment))
                 assert started.acquire(timeout=60)
-                assert "limit" in rejected.post("pay", 503, wallet="my-wallet", **payment)["message"]
+                assert (
+                    "limit" in rejected.post("pay", 503, wallet="my-wallet", **payment)["message"]
+                )
             assert visitors[2].read_holdings()["sats"] == FAUCET_SATS
         finally:
             may_finish.set()
@@ -434,8 +442,24 @@ def test_V6_the_faucet_pays_each_key_once_and_only_so_many(net, page, open_page,
     assert [each.read_holdings()["sats"] for each in (first, third)] == [FAUCET_SATS, 0]
 
 
-def test_a_repeated_cell_gets_the_open_page_unless_its_arguments_differ(net, page):
-    assert open_public_page(net, page, port=0, origin=None, faucet=FAUCET_SATS) is page
+# ---- opening it
+
+
+def test_a_repeated_cell_gets_the_open_page_unless_its_arguments_differ(net):
+    page = net.public_page(faucet="0.01 BTC")
+    assert net.public_page(faucet=1_000_000) is page
+    assert page.url in page._repr_html_()
     with pytest.raises(InvalidInput):
-        open_public_page(net, page, port=0, origin=None, faucet=5_000)
-    assert page.url in str(page)
+        net.public_page(faucet=5_000)
+    net.public_page().close()
+    assert net.public_page(faucet=5_000).faucet == 5_000
+
+
+@pytest.mark.parametrize(
+    "options",
+    [["--faucet", "5000"], ["--origin", "https://a.test"], ["--public", "--allow-origin", "x"]],
+)
+def test_the_command_rejects_an_option_that_it_would_ignore(options):
+    error = CliRunner().invoke(verbs, ["page", *options]).exception
+    assert isinstance(error, InvalidInput)
+    assert "--public" in str(error)

@@ -1,7 +1,6 @@
 """Visitors with their own keys in Chromium. The environment variable SCREENSHOTS names a folder."""
 
 import base64
-import contextlib
 import os
 from pathlib import Path
 
@@ -11,7 +10,6 @@ from browsers.wallet_stand_ins import Leather, VisitorKey, Xverse
 from scenarios.public_world import FAUCET_SATS, deploy_apps
 
 import grail
-from grail.page.public.server import PublicPage
 
 pytestmark = pytest.mark.ext
 
@@ -50,11 +48,9 @@ def sign_both(first, second):
     expect(second.locator("#signing")).to_have_count(0)
 
 
-def test_two_visitors_trade_and_borrow_at_once(new_tab, tmp_path):
-    with (
-        grail.local(1, 1, proofs=bool(os.environ.get("SCREENSHOTS")), automine=True) as net,
-        contextlib.closing(PublicPage(lambda: net, faucet=FAUCET_SATS)) as page,
-    ):
+def test_two_visitors_trade_and_borrow_at_once(new_tab):
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        page = net.public_page(faucet=FAUCET_SATS)
         deploy_apps(net)
         desktop, phone = tabs = new_tab(), new_tab(width=375, height=720, dark=True)
         Xverse(desktop, VisitorKey())
@@ -122,7 +118,9 @@ def test_two_visitors_trade_and_borrow_at_once(new_tab, tmp_path):
         dialog.get_by_role("button", name="Send").click()
         expect(dialog.get_by_role("alert")).to_contain_text("signature")
         save_screenshot(tab, "unsigned-file")
-        signed = leather.key.sign_psbt(base64.b64encode(download.value.path().read_bytes()).decode())
+        signed = leather.key.sign_psbt(
+            base64.b64encode(download.value.path().read_bytes()).decode()
+        )
         dialog.get_by_label("Signed PSBT", exact=True).fill(signed)
         dialog.get_by_role("button", name="Send").click()
         expect(form.locator("output")).to_contain_text(f"paid {leather.key.address} 500,000 sats")
