@@ -37,7 +37,8 @@ def serve(file):
     assert process.returncode == 0
 
 
-def test_a_visitors_prepared_call_survives_a_restart_of_the_server(devnet):
+def test_a_visitors_prepared_call_survives_a_restart_of_the_server(fresh_devnet):
+    devnet = fresh_devnet(operators=1, quorum=1)
     with grail.connect(devnet.name) as net:
         net.faucet(net.wallet("alice"), 10_000_000)
         deploy_apps(net, confirm=net.mine)

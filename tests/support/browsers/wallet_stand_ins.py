@@ -67,7 +67,10 @@ class _StandIn:
 
     def _answer(self, method, params):
         if self.declines:
-            return {"jsonrpc": "2.0", "error": self.REJECTION}
+            return {
+                "jsonrpc": "2.0",
+                "error": {"code": self.REJECTION_CODE, "message": "User rejected request"},
+            }
         return {"jsonrpc": "2.0", "result": getattr(self, method)(**params or {})}
 
 
@@ -75,7 +78,7 @@ class Xverse(_StandIn):
     """https://docs.xverse.app/sats-connect. It returns errors, and has x-only keys and base64."""
 
     SCRIPT = "window.XverseProviders = { BitcoinProvider: { request: (m, p) => askStandIn(m, p) } }"
-    REJECTION = {"code": -32000, "message": "User rejected the request"}
+    REJECTION_CODE = -32000
 
     def wallet_connect(self, addresses):
         assert addresses == ["ordinals"]
@@ -97,7 +100,7 @@ class Leather(_StandIn):
     SCRIPT = """window.LeatherProvider = {
       request: (m, p) => askStandIn(m, p).then((answer) => (answer.error ? Promise.reject(answer) : answer)),
     }"""
-    REJECTION = {"code": 4001, "message": "User rejected request"}
+    REJECTION_CODE = 4001
 
     def getAddresses(self):
         segwit = {"symbol": "BTC", "type": "p2wpkh", "address": "bcrt1q", "publicKey": "02"}
@@ -108,7 +111,7 @@ class Leather(_StandIn):
         assert paymentType == "p2tr"
         return {"signature": self.key.sign_message(message), "address": self.key.address}
 
-    def signPsbt(self, hex, signAtIndex, broadcast):
+    def signPsbt(self, hex, signAtIndex, broadcast):  # noqa: A002 -- the API's name
         assert not broadcast
         signed = self.key.sign_inputs(base64.b64encode(bytes.fromhex(hex)).decode(), signAtIndex)
         return {"hex": base64.b64decode(signed).hex()}

@@ -1,7 +1,7 @@
 """The guide's configuration of nginx, with TLS on loopback."""
 
 import contextlib
-import datetime
+import datetime as dt
 import re
 import shutil
 import socket
@@ -29,8 +29,8 @@ GUIDE = (Path(__file__).parents[4] / "docs/how-to/public-web-ui.md").read_text()
 def write_certificate(folder):
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name.from_rfc4514_string("CN=localhost")
-    now = datetime.datetime.now(datetime.UTC)
-    day = datetime.timedelta(days=1)
+    now = dt.datetime.now(dt.UTC)
+    day = dt.timedelta(days=1)
     certificate = (
         x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day)
         .add_extension(x509.SubjectAlternativeName([x509.DNSName("localhost")]), critical=False)
