@@ -120,7 +120,7 @@ def test_V1_a_metric_does_not_name_owners_as_the_author_does(net):
     sharer = AppSharer(net.session.store, net.session.network)
     session = VisitorSession(net.session, VisitorStore(net.session.store), sharer)
     app = net.portal.call(find_app, session, net.app("LOANS").contract)
-    assert find_program(app.reader) not in (program, None)
+    assert find_program(app) not in (program, None)
 
 
 def test_a_visitor_borrows_at_the_authors_present_price(net, new_visitor):
