@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import cast
 from urllib.parse import urlsplit
 
@@ -19,7 +19,7 @@ from grail.page.public.routes import PUBLIC_ROUTES, VisitorNetwork
 from grail.page.public.session import VisitorSession
 from grail.page.public.store import VISITORS, VisitorStore
 from grail.page.public.views import PUBLIC_VIEWS
-from grail.page.public.visitors import Visitor, Visitors
+from grail.page.public.visitors import Visitor
 from grail.storage.store import DiskStore
 from grail.web.access_checks import normalize_origins
 from grail.web.listener import LOOPBACK, bind_sockets, start_server
@@ -50,8 +50,14 @@ class PublicPage(Renderable):
         self.origin = origin or f"http://localhost:{self.port}"
         self.faucet = faucet
         gate = VisitorGate(self.origin, author.session.network.chain, sites.open_visitor)
-        stop_server = start_server(gate, sockets, sites.stop_event, sockets)
-        self.close = weakref.finalize(self, _close, stop_server, gate.visitors)
+        self._visitors = gate.visitors
+        self._stop_server = start_server(gate, sockets, sites.stop_event, sockets)
+        # The bound method keeps the page open even if nobody holds it.
+        self.close = weakref.finalize(self, self._stop)
+
+    def _stop(self) -> None:
+        self._stop_server()
+        self._visitors.close()
 
     @property
     def url(self) -> str:
@@ -140,8 +146,3 @@ def _open_faucet(author: Network, sats: int) -> Faucet | None:
             hint="give the sats for each visitor, such as 1000000",
         )
     return Faucet(cast(BlockingConnection, author), sats)
-
-
-def _close(stop_server: Callable[[], None], visitors: Visitors) -> None:
-    stop_server()
-    visitors.close()
