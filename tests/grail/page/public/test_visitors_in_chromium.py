@@ -110,6 +110,9 @@ def test_two_visitors_trade_and_borrow_at_once(new_tab):
         form.get_by_label("Amount").fill("500,000")
         form.locator("[name=to]").fill(leather.key.address)
         form.get_by_role("button", name="Pay").click()
+        tab.get_by_role("button", name="Close").click()
+        expect(form.locator("output")).to_contain_text("Not signed")
+        form.get_by_role("button", name="Pay").click()
         with tab.expect_download() as download:
             tab.get_by_role("link", name="Download").click()
         dialog = tab.locator("#signing")
