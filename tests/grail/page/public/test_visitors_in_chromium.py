@@ -86,6 +86,7 @@ def test_two_visitors_trade_and_borrow_at_once(new_tab):
             form.get_by_role("button", name="Preview").click()
             form.get_by_role("button", name="Send as my-wallet").click()
         expect(phone.locator("#signing dl")).to_contain_text("800.00 USD")
+        expect(phone.locator("#signing dl")).to_contain_text("1,000 sats")  # with the collateral
         save_screenshot(phone, "sign-loan")
         sign_both(phone, desktop)
         for tab, name in ((desktop, "desktop"), (phone, "phone")):
