@@ -16,7 +16,8 @@ from grail.connection.connection import Connection
 from grail.display import tag
 from grail.errors import InvalidInput, Unavailable
 from grail.page.views import VIEWS
-from grail.web.server import Page, _bind_sockets, _reserve_ipv6_port
+from grail.web.listener import _reserve_ipv6_port, bind_sockets
+from grail.web.server import Page
 from grail.web.site import Action, PageRequest, PageResponse, View, section
 
 SENT: list[Mapping[str, Any]] = []
@@ -158,7 +159,7 @@ def test_nobody_else_gets_the_port_by_ipv6(page: Page) -> None:
 
 
 def test_listeners_name_tcp_so_that_asyncio_sends_without_delay() -> None:
-    for listener in _bind_sockets(0):
+    for listener in bind_sockets(0):
         with listener:
             assert listener.proto == socket.IPPROTO_TCP
 
