@@ -126,7 +126,8 @@ class _FunctionUses:
         value = self._index.look_up(self._function, callee)
         if value is not UNKNOWN:
             function = source.unwrap_function(value)
-            return function not in self._index.functions or function.__name__ == "<lambda>"
+            is_lambda = getattr(function, "__name__", "") == "<lambda>"
+            return is_lambda or function not in self._index.functions
         owners = self._list_values(callee.value) if isinstance(callee, ast.Attribute) else []
         return any(
             isinstance(owner, str | ModuleType) or type(owner).__module__ == "re"

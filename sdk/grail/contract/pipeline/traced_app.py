@@ -87,6 +87,7 @@ from grail.contract.reflection.dependencies import (
     find_dependencies,
 )
 from grail.display.user_input import class_name
+from grail.errors import InvalidInput
 from grail.zk.circuit import Circuit, Field
 
 
@@ -213,7 +214,28 @@ class TracedApp:
 
     @cached_property
     def _observations(self) -> observations.Observations:
+        cache = self.layout.method_cache
+        if cache and all(self._is_observed_clean(cache, n) for n in self.actions | self.views):
+            return observations.NOTHING
         return observations.observe_methods(self.layout, self._trace_all_methods)
+
+    def _is_observed_clean(self, cache: MethodCache, name: str) -> bool:
+        """Return whether a method's own observations show no mistake. Then no sum of them does."""
+        inputs = "observed", self._summarize_trace(name)
+        if cache.load(name, inputs) is not None:
+            return True
+        methods = self.actions | self.views
+        trace = partial(self._trace_methods, {name: methods[name]}, trial=name in self.actions)
+        observed = observations.observe_methods(self.layout, trace)
+        try:
+            formatted_text.check_formatted_text(self.layout.code, observed)
+        except InvalidInput:
+            return False
+        judge = partial(dead_rules.find_dead_rules, self.layout.code, methods)
+        is_clean = set(judge(observed)) == set(judge(observations.NOTHING))
+        if is_clean:
+            cache.store(name, inputs)
+        return is_clean
 
     def _watch_placeholders(self) -> None:
         check = partial(watched_code.check_traced_code, self.layout, self._summarize_paths)

@@ -23,6 +23,8 @@ class KeptCalls:
 
     def add(self, kind: object, call: PlainCall) -> None:
         """Keep a call. `kind` has its method, and what it changed or where it was rejected."""
+        if call.around is not None:  # it would keep its whole simulation in memory
+            return
         if (calls := self._calls.get(kind)) is not None:
             calls.append(call)
         elif len(self._calls) < MAX_KINDS:

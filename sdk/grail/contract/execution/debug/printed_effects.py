@@ -161,7 +161,7 @@ class EffectFinder:
         effects = map(self._find_member_effect, members)
         return reduce(or_, effects, self._combine(function, nodes)).weaken()
 
-    def _find_common_effect(self, members: list[object]) -> _Effect:
+    def _find_common_effect(self, members: Iterable[object]) -> _Effect:
         """Return the effect of running one of these, where it is unknown which."""
         effects = list(map(self._find_member_effect, members)) or [_Effect.NONE]
         if all(effect & _SURE for effect in effects):

@@ -45,6 +45,9 @@ class Observations:
         return self._values.get((function.__code__.co_filename, *source.get_span(node)), [])
 
 
+NOTHING = Observations([])
+
+
 def observe_methods(layout: Layout, trace_methods: Callable[[], object]) -> Observations:
     """Trace all methods with probes. If that fails, nothing counts as observed."""
     codes = traced_code.replacements_by_layout.get(layout, {})
@@ -54,7 +57,7 @@ def observe_methods(layout: Layout, trace_methods: Callable[[], object]) -> Obse
         if probed_code := _compile_with_probes(code, code.co_filename, text_of(code)):
             probed_codes[function] = probed_code
     if not probed_codes:
-        return Observations([])
+        return NOTHING
     traced_code.replacements_by_layout[layout] = {**codes, **probed_codes}
     layout.observed = []
     try:
@@ -67,7 +70,7 @@ def observe_methods(layout: Layout, trace_methods: Callable[[], object]) -> Obse
             trace_methods()
         return Observations(layout.observed)
     except GrailError:  # a part of the paths would make tests look constant
-        return Observations([])
+        return NOTHING
     finally:
         layout.observed = None
         traced_code.replacements_by_layout[layout] = codes
