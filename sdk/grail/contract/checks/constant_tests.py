@@ -59,8 +59,10 @@ class FunctionTests:
 
     def iter_constant_tests(self) -> Iterator[ConstantTest]:
         """Yield the mistaken tests. One that belongs to several nodes comes several times."""
-        for node in walk_source(self._function):
-            if isinstance(node, ast.Compare):
+        nodes = list(walk_source(self._function))
+        data = {part for node in filter(_holds_data, nodes) for part in ast.iter_child_nodes(node)}
+        for node in nodes:
+            if isinstance(node, ast.Compare) and node not in data:
                 yield from self._judge_comparison(node)
             elif isinstance(node, ast.Match):
                 yield from self._judge_cases(node)
@@ -169,6 +171,12 @@ class FunctionTests:
         if inspect.isroutine(value):
             return f"it is a function. Hint: call it, as in {own_name}()"
         return "such a value is never false. Hint: compare it, or test one of its parts"
+
+
+def _holds_data(node: ast.AST) -> bool:
+    """Return whether a comparison inside this node is a value, and so decides nothing."""
+    is_arithmetic = isinstance(node, ast.BinOp) and not isinstance(node.op, ast.BitAnd | ast.BitOr)
+    return is_arithmetic or isinstance(node, ast.Tuple | ast.Compare)
 
 
 def _is_always_true(value: Any) -> bool:

@@ -156,6 +156,7 @@ ALWAYS_TRUE_ON_PURPOSE = [
     "parts = [n, n]\nassert parts and len(parts) == 2",
     "if HOOK and n > 1:\n self.debt = 0",
     "self.debt += n or SELL",
+    "pass---def facts(self, n: U64):\n return n > 1, n is None",
     "if n == BUY or ON:\n self.debt = 0",
 ]
 SWITCHED_OFF = [
