@@ -316,8 +316,19 @@ class _DebugCallRemover(ast.NodeTransformer):
         if node in self._looks and isinstance(node, ast.stmt | ast.expr):
             return ast.Pass() if isinstance(node, ast.stmt) else ast.Constant(None)
         if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "print":
-            node = ast.copy_location(ast.Tuple(node.args, ast.Load()), node)  # these have effects
+            effects = list(self._iter_kept_parts(node)) if node.func in self._looks else node.args
+            node = ast.copy_location(ast.Tuple(effects, ast.Load()), node)
         return self.generic_visit(node)
+
+    def _iter_kept_parts(self, node: ast.AST) -> Iterator[ast.expr]:
+        """Yield the largest expressions inside a node that have no debug code."""
+        for child in ast.iter_child_nodes(node):
+            parts = (part for part in ast.walk(child) if isinstance(part, ast.expr))
+            is_printed = isinstance(child, ast.JoinedStr | ast.FormattedValue)
+            if is_printed or any(part in self._looks for part in parts):
+                yield from self._iter_kept_parts(child)
+            elif isinstance(child, ast.expr):
+                yield child
 
 
 def compile_mutations(mutations: Sequence[Mutation]) -> CodeReplacements:

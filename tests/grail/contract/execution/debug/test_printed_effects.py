@@ -1,7 +1,9 @@
 """A rule or a write that a `print` reaches stays in the app. The rest of the print does not."""
 
+import ast
 import linecache
 from contextvars import ContextVar
+from copy import deepcopy
 from itertools import count
 from textwrap import indent
 
@@ -9,10 +11,14 @@ import pytest
 
 import grail
 from grail.contract import edition
+from grail.contract.app_class.utxo_classes import collect_app_code
+from grail.contract.audit.rules import _DebugCallRemover
 from grail.contract.edition import Edition
 from grail.contract.execution import syntax
+from grail.contract.execution.debug import printing
 from grail.contract.pipeline import pooled_compiler
 from grail.contract.pipeline.pooled_compiler import trace_rules
+from grail.contract.reflection import source
 
 FILES = count()
 
@@ -154,6 +160,14 @@ def test_a_simulation_prints_and_rejects_as_python_does(capsys):
     assert "1 to 0 0.5" in capsys.readouterr().out
     with pytest.raises(grail.Unsatisfied):
         alice.use(app.take(2))
+
+
+def test_the_audit_mutates_a_method_without_the_debug_part_of_its_print():
+    app = define_app("print(f'room: {self._room() / 7:.2f}', n - 50)")
+    tree = source.parse_function(app.take)
+    printing.install_print_guards(collect_app_code(app))
+    tree, skipped = deepcopy((tree, printing.find_skipped_nodes(app.take, tree)))
+    assert ast.unparse(_DebugCallRemover(skipped).visit(tree).body[-1]) == "(self._room(),)"
 
 
 def test_an_app_that_lost_a_printed_rule_in_its_release_still_opens(monkeypatch):
