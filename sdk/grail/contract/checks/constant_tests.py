@@ -79,6 +79,13 @@ class FunctionTests:
     def _is_switch(self, node: ast.expr) -> bool:
         return self._index.is_constant(self._function, node)
 
+    def _is_in_rule(self, test: ast.expr) -> bool:
+        return any(
+            test in iter_tests(node)
+            for node in walk_source(self._function)
+            if isinstance(node, ast.Assert | ast.Call)
+        )
+
     def _judge_comparison(self, test: ast.Compare) -> Iterator[ConstantTest]:
         outcome = self._find_only_outcome(test)
         if outcome is None or self._is_switch(test):
@@ -91,7 +98,8 @@ class FunctionTests:
                     cause = "this value is never None. Hint: test a map's key with `in`"
                     yield ConstantTest(test, outcome, cause)
             case ast.Compare(left, _, [right]) if ast.dump(left) == ast.dump(right):
-                yield ConstantTest(test, outcome, "both sides are the same. Hint: correct one")
+                if self._is_in_rule(test):  # elsewhere, generated code may well have it
+                    yield ConstantTest(test, outcome, "both sides are the same. Hint: correct one")
             case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
                 containers = self._list_values(right)
                 if all(type(each) in {tuple, list, set, frozenset, dict} for each in containers):
