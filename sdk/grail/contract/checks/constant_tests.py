@@ -59,8 +59,10 @@ class FunctionTests:
 
     def iter_constant_tests(self) -> Iterator[ConstantTest]:
         """Yield the mistaken tests. One that belongs to several nodes comes several times."""
-        for node in walk_source(self._function):
-            if isinstance(node, ast.Compare):
+        nodes = list(walk_source(self._function))
+        data = {part for node in filter(_holds_data, nodes) for part in ast.iter_child_nodes(node)}
+        for node in nodes:
+            if isinstance(node, ast.Compare) and node not in data:
                 yield from self._judge_comparison(node)
             elif isinstance(node, ast.Match):
                 yield from self._judge_cases(node)
@@ -77,6 +79,13 @@ class FunctionTests:
     def _is_switch(self, node: ast.expr) -> bool:
         return self._index.is_constant(self._function, node)
 
+    def _is_in_rule(self, test: ast.expr) -> bool:
+        return any(
+            test in iter_tests(node)
+            for node in walk_source(self._function)
+            if isinstance(node, ast.Assert | ast.Call)
+        )
+
     def _judge_comparison(self, test: ast.Compare) -> Iterator[ConstantTest]:
         outcome = self._find_only_outcome(test)
         if outcome is None or self._is_switch(test):
@@ -89,7 +98,8 @@ class FunctionTests:
                     cause = "this value is never None. Hint: test a map's key with `in`"
                     yield ConstantTest(test, outcome, cause)
             case ast.Compare(left, _, [right]) if ast.dump(left) == ast.dump(right):
-                yield ConstantTest(test, outcome, "both sides are the same. Hint: correct one")
+                if self._is_in_rule(test):  # elsewhere, generated code may well have it
+                    yield ConstantTest(test, outcome, "both sides are the same. Hint: correct one")
             case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
                 containers = self._list_values(right)
                 if all(type(each) in {tuple, list, set, frozenset, dict} for each in containers):
@@ -169,6 +179,12 @@ class FunctionTests:
         if inspect.isroutine(value):
             return f"it is a function. Hint: call it, as in {own_name}()"
         return "such a value is never false. Hint: compare it, or test one of its parts"
+
+
+def _holds_data(node: ast.AST) -> bool:
+    """Return whether a comparison inside this node is a value, and so decides nothing."""
+    is_arithmetic = isinstance(node, ast.BinOp) and not isinstance(node.op, ast.BitAnd | ast.BitOr)
+    return is_arithmetic or isinstance(node, ast.Tuple | ast.Compare)
 
 
 def _is_always_true(value: Any) -> bool:
