@@ -38,10 +38,14 @@ from grail.protocol.attestation.verifier import Policy
 from grail.protocol.requests.configuration import check_quorum
 from grail.protocol.requests.frames import ROSTER_VIEW, Frame
 from grail.protocol.roster.shown import RosterShown
+from grail.quorum.health import Health
 from grail.storage.network_file import (
+    ENDED,
+    REVERT_FAILED_FILE,
     NetworkFile,
     find,
     folder_of,
+    format_busy_manager_hint,
     format_start_command,
     load,
     networks_folder,
@@ -57,7 +61,9 @@ from grail_devnet.bootstrap.quorum import choose_quorum
 from grail_devnet.bootstrap.zones import ZONES
 from grail_devnet.network import clusters, miner, reverting, saved_states, status
 from grail_devnet.network.fault_controls import FaultControls
+from grail_devnet.network.health import check_devnet
 from grail_devnet.network.launcher import policy
+from grail_devnet.network.logs import read_logs_as_text
 from grail_devnet.network.manager_requests import serve_requests
 from grail_devnet.network.progress import show_on_bar
 from grail_devnet.network.restart import format_upgrade_advice, resume, salvage
@@ -184,7 +190,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             raise
         self._portal = Portal()
         self._nodes = list[Node]()
-        self._end: Callable[[], object] = weakref.finalize(
+        self._end: weakref.finalize[..., Devnet] = weakref.finalize(
             self, shut_down_network, claim, backend, self._portal, self._nodes
         )
         try:
@@ -298,15 +304,18 @@ class Devnet(Renderable, FaultControls, RosterControls):
         )
         try:
             manager = (os.getpid(), start_time(os.getpid()) or 0)
+            (path / REVERT_FAILED_FILE).unlink(missing_ok=True)
+            if old_file.manager == manager:  # else others would take the devnet for running
+                replace(load(path), manager=ENDED).save()
             with showing("devnet", 2, shown=progress is None) as bar:
                 report_progress = progress or partial(show_on_bar, bar)
                 file = self._portal.call(
                     start_network, old_file, backend, bitcoind, report_progress, manager
                 )
+            self._start_managing(file, backend, bitcoind)
         except BaseException:
             self._end()
             raise
-        self._start_managing(file, backend, bitcoind)
 
     @classmethod
     def attach(cls, name: str | None = None, *, folder: Path | None = None) -> Self:
@@ -319,7 +328,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
         if not file.running:
             raise Unavailable(
                 f"devnet {file.name!r} is not running",
-                hint=f"continue it: {format_start_command(file.folder)}",
+                hint=format_busy_manager_hint(file.folder)
+                or f"continue it: {format_start_command(file.folder)}",
             )
         self = cls.__new__(cls)
         self._attach_to_network(file)
@@ -367,9 +377,20 @@ class Devnet(Renderable, FaultControls, RosterControls):
 
     async def _gather_status(self) -> Status:
         network = self.configuration.network
-        return await status.gather(
+        current_status = await status.gather(
             self.file, network.id, self.configuration.quorum, self.node.inner, self.processes()
         )
+        return replace(current_status, health=await self._check_health())
+
+    def health(self) -> Health:
+        """Return whether the node answers and a quorum can sign, and what to do if not."""
+        return self._portal.call(self._check_health)
+
+    async def _check_health(self) -> Health:
+        file = self.file
+        with contextlib.suppress(GrailError):  # the verdict says that the devnet is gone
+            file = replace(file, operators=self._read_operators())
+        return await check_devnet(file)
 
     def replicas(self) -> dict[str, tuple[Replica, ...]]:
         """Return each operator's replicas, by its name. `net.operators()` draws them."""
@@ -387,11 +408,13 @@ class Devnet(Renderable, FaultControls, RosterControls):
         """Return all processes: the node, the security modules, and two for each operator."""
         return self.backend.processes()
 
-    def logs(self, name: str, lines: int = 40) -> str:
-        """Return the last lines that a node or operator wrote.
+    def logs(self, name: str | None = None, lines: int = 40) -> str:
+        """Return the last lines that a node or operator wrote; without a name, those of all logs.
 
         Raises `InvalidInput` for an unknown name.
         """
+        if name is None:
+            return read_logs_as_text(self.folder.path, None, lines)
         nodes = self._resolve_node_names(name)
         return "\n".join(self.backend.logs(node, lines) for node in nodes)
 
@@ -458,31 +481,51 @@ class Devnet(Renderable, FaultControls, RosterControls):
     def revert(self, saved: str) -> None:
         """Return to a state that `save()` kept of this network. All processes start again.
 
+        If Ctrl-C or an error interrupts the start, the network keeps its earlier files, and another
+        `revert()` starts it.
+
         Raises `InvalidInput` for a state of another network, and the errors of `start()`.
         """
         with hold_state_lock(path := self.folder.path):
             self.check_revertible()
             if owner := self.running_here(path):
-                reverting.revert_to_state(
-                    owner.file,
-                    saved,
-                    owner._stop_for_revert,  # noqa: SLF001
-                    owner._start_after_revert,  # noqa: SLF001
-                )
+                owner._revert_in_this_process(saved)  # noqa: SLF001
             else:
                 reverting.revert_daemon(self.file, saved)
             if owner is not self:
                 self._end()
                 self._attach_to_network(load(path))
 
-    def _stop_for_revert(self) -> None:
-        self._ending = self._claim.kept, self._claim.stopped
-        self._claim.kept = True
-        self._end()
+    def _revert_in_this_process(self, saved: str) -> None:
+        ending = self._claim.kept, self._claim.stopped
 
-    def _start_after_revert(self) -> None:
-        self._start_from_folder(self.folder.path, resume, self._bitcoind, None, daemon=False)
-        self._claim.kept, self._claim.stopped = self._ending
+        def stop() -> None:
+            self._claim.kept = True
+            self._end()
+
+        def start() -> None:
+            self._start_from_folder(self.folder.path, resume, self._bitcoind, None, daemon=False)
+
+        try:
+            reverting.revert_to_state(self.file, saved, stop, start)
+        finally:
+            if not self._end.alive:
+                self._reclaim_folder()
+            self._claim.kept, self._claim.stopped = ending
+
+    def _reclaim_folder(self) -> None:
+        """Own the folder again after a failed revert, so that it still ends with this program."""
+        path = self.folder.path
+        self._claim = claim = Claim.take(path, keep=True)
+        self._portal = Portal()
+        self._nodes = []
+        backend = backends.attach_backend(path)
+        self._end = weakref.finalize(
+            self, shut_down_network, claim, backend, self._portal, self._nodes
+        )
+        self._open_network(self.file, backend)
+        (path / REVERT_FAILED_FILE).touch(mode=0o600)
+        replace(load(path), manager=ENDED).save()
 
     @classmethod
     def load(

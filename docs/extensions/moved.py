@@ -175,6 +175,7 @@ SECTIONS = {
         **_EXCHANGE_SECTIONS,
         "build-and-compare-exchanges": "how-to/exchanges.html",
     },
+    "how-to/testing": {"in-ci": "how-to/ci.html"},
     "index": {
         "start": "index.html#build-an-app",
         "write-and-test-apps": "index.html#build-an-app",
@@ -308,6 +309,7 @@ SECTIONS = {
     "testing": {
         "random-calls": "how-to/testing.html#property-tests",
         "faults": "how-to/testing.html#fault-injection",
+        "in-ci": "how-to/ci.html",
         "test-your-app": "how-to/testing.html",
     },
     "threats": {

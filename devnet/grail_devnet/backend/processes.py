@@ -48,6 +48,8 @@ from pathlib import Path
 from typing import Any, BinaryIO
 
 from grail.errors import InvalidInput, Unavailable
+from grail.storage.devnet_processes import PROCESSES_FILE as PROCESSES_FILE  # noqa: PLC0414
+from grail.storage.devnet_processes import read_process_state
 from grail.storage.network_file import start_time
 from grail.storage.private_files import private_folder, write_private
 from grail_devnet.backend import fork_server
@@ -63,7 +65,6 @@ from grail_devnet.backend.sandbox import Confined
 from grail_devnet.bitcoin_core import bitcoind_binary
 from grail_devnet.bitcoin_core.bitcoind_binary import Progress
 
-PROCESSES_FILE = "processes.json"
 CONTAINERS_FILE = "containers.json"
 """Name of the file in the state folder that marks a network of containers. The file contains the
 name of the containers' image."""
@@ -125,10 +126,7 @@ class Process:
     @property
     def paused(self) -> bool:
         """Whether a signal has stopped the process."""
-        with contextlib.suppress(OSError):
-            state = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()[0]
-            return self.alive and state == "T"
-        return False
+        return read_process_state(self.pid, self.started) == "paused"
 
     @property
     def memory(self) -> int:
@@ -638,7 +636,7 @@ class ProcessBackend:
         return "\n".join(parts)
 
     def _read_process_log(self, process: Process, lines: int) -> str:
-        return _read_last_lines(Path(process.log), lines)
+        return read_last_lines(Path(process.log), lines)
 
     def close(self) -> None:
         """End the thread that forks. The kernel then kills all children that still run."""
@@ -692,7 +690,8 @@ def python(module: str, *arguments: str) -> list[str]:
     return [sys.executable, "-P", "-m", module, *arguments]
 
 
-def _read_last_lines(log: Path, line_count: int) -> str:
+def read_last_lines(log: Path, line_count: int) -> str:
+    """Return the end of a log, with its control characters escaped. A missing log is empty."""
     try:
         with log.open("rb") as file:
             file.seek(max(0, log.stat().st_size - MAX_TAIL))

@@ -6,11 +6,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from grail.errors import GrailError, Unavailable
-from grail.storage.network_file import ELSEWHERE, NAME, load, networks_folder
-from grail_devnet.network.state import StateFolder
+from grail.errors import GrailError
+from grail.storage import network_file
+from grail.storage.devnet_processes import read_manager
+from grail.storage.network_file import FILE, NAME, load, networks_folder
 
-DevnetState = Literal["running", "starting", "stopped", "dead", "remote", "unreadable"]
+DevnetState = network_file.DevnetState | Literal["unreadable"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,20 +33,11 @@ def list_devnets() -> list[DevnetEntry]:
 
 
 def _read_entry(path: Path) -> DevnetEntry:
-    folder = StateFolder(path)
-    manager = folder.manager()
+    manager = read_manager(path)
     pid = manager.pid if manager else None
     try:
-        file = load(path)
+        state = network_file.read_devnet_state(path)
+        operators = len(load(path).operators) if (path / FILE).exists() else None
     except (GrailError, OSError) as exc:
-        if type(exc) is Unavailable:  # a start writes the network's file last
-            return DevnetEntry(path.name, "starting" if manager else "dead", str(path), pid=pid)
         return DevnetEntry(path.name, "unreadable", str(path), pid=pid, error=str(exc))
-    state: DevnetState
-    if file.manager == ELSEWHERE:
-        state = "remote"
-    elif manager is not None:
-        state = "running" if file.running else "starting"
-    else:
-        state = "stopped" if folder.stopped.exists() else "dead"
-    return DevnetEntry(path.name, state, str(path), len(file.operators), pid)
+    return DevnetEntry(path.name, state, str(path), operators, pid)

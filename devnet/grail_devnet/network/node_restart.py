@@ -42,9 +42,9 @@ def stop_cleanly(backend: ProcessBackend) -> None:
         return
     deadline = time.monotonic() + FLUSH_SECONDS
     node.signal(signal.SIGCONT)
-    node.signal(signal.SIGTERM)
+    was_alive = node.signal(signal.SIGTERM)
     backend.stop(processes)
-    while backend.exit_code(PROCESS) is None and time.monotonic() < deadline:
+    while was_alive and backend.exit_code(PROCESS) is None and time.monotonic() < deadline:
         time.sleep(0.01)
     if backend.exit_code(PROCESS) == 0:
         with suppress(OSError):  # without the marker, the next start only takes longer

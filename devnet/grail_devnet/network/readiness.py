@@ -1,23 +1,19 @@
 """Waits until a devnet's running operators can sign, unless a failure makes that impossible.
 
-A restarted enclave first needs the roster from the chain, and the heartbeats of a quorum. If it
-restores the quorum, the other enclaves need its heartbeat too.
+A restarted enclave first needs the roster from the chain, its share of the group key, and the
+heartbeats of a quorum. If it restores the quorum, the other enclaves need its heartbeat too.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import dataclass
 
 import anyio
 
-from grail.errors import DecodeError, GrailError, Unavailable
+from grail.errors import Unavailable
 from grail.node.node import Node
 from grail.protocol.requests.configuration import Configuration
-from grail.protocol.requests.frames import ROSTER_VIEW, STATUS, Frame, Status
-from grail.protocol.roster.liveness import FRESH_SECONDS
-from grail.protocol.roster.shown import RosterShown
+from grail.quorum.readiness import ReadinessReport, fetch_readiness, find_obstacle, select_newest
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage.network_file import NetworkFile, Operator
 from grail.types import XOnlyKey
@@ -34,24 +30,6 @@ READY_SECONDS = 60.0
 POLL_SECONDS = 0.25
 
 
-@dataclass(frozen=True, slots=True)
-class ReadinessReport:
-    """What one enclave knows.
-
-    - `epoch`: the newest epoch that it has seen on the chain, if any.
-    - `members`, `quorum`: its newest roster, without expelled members.
-    - `heard`: the members with a recent heartbeat, including itself.
-    - `build`, `accepted_builds`: its own PCR0 if it reports one, and those of that roster.
-    """
-
-    epoch: int | None
-    members: frozenset[XOnlyKey]
-    quorum: int
-    heard: frozenset[XOnlyKey]
-    build: bytes | None = None
-    accepted_builds: frozenset[bytes] = frozenset()
-
-
 def find_lagging_keys(
     group: Collection[XOnlyKey], reports: Mapping[XOnlyKey, ReadinessReport]
 ) -> set[XOnlyKey]:
@@ -61,10 +39,7 @@ def find_lagging_keys(
     """
     if not reports:
         return set(group)
-    newest = max(
-        reports.values(),
-        key=lambda report: (report.epoch is not None, report.epoch or 0, -len(report.members)),
-    )
+    newest = select_newest(reports.values())
     rejected = {
         key
         for key, report in reports.items()
@@ -73,14 +48,8 @@ def find_lagging_keys(
     signers = (set(group) & newest.members) - rejected
     if len(signers) < newest.quorum:
         return set()
-    if newest.epoch is None:
-        return signers
     # A dead member's last heartbeat is still recent, but may expire before the user's next call.
-    ready = {
-        key
-        for key, report in reports.items()
-        if report.epoch == newest.epoch and len(report.heard & signers) >= newest.quorum
-    }
+    ready = {key for key in reports if not find_obstacle(reports[key], newest.epoch, signers)}
     return signers - ready
 
 
@@ -121,59 +90,14 @@ async def wait_for_signers(
         while True:
             # Another program may inject a failure meanwhile.
             running = list_running_operators(file.operators, backend.processes())
-            reports = await _fetch_reports(transport, file, running)
-            if reports is None:
+            ranks = {operator.key: file.operators.index(operator) for operator in running}
+            answers = await fetch_readiness(transport, ranks, ASK_SECONDS)
+            if answers.unreadable:
                 return []
             lagging: set[XOnlyKey] = set()
             for names in list_groups(file):
                 group = [operator.key for operator in running if operator.name in names]
-                lagging |= find_lagging_keys(group, reports)
+                lagging |= find_lagging_keys(group, answers.reports)
             if not lagging or anyio.current_time() > deadline:
                 return sorted(map(file.name_of, lagging))
             await anyio.sleep(POLL_SECONDS)
-
-
-async def _fetch_reports(
-    transport: HttpTransport, file: NetworkFile, operators: Sequence[Operator]
-) -> dict[XOnlyKey, ReadinessReport] | None:
-    """Return the reports of the enclaves that have a roster; None if one has an unknown format."""
-    reports = {}
-    unreadable = []
-
-    async def fetch_report(operator: Operator) -> None:
-        index = file.operators.index(operator)
-        with suppress(GrailError):  # it is starting, or a standby is taking over
-            status_fields = (await transport.ask(index, Frame(STATUS))).unwrap()
-            view_fields = (await transport.ask(index, Frame(ROSTER_VIEW))).unwrap()
-            try:
-                status = Status.from_fields(status_fields)
-                view = RosterShown.from_fields(view_fields)
-            except DecodeError:  # the enclave is of another release
-                unreadable.append(operator)
-                return
-            if report := _build_report(status, view):
-                reports[operator.key] = report
-
-    async with anyio.create_task_group() as tasks:
-        for operator in operators:
-            tasks.start_soon(fetch_report, operator)
-    return None if unreadable else reports
-
-
-def _build_report(status: Status, view: RosterShown) -> ReadinessReport | None:
-    if view.state is None:
-        return None
-    own_build = next((sight.image for sight in view.sights if sight.key == status.key), None)
-    heard = {
-        sight.key
-        for sight in view.sights
-        if sight.alive is not None and sight.alive <= 1_000 * FRESH_SECONDS
-    }
-    return ReadinessReport(
-        epoch=status.epoch,
-        members=frozenset(view.state.roster.keys) - view.guilty,
-        quorum=view.state.quorum,
-        heard=frozenset({status.key, *heard}),
-        build=own_build,
-        accepted_builds=frozenset(image[0] for image in view.state.images),
-    )

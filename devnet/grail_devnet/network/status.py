@@ -18,6 +18,7 @@ from grail.node.node import Node
 from grail.node.own_node import is_on_own_node
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame
+from grail.quorum.health import Health
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage.network_file import NetworkFile, Operator
 from grail.views.replicas import Replica, ReplicaState
@@ -64,12 +65,16 @@ class ProcessStatus:
 
 @dataclass(frozen=True, slots=True)
 class NodeStatus:
-    """The Bitcoin node. If the node does not answer, `version` has the reason."""
+    """The Bitcoin node. If the node does not answer, `version` has the reason.
+
+    `cookie_file` is the path of the file with the login for its RPC.
+    """
 
     url: str
     version: str
     height: int | None
     process: ProcessStatus
+    cookie_file: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +133,7 @@ class Status(Table):
     - `processes`, `memory`: the number of running processes, and the sum of their memory in bytes.
     - `modules_down`: the dead processes that emulated security modules. An enclave needs its module
       to make links to other enclaves.
+    - `health`: the verdict of `grail devnet health`.
     """
 
     _may_omit_rows = False
@@ -144,6 +150,7 @@ class Status(Table):
     processes: int
     memory: int
     modules_down: tuple[str, ...] = ()
+    health: Health | None = None
 
     def to_json(self) -> dict[str, object]:
         """Return the fields as values for JSON."""
@@ -151,12 +158,13 @@ class Status(Table):
         for operator, operator_fields in zip(self.operators, fields["operators"], strict=True):
             for standby, entry in zip(operator.standbys, operator_fields["standbys"], strict=True):
                 entry["state"] = str(standby.state)
-        return fields
+        return fields | {"health": None if self.health is None else self.health.to_json()}
 
     def _title(self) -> str:
         operators = f"{len(self.operators)} operator{'s' * (len(self.operators) != 1)}"
         size = f"{self.processes} processes, {_format_megabytes(self.memory)}"
         lines = [
+            *(() if self.health is None else str(self.health).splitlines()),
             f"devnet {self.name}: {operators}, quorum {self.quorum}, {size}",
             self.isolation,
             *(
@@ -396,8 +404,11 @@ async def gather(
 async def _fetch_node_status(file: NetworkFile, node: Node, process: ProcessStatus) -> NodeStatus:
     if is_on_own_node(file.folder):
         process = replace(process, state=YOURS)
+    cookie_file = str(file.node_cookie.absolute())
+    if process.state == "paused":  # a request would only time out
+        return NodeStatus(file.node_url, "no answer: it is paused", None, process, cookie_file)
     try:
         height = await node.getblockcount()
     except GrailError as exc:
-        return NodeStatus(file.node_url, f"no answer: {exc}", None, process)
-    return NodeStatus(file.node_url, (await node.version())[1], height, process)
+        return NodeStatus(file.node_url, f"no answer: {exc}", None, process, cookie_file)
+    return NodeStatus(file.node_url, (await node.version())[1], height, process, cookie_file)

@@ -58,9 +58,9 @@ def check_churn_and_quorum(
     min_quorum = max(2 * size // 3 + 1, configuration.quorum)
     if not min_quorum <= quorum <= size <= MAX_OPERATORS:
         allowed_range = (
-            f"{min_quorum} to {size}"
-            if min_quorum <= size
-            else f"keep at least {min_quorum} operators"
+            f"{min_quorum} to {size}. Choose one with quorum={min_quorum}, or --quorum {min_quorum}"
+            if min_quorum <= size <= MAX_OPERATORS
+            else f"keep {configuration.quorum} to {MAX_OPERATORS} operators"
         )
         raise InvalidInput(
             f"quorum {quorum} of {size} operators is not allowed",

@@ -8,6 +8,7 @@ from grail.errors import GrailError, NodeUnfit, Unavailable
 from grail.node.http_line import HttpNodeTransport
 from grail.node.node import MAX_REPLY, TIMEOUT_SECONDS
 from grail.storage import network_file
+from grail.storage.devnet_problems import find_outage
 from grail.storage.network_file import NetworkFile
 
 
@@ -39,8 +40,8 @@ class DevnetNodeTransport:
         try:
             return await self._http.ask(method, request, patience)
         except Unavailable as exc:
-            if not isinstance(exc, NodeUnfit):
-                exc.hint = self._explain_outage() or exc.hint
+            if not isinstance(exc, NodeUnfit) and (outage := find_outage(self._file)):
+                exc.hint = str(outage)
             raise
 
     def pop_changed_file(self) -> NetworkFile | None:
@@ -79,22 +80,3 @@ class DevnetNodeTransport:
             old_http = self._http
             self._http = self._open_http()
             await old_http.aclose()
-
-    def _explain_outage(self) -> str:
-        """Return a hint if the devnet's files show why its node is unreachable, else ""."""
-        folder = self._file.folder
-        name = self._file.name
-        if not folder.exists():
-            return f"devnet {name!r} was deleted: start a new one, and connect again"
-        try:
-            file = network_file.load(folder)
-        except GrailError:
-            return ""
-        if file.token != self._file.token:
-            return f"a new devnet has replaced {name!r}: connect again, and open your wallets there"
-        if not file.running:
-            command = network_file.format_start_command(folder)
-            return f"devnet {name!r} is not running: continue it with `{command}`, and try again"
-        if file.node_url != self._file.node_url:
-            return f"the node of devnet {name!r} is at {file.node_url}: connect again by its name"
-        return ""

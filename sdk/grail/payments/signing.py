@@ -13,6 +13,7 @@ from grail.bitcoin.psbt import Psbt
 from grail.draft.assembled import Assembled
 from grail.errors import GrailError, Incorrect, NodeError, QuorumNotReached, Refused
 from grail.node import clusters
+from grail.payments.hints import PENDING_HINT
 from grail.payments.known_apps import select_needed_bundles
 from grail.payments.request_evidence import request_for
 from grail.payments.request_log import LoggedRequest
@@ -23,6 +24,7 @@ from grail.protocol.requests.evidence import SigningRequest
 from grail.protocol.requests.signing_job import SigningJob
 from grail.protocol.rounds.messages import Scope
 from grail.quorum.client import Collected, collect, show
+from grail.quorum.health import check_health
 from grail.quorum.report import REFUSED, Report
 from grail.types import Txid
 from grail.wallet.account import Account
@@ -144,6 +146,8 @@ async def collect_signatures(
                     continue
                 error = add_operator_names(session, exc, scope)
                 session.request_log.append(log_entry(failure=str(error)))
+                if not error.hint:
+                    error.hint = await _diagnose_missed_quorum(session, rule, job.proposal.txid)
                 raise error from exc
             pause = LAG_PAUSE if rule in BEHIND else TAKEOVER_PAUSE
         except Refused as exc:
@@ -161,6 +165,22 @@ async def collect_signatures(
         await anyio.sleep(pause)
         await session.refresh()
         request = await renew_request(session, request, of_change=bool(switches % 2), lean=lean)
+
+
+async def _diagnose_missed_quorum(session: SendContext, rule: str, txid: Txid) -> str:
+    """Return a hint if the network's health explains a missed quorum, else an empty string."""
+    file = session.file
+    # Silence has a visible cause only on a devnet, whose processes are on this machine.
+    if rule not in BEHIND and not (file.is_devnet and rule in TAKEOVER):
+        return ""
+    transport = session.ranked([operator.key for operator in file.operators])
+    is_attested = session.configuration.attesting is not None
+    health = await check_health(file, session.node, transport, is_attested=is_attested)
+    if health.can_sign:
+        return ""
+    advice = "; ".join(map(str, health.problems))
+    is_pending = session.outbox.pending.get(txid) is not None
+    return f"{advice}; {PENDING_HINT}" if is_pending else advice
 
 
 def _has_rejected_anchor(session: SendContext, request: bytes, report: Report) -> bool:

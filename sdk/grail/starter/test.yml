@@ -75,4 +75,13 @@ jobs:
           key: devnet-${{ hashFiles('**/fund.py', '**/requirements*.txt') }}
           restore-keys: devnet-
       - name: tests with real proofs, operators and a Bitcoin node
-        run: pytest --grail-network=devnet
+        run: pytest --grail-network=devnet --grail-keep-failed
+      - name: collect the logs of the failed test's devnet
+        if: failure()
+        continue-on-error: true # there is no devnet if the job failed before a test did
+        run: grail devnet logs --lines 10000 > devnet.log
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: devnet-logs
+          path: "**/devnet.log"

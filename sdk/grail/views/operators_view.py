@@ -15,6 +15,8 @@ from grail.errors import GrailError, Unavailable
 from grail.markup import card
 from grail.payments.session import Session
 from grail.protocol.requests.frames import ROSTER_VIEW, Frame
+from grail.quorum.readiness import fetch_readiness, find_obstacle
+from grail.types import XOnlyKey
 from grail.views.replicas import (
     OperatorCluster,
     Replica,
@@ -187,6 +189,7 @@ async def fetch_operators(
         }
     else:
         reachable = await probe_operators(session)
+    keys_without_share = await _find_keys_without_share(session, reachable)
     known_replicas = await _read_replicas(session, source)
     listed_zones = {operator.key: operator.zones for operator in session.file.operators}
 
@@ -202,9 +205,32 @@ async def fetch_operators(
             answers,
             is_cut_off=member is not None and member.cut_off,
             is_expelled=member is not None and member.guilty,
+            lacks_share=key in keys_without_share,
         )
         clusters.append(cluster)
     return OperatorsView(tuple(clusters), chain_roster.quorum), roster
+
+
+async def _find_keys_without_share(
+    session: Session, reachable: Mapping[str, bool]
+) -> set[XOnlyKey]:
+    """Return the members that answer, but cannot use a share of the present roster's key yet."""
+    if session.configuration.attesting is None:  # such enclaves get their shares at the start
+        return set()
+    roster = session.context().roster
+    ranks = {
+        key: rank
+        for rank, key in enumerate(roster.keys)
+        if reachable.get(session.file.name_of(key))
+    }
+    answers = await fetch_readiness(
+        session.ranked(roster.keys), ranks, session.limits.answer, with_heartbeats=False
+    )
+    return {
+        key
+        for key, report in answers.reports.items()
+        if find_obstacle(report, roster.epoch, report.members)
+    }
 
 
 async def _read_replicas(

@@ -40,7 +40,8 @@ class ReplicaSource(Protocol):
 class OperatorCluster:
     """An operator with its replicas. Together they have one key and one vote.
 
-    `is_cut_off` means that it hears too few other operators to vote.
+    `is_cut_off` means that it hears too few other operators to vote. `lacks_share` means that
+    it has no share of the group key for the present roster yet, as just after a restart.
     """
 
     name: str
@@ -48,11 +49,12 @@ class OperatorCluster:
     answers: bool
     is_cut_off: bool = False
     is_expelled: bool = False
+    lacks_share: bool = False
 
     @property
     def can_sign(self) -> bool:
         """Whether the operator counts towards the quorum now."""
-        return self.answers and not (self.is_cut_off or self.is_expelled)
+        return self.answers and not (self.is_cut_off or self.is_expelled or self.lacks_share)
 
     @property
     def is_failing_over(self) -> bool:
@@ -62,11 +64,13 @@ class OperatorCluster:
 
     @property
     def status(self) -> str:
-        """One of: can sign, expelled, cut off, failing over, no answer."""
+        """One of: can sign, expelled, cut off, no key share, failing over, no answer."""
         if self.is_expelled:
             return "expelled"
+        if self.answers and self.is_cut_off:
+            return "cut off"
         if self.answers:
-            return "cut off" if self.is_cut_off else "can sign"
+            return "no key share" if self.lacks_share else "can sign"
         return "failing over" if self.is_failing_over else "no answer"
 
     @property

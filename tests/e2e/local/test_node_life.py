@@ -91,7 +91,8 @@ def test_a_node_that_is_down_is_said_and_all_goes_on_when_it_is_back(life: Life)
             with pytest.raises(Unavailable, match=f"node {session.node.url}: ") as caught:
                 wish()
             assert not isinstance(caught.value, NodeError)
-            assert "is the node up?" in caught.value.hint
+            advice = 'restart("bitcoind")' if session.file.is_devnet else "is the node up?"
+            assert advice in caught.value.hint
         # operators say so too: none votes for what it cannot look at
         with pytest.raises(
             QuorumNotReached, match=f"0 operators voted, {QUORUM} are needed"

@@ -79,7 +79,7 @@ def test_D18_a_node_without_disk_stops_and_goes_on_when_there_is_room(life: Life
         for wish in (lambda: life.swap(amount=1_623), lambda: life.bob.pay(1_000, life.alice)):
             with pytest.raises(Unavailable, match="node http") as caught:
                 wish()
-            assert "is the node up?" in caught.value.hint
+            assert "disk is almost full" in caught.value.hint
         with pytest.raises(
             QuorumNotReached, match=f"0 operators voted, {QUORUM} are needed"
         ) as asked:

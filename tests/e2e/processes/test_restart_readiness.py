@@ -51,6 +51,29 @@ def test_operators_that_restart_one_by_one_sign_at_once(timeouts):
 
 
 @pytest.mark.nightly
+def test_an_operator_that_missed_a_roster_change_signs_at_once(timeouts):
+    with (
+        Devnet(operators=4, progress=str) as devnet,
+        grail.connect(devnet.name, progress=False, funds=1_000_000) as net,
+    ):
+        alice = net.wallet("alice")
+        first, second = alice.deposit(100_000), alice.deposit(200_000)
+        net.mine(6)
+        alice.peg_in(first)  # loads the prover, so that the second call is quick
+        net.mine()
+        devnet.kill("operator-04")
+        with pytest.raises(grail.errors.InvalidInput) as caught:
+            devnet.change_roster(add=1)
+        assert "quorum=4" in caught.value.hint
+        devnet.change_roster(add=1, remove=["operator-02"])
+        devnet.restart("operator-04")
+        devnet.kill("operator-01")
+        assert devnet.health().status == "degraded"
+        assert alice.peg_in(second).signers == 3
+    assert not timeouts
+
+
+@pytest.mark.nightly
 def test_a_restart_before_the_deploy_waits_for_no_roster(timeouts):
     with Devnet(operators=1, quorum=1, deploy=False, progress=str) as devnet:
         devnet.kill("operator-01/host")

@@ -52,10 +52,10 @@ def test_a_project_has_its_own_name_throughout(here: Path) -> None:
 
 
 def ci_steps(project: Path, job: str) -> dict[str, str]:
-    """The commands of a job in the project's CI file by their names, without the installation."""
+    """The commands of a job in the project's CI file by their names, without set-up and logs."""
     jobs = yaml.safe_load((project / ".github/workflows/test.yml").read_text())["jobs"]
     steps = [step for step in jobs[job]["steps"] if "run" in step and step["name"] != "install"]
-    return {step["name"]: step["run"] for step in steps}
+    return {step["name"]: step["run"] for step in steps if "if" not in step}
 
 
 def run_step(project: Path, command: str) -> subprocess.CompletedProcess[str]:
@@ -135,12 +135,11 @@ def test_a_rise_of_constraints_fails_its_ci(project: Path) -> None:
 
 def test_the_page_about_tests_shows_its_ci_steps_and_its_costs(here: Path) -> None:
     write_project(here / "jar", "jar")
-    page = (Path(__file__).resolve().parents[3] / "docs/how-to/testing.md").read_text()
+    guides = Path(__file__).resolve().parents[3] / "docs/how-to"
+    page = (guides / "testing.md").read_text()
     steps = [*ci_steps(here / "jar", "test").values(), *ci_steps(here / "jar", "devnet").values()]
-    assert (
-        re.findall(r"^\| `(.*?)`", page.split("## In CI")[1].split("\n## ")[0], re.MULTILINE)
-        == steps
-    )
+    section = (guides / "ci.md").read_text().split("\n## ")[1]
+    assert re.findall(r"^\| `(.*?)`", section, re.MULTILINE) == steps
     for name, cost in json.loads((here / "jar/costs.json").read_text())["Jar"].items():
         assert re.search(
             rf"\n{name} +1 +{cost['constraints'][1]:,} +\.+ +{cost['vbytes'][1]}\n", page

@@ -22,6 +22,7 @@ STARTED = replace(READY, epoch=None, heard=frozenset("a"))
         pytest.param("abc", None, "a", id="no answer"),
         pytest.param("abc", replace(READY, epoch=None), "a", id="no roster on record"),
         pytest.param("abc", replace(READY, epoch=0), "a", id="old epoch"),
+        pytest.param("abc", replace(READY, has_share=False), "a", id="no key share"),
         pytest.param("abc", replace(READY, heard=frozenset("abd")), "a", id="heard a dead one"),
         pytest.param("ab", STARTED, "", id="no quorum"),
         pytest.param("abe", STARTED, "", id="quorum only with a non-member"),
