@@ -219,7 +219,7 @@ def _describe_obstacle(
             hint = f"run {format_devnet_command(file.folder, 'heal')}"
             return Problem(f"{subject} cut off by a partition", hint)
         case Obstacle.CATCHING_UP if not _has_roster(answers.reports.values()):
-            reason = "no enclave has seen a roster on the chain yet"
+            reason = "no enclave has seen the deploy of zkBTC yet"
         case _:
             reason = f"{subject} {_PREDICATES[obstacle]}"
     hint = "wait a few seconds"

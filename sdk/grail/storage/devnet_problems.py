@@ -30,7 +30,7 @@ class Problem:
     hint: str
 
     def __str__(self) -> str:
-        return f"{self.reason}: {self.hint}"
+        return f"{self.reason}: {self.hint}" if self.hint else self.reason
 
 
 def find_outage(file: NetworkFile) -> Problem | None:

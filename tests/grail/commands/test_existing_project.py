@@ -48,7 +48,7 @@ def test_existing_files_stay_and_the_workflow_uses_the_new_ones():
     commands = [step.get("run") for job in jobs.values() for step in job["steps"]]
     assert commands.count("pip install -r requirements-grail.txt") == len(jobs)
     assert "mypy --strict jar.py test_jar.py" in commands
-    assert "pytest . --grail-network=devnet" in commands
+    assert "pytest . --grail-network=devnet --grail-keep-failed" in commands
     assert "-r requirements.txt" in after["requirements-grail.txt"].splitlines()
 
 

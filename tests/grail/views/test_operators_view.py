@@ -85,3 +85,11 @@ def test_a_killed_operator_is_down_here_and_unknown_from_elsewhere():
         for needs_attestation in (net.attestation, net.network.impostor):
             with pytest.raises(NotOnThisNetwork):
                 needs_attestation("operator-01")
+
+
+def test_an_operator_without_its_key_share_does_not_count(monkeypatch):
+    with grail.local(1, 1, proofs=False, attested=True) as net:
+        assert net.operators().available == 1
+        monkeypatch.setattr("grail_enclave.group.epochs.Epochs.has_begun", lambda *_: False)
+        view = net.operators()
+    assert (view.available, view.clusters[0].status) == (0, "no key share")
