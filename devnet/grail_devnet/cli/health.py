@@ -10,7 +10,7 @@ import typer
 from grail.commands.shared_options import format_epilog
 from grail.commands.terminal import LOCAL_EXITS, READ_EXITS, Json, emit, print_note
 from grail.errors import InvalidInput
-from grail_devnet.cli.manager_access import NameOption, attach_devnet
+from grail_devnet.cli.manager_access import NameOption
 
 commands = typer.Typer()
 
@@ -77,13 +77,7 @@ def logs(
     as_json: Json = False,
 ) -> None:
     """Show the last lines that the node and the operators wrote, also after the network ended."""
-    from grail.storage.network_file import read_devnet_state
     from grail_devnet.network.logs import find_folder, read_logs_as_text
 
-    folder = find_folder(name)
-    if node is not None and read_devnet_state(folder) == "running":
-        with attach_devnet(folder.name) as devnet:  # it knows the order of a node's processes
-            text = devnet.logs(node, lines)
-    else:
-        text = read_logs_as_text(folder, node, lines)
+    text = read_logs_as_text(find_folder(name), node, lines)
     emit({"node": node, "lines": text.splitlines()}, as_json=as_json, text=text)

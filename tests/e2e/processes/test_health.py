@@ -35,9 +35,13 @@ def test_this_roster(net):
 def test_another_roster(net):
     pass
 
-@pytest.mark.parametrize("call", ["undo().__enter__()", "reorg()", "connect().reorg()", "network"])
+@pytest.mark.parametrize("call", ["undo().__enter__()", "reorg()", "network"])
 def test_disturbs_others(net, call):
     eval(f"net.{call}")
+
+def test_second_connection(net):
+    with net.connect() as second:
+        second.reorg()
 
 def test_kill(operators):
     operators.kill("operator-01")
