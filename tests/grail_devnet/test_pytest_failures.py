@@ -105,6 +105,7 @@ def test_a_failed_assert_shows_only_the_operators_new_problems(pytester):
 def test_only_the_first_copy_becomes_a_stopped_devnet_with_wallets(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     folder = private_folder(tmp_path / "running")
+    (private_folder(folder / "logs") / "operator-01.host.log").write_text("the cause")
     devnet = SimpleNamespace(save=partial(saved_states.save, folder))
     with grail.local(1, proofs=False) as net:
         replace(net.session.file, folder=folder).save()
@@ -116,6 +117,7 @@ def test_only_the_first_copy_becomes_a_stopped_devnet_with_wallets(tmp_path, mon
     assert (first.keep_as("failed"), second.keep_as("failed")) == (True, False)
     [kept] = list_devnets()
     assert (kept.name, kept.state) == ("failed", "stopped")
+    assert "the cause" in told("devnet", "logs")["lines"]  # as the generated workflow reads them
     assert [path.read_bytes() for path in Path(kept.folder).glob("wallets/*.json")] == [key]
     del first, second
     assert list(saved_states.folder_of("any").parent.iterdir()) == []
