@@ -15,7 +15,7 @@ from grail_devnet.cli.manager_access import NameOption
 commands = typer.Typer()
 
 
-@commands.command(epilog=format_epilog("devnet health --wait 120", LOCAL_EXITS))
+@commands.command(epilog=format_epilog("devnet health --json", LOCAL_EXITS))
 def health(
     *,
     wait: Annotated[
