@@ -57,10 +57,12 @@ TREES = {
         ],
         "Wallets and tools": [
             "how-to/wallets",
+            "how-to/own-wallet",
             "how-to/token-decimals",
             "how-to/passkey-recovery",
             "how-to/notebooks",
             "how-to/web-ui",
+            "how-to/public-web-ui",
             "reference/json-api",
             "how-to/circom-and-snarkjs",
             "../examples/multiplier/README",
@@ -69,6 +71,7 @@ TREES = {
         ],
         "Networks and operators": [
             "how-to/networks",
+            "how-to/ci",
             "how-to/bitcoin-node",
             "how-to/containers",
             "how-to/run-an-operator",
