@@ -265,7 +265,8 @@ def test_example_ends_with_an_exit_code_of_its_help(name: str, tmp_path, monkeyp
     reads_a_file = any(Path(word.partition(":")[0]).suffix in {".py", ".hex"} for word in words)
     lacks_input = reads_a_file or bool({"INVITE", "TXID:0"} & {*words})
     lacks_input |= words[0] in {"keys", "operator"}  # no folder
-    assert caught.value.code == (4 if " 4 " in codes and not lacks_input else 2)
+    expected_code = 4 if " 4 " in codes and not lacks_input else 2
+    assert caught.value.code == (1 if name == "grail devnet health" else expected_code)  # a verdict
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
