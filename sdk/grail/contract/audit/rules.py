@@ -25,6 +25,7 @@ from grail.contract.app_class.utxo_classes import (
 )
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.execution.debug import printing
+from grail.contract.execution.debug.printed_effects import split_conditional
 from grail.contract.execution.tracer_checks import endless_loops
 from grail.contract.reflection import source
 from grail.contract.reflection.source_text import differs_from_file, format_reload_hint
@@ -325,7 +326,22 @@ class _DebugCallRemover(ast.NodeTransformer):
         for child in ast.iter_child_nodes(node):
             parts = (part for part in ast.walk(child) if isinstance(part, ast.expr))
             is_printed = isinstance(child, ast.JoinedStr | ast.FormattedValue)
-            if is_printed or any(part in self._looks for part in parts):
+            conditions, results = split_conditional(child)
+            if (
+                conditions
+                and isinstance(child, ast.expr)
+                and not any(each in self._looks for each in conditions)
+            ):
+                for name, result in ast.iter_fields(child):
+                    if result in results:
+                        kept = self._iter_kept_parts(ast.Expr(result))
+                        setattr(child, name, ast.Tuple(list(kept), ast.Load()))
+                yield (
+                    ast.List([ast.Starred(child, ast.Load())], ast.Load())
+                    if isinstance(child, ast.GeneratorExp)
+                    else child
+                )
+            elif is_printed or any(part in self._looks for part in parts):
                 yield from self._iter_kept_parts(child)
             elif isinstance(child, ast.expr):
                 yield child

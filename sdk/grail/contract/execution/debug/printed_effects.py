@@ -1,16 +1,17 @@
 """Finds the expressions of debug code that reach a rule of the app, or a write to it.
 
-It reads only source, so it finds a method of a record by its name. If several functions have that
-name and only some have an effect, or a function is passed around, it cannot tell.
+It reads only source. Where that does not show a value's class, it finds a method by its name. If
+several classes have that name and only some have an effect, or a function is passed around, it
+cannot tell.
 """
 
 from __future__ import annotations
 
 import ast
 import builtins
+import dataclasses
 import inspect
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import is_dataclass
 from enum import Flag, auto
 from functools import cached_property, partial, reduce
 from operator import or_
@@ -18,6 +19,8 @@ from types import FunctionType
 
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.declarations.methods import is_action
+from grail.contract.datatypes.list_fields import get_own_annotations
+from grail.contract.execution.debug import value_classes
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 
@@ -33,8 +36,11 @@ MUTATING_FUNCTIONS = _APP_OPERATIONS | _MUTATING_METHODS | {"setattr", "next"}
 """The functions and methods of Python and of the SDK that change something, or state a rule."""
 
 _CONSTRUCTORS = "__init__", "__post_init__"
-_COMPREHENSIONS = ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp
-_CONDITIONAL_NODES = ast.IfExp, ast.BoolOp, *_COMPREHENSIONS
+_EXHAUSTING_FUNCTIONS = frozenset(
+    {"dict", "join", "list", "max", "min", "set", "sorted", "sum", "tuple"}
+)
+
+Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 
 
 class _Effect(Flag):
@@ -65,30 +71,61 @@ class EffectFinder:
     def iter_effects(
         self, function: FunctionType, debug_nodes: Collection[ast.AST]
     ) -> Iterator[tuple[ast.expr, bool]]:
-        """Yield the outermost expressions with an effect, each with whether that is sure."""
+        """Yield the outermost expressions with an effect, each with whether that is sure.
+
+        What decides whether a sure effect happens, or how often, counts as one too.
+        """
         pending: list[ast.AST] = [tree] if (tree := source.parse_function(function)) else []
+        exhausted = set[ast.AST]()
         for node in pending:
-            is_debug = node in debug_nodes
-            if isinstance(node, ast.expr) and is_debug:
-                effect = self._find_printed_effect(function, node)
-                if effect:
-                    yield node, bool(effect & _SURE)
-                if effect & _SURE:
+            parts = list(ast.iter_child_nodes(node))
+            if isinstance(node, ast.expr) and node in debug_nodes:
+                exhausted.update(parts if _exhausts_generators(node) else ())
+                if isinstance(node, ast.Lambda | ast.GeneratorExp) and node not in exhausted:
+                    if self._combine(function, ast.walk(node), in_print=True):
+                        yield node, False  # it runs only when it is used
                     continue
-            if not (is_debug and isinstance(node, ast.Lambda | ast.GeneratorExp)):
-                pending += ast.iter_child_nodes(node)
+                conditions, results = split_conditional(node)
+                if conditions and self._has_sure_effect(function, [*conditions[1:], *results]):
+                    yield from ((condition, True) for condition in conditions)
+                    parts = [*results]
+                elif effect := self._find_printed_effect(function, node):
+                    yield node, bool(effect & _SURE)
+                    parts = [] if effect & _SURE else parts
+            pending += parts
+
+    def _has_sure_effect(self, function: FunctionType, parts: Iterable[ast.expr]) -> bool:
+        nodes = (node for part in parts for node in ast.walk(part))
+        return bool(self._combine(function, nodes, in_print=True) & _SURE)
 
     def _find_printed_effect(self, function: FunctionType, node: ast.expr) -> _Effect:
         """Return the effect of an expression that can run apart from the print around it."""
-        arguments = getattr(node, "args", ()) if isinstance(node, ast.Call) else ()
-        has_generator = any(isinstance(argument, ast.GeneratorExp) for argument in arguments)
-        is_print = getattr(getattr(node, "func", None), "id", "") == "print"
-        is_unpacked = isinstance(node, ast.Starred) and isinstance(node.value, ast.GeneratorExp)
-        if isinstance(node, ast.Lambda | ast.GeneratorExp):  # they run only when they are used
-            return self._combine(function, ast.walk(node), in_print=True).weaken()
-        if isinstance(node, _CONDITIONAL_NODES) or is_unpacked or (has_generator and not is_print):
-            return self._combine(function, ast.walk(node), in_print=True) & _SURE
-        return self._find_node_effect(function, node, in_print=True)
+        optional_parts: list[ast.expr] = []
+        match node:
+            case ast.BoolOp(_, [_, *optional_parts]) | ast.Compare(_, _, [_, *optional_parts]):
+                pass
+            case ast.Call(_, arguments) if not _exhausts_generators(node):
+                is_print = getattr(node.func, "id", "") == "print"
+                generators = (each for each in arguments if isinstance(each, ast.GeneratorExp))
+                optional_parts = [] if is_print else [*generators]
+            case ast.Name(name, ast.Load()):  # an iterator does its work in the print
+                values = value_classes.list_plain_values(function, name)
+                lazy = (each for each in values if self._is_lazy(function, each))
+                nodes = (part for each in lazy for part in ast.walk(each))
+                return self._combine(function, nodes, in_print=True).weaken()
+        if self._has_sure_effect(function, optional_parts):
+            return _Effect.RULE  # only the whole expression knows whether they run
+        effect = self._find_node_effect(function, node, in_print=True)
+        return effect.weaken() if self._is_lazy(function, node) else effect
+
+    def _is_lazy(self, function: FunctionType, node: ast.expr) -> bool:
+        callees = self._list_members(function, node.func) if isinstance(node, ast.Call) else []
+        return isinstance(node, ast.GeneratorExp) or any(
+            each is map
+            or each is filter
+            or inspect.isgeneratorfunction(source.unwrap_function(each))
+            for each in callees
+        )
 
     def _combine(
         self, function: FunctionType, nodes: Iterable[ast.AST], *, in_print: bool = False
@@ -112,33 +149,47 @@ class EffectFinder:
                 targets = [owner]
             case ast.Attribute(owner, _, ast.Load()):
                 members = self._list_members(function, node)
-                getters = (each for each in members if isinstance(each, property | cached_property))
-                effect = self._find_common_effect(list(getters))
+                getters = (each if _is_getter(each) else None for each in members)
+                effect = self._find_common_effect(getters)
                 targets = [owner]
             case ast.Call(callee, arguments, keywords):
                 inputs = [*arguments, *(keyword.value for keyword in keywords)]
                 owners = [callee.value] if isinstance(callee, ast.Attribute) else []
-                effect, targets = self._find_call_effect(function, callee, owners, inputs)
+                effect, targets = self._find_call_effect(function, node, owners, inputs)
                 for callback in inputs:  # as in `map(self.check, items)`
                     members = self._list_members(function, callback)
                     functions = [each for each in members if inspect.isroutine(each)]
                     effect |= self._find_common_effect(functions).weaken()
-        is_shared = any(_may_be_shared(function, each, in_print=in_print) for each in targets)
+        for method in value_classes.iter_operator_methods(node):
+            effect |= self._find_common_effect(self._list_members(function, method))
+            targets.append(method.value)
+        for method in value_classes.iter_possible_methods(node):
+            effect |= self._find_common_effect(self._list_members(function, method)).weaken()
+            targets.append(method.value)
+        if not effect & _WRITES:
+            return effect
+        is_shared = any(self._may_be_shared(function, each, in_print=in_print) for each in targets)
         return effect if is_shared else effect & ~_WRITES
 
     def _find_call_effect(
         self,
         function: FunctionType,
-        callee: ast.expr,
+        call: ast.Call,
         owners: list[ast.expr],
         inputs: list[ast.expr],
     ) -> tuple[_Effect, list[ast.expr]]:
         """Return the effect of a call, and the expressions whose values it may change."""
-        name = getattr(callee, "attr", getattr(callee, "id", ""))
+        callee = call.func
+        name = _get_name(callee)
         members = self._list_members(function, callee)
+        if inputs and any(each is dataclasses.replace for each in members):
+            hooks = self._list_members(function, ast.Attribute(inputs[0], "__post_init__"))
+            is_known = self._find_value_class(function, inputs[0]) is not None
+            effect = self._find_common_effect(hooks)
+            return (effect if is_known else effect.weaken()), []
         if name == "setattr":
             return _Effect.WRITE, inputs[:1]
-        if not members and name in MUTATING_FUNCTIONS and owners:
+        if not any(map(callable, members)) and name in MUTATING_FUNCTIONS and owners:
             return (_Effect.RULE if name.startswith("require") else _Effect.WRITE), owners
         tree = source.parse_function(function)
         for node in ast.walk(tree) if tree and not owners else ():
@@ -147,8 +198,12 @@ class EffectFinder:
                 return effect, [ast.Name("self"), *inputs]
         if not members and not owners:  # a variable, an item of a table, or a result of `getattr`
             values = _list_assigned_values(function, name) or [callee]
-            return self._find_indirect_effect(function, values), [callee, *values, *inputs]
-        return self._find_common_effect(members), [*owners, *inputs]
+            values += _list_defaults(function, name)
+            methods = self._list_members(function, ast.Attribute(callee, "__call__"))
+            effect = self._find_common_effect(methods).weaken()
+            effect |= self._find_indirect_effect(function, values)
+            return effect, [callee, *values, *inputs]
+        return self._find_common_effect(members, call), [*owners, *inputs]
 
     def _find_indirect_effect(self, function: FunctionType, values: list[ast.expr]) -> _Effect:
         """Return the possible effect of calling what these expressions give."""
@@ -161,14 +216,16 @@ class EffectFinder:
         effects = map(self._find_member_effect, members)
         return reduce(or_, effects, self._combine(function, nodes)).weaken()
 
-    def _find_common_effect(self, members: Iterable[object]) -> _Effect:
+    def _find_common_effect(
+        self, members: Iterable[object], call: ast.Call | None = None
+    ) -> _Effect:
         """Return the effect of running one of these, where it is unknown which."""
-        effects = list(map(self._find_member_effect, members)) or [_Effect.NONE]
+        effects = [self._find_member_effect(each, call) for each in members] or [_Effect.NONE]
         if all(effect & _SURE for effect in effects):
             return reduce(or_, effects)
         return reduce(or_, effects).weaken()
 
-    def _find_member_effect(self, member: object) -> _Effect:
+    def _find_member_effect(self, member: object, call: ast.Call | None = None) -> _Effect:
         if isinstance(member, type):  # a constructor writes only to its new object
             constructors = (inspect.getattr_static(member, name, None) for name in _CONSTRUCTORS)
             return reduce(or_, map(self._find_member_effect, constructors)) & ~_WRITES
@@ -177,22 +234,31 @@ class EffectFinder:
         )
         wrapped = getattr(function or member, "__dict__", {}).get("__wrapped__")
         effect = _Effect.NONE if wrapped is None else self._find_member_effect(wrapped)
-        if function is None or function not in self._code.functions:
+        if function is None or not self._is_app_function(function):
             return effect
         if (tree := source.parse_function(function)) is None:
             has_raise = "RAISE_VARARGS" in summarize_bytecode(function.__code__).opnames
             return effect | (_Effect.RULE if has_raise else _Effect.NONE)
-        effect |= self._find_tree_effect(function, tree)
+        options = _find_option_checks(tree, call) if call else set()
+        effect |= self._find_tree_effect(function, tree, options)
         if effect & _Effect.WRITE and function in self._helper_methods:
             return effect & ~_Effect.WRITE | _Effect.MAYBE_WRITE  # it may wrap the app, or not
         return effect
 
-    def _find_tree_effect(self, function: FunctionType, tree: source.FunctionNode) -> _Effect:
+    def _is_app_function(self, function: FunctionType) -> bool:
+        # No call runs `__str__`, but a print does.
+        is_special = function.__name__.startswith("__") and not source.is_generated(function)
+        return function in (self._code.reachable if is_special else self._code.functions)
+
+    def _find_tree_effect(
+        self, function: FunctionType, tree: source.FunctionNode, skipped: Collection[ast.AST] = ()
+    ) -> _Effect:
         if tree in self._running:
             return _Effect.NONE
         self._running.append(tree)
         body = tree.body if isinstance(tree.body, list) else [tree.body]
-        effect = self._combine(function, (node for part in body for node in ast.walk(part)))
+        nodes = (node for part in body if part not in skipped for node in ast.walk(part))
+        effect = self._combine(function, nodes)
         self._running.pop()
         return effect
 
@@ -213,7 +279,9 @@ class EffectFinder:
         storable = (
             each
             for each in self._classes
-            if each in self._code.classes or is_dataclass(each) or issubclass(each, tuple)
+            if each in self._code.classes
+            or dataclasses.is_dataclass(each)
+            or issubclass(each, tuple)
         )
         bases = {base for each in storable for base in each.__mro__}
         others = (each for each in self._classes if each not in bases)
@@ -225,6 +293,12 @@ class EffectFinder:
             case ast.Name(name) if name not in _list_variables(function):
                 value = source.resolve_name(function, name)
                 return [getattr(builtins, name, None) if value is None else value]
+            case (
+                ast.Name("cls")
+                | ast.Call(ast.Name("type"), [ast.Name("self")])
+                | ast.Attribute(ast.Name("self"), "__class__")
+            ):
+                return [*self._list_owners(function)]
             case ast.Attribute(ast.Name("self"), name) if self._code.named.get(function):
                 return [inspect.getattr_static(self._code.named[function], name, None)]
             case ast.Attribute(ast.Call(ast.Name("super")), name):
@@ -232,22 +306,150 @@ class EffectFinder:
                 mros = (each.__mro__ for each in self._classes if owner_class in each.__mro__)
                 bases = (base for mro in mros for base in mro[mro.index(owner_class) + 1 :])
                 return [vars(base)[name] for base in bases if name in vars(base)][:1]
-            case ast.Attribute(ast.Constant() | ast.JoinedStr()):
-                return [None]
             case ast.Attribute(owner, name):
                 if not _is_variable(function, owner) and (
                     owners := self._list_members(function, owner)
                 ):
                     return [inspect.getattr_static(each, name, None) for each in owners]
-                # Only a variable can be the app itself: `self.pool.quote` is another app's.
-                classes = (
-                    each
-                    for each in self._classes
-                    if each is not self._code.app or isinstance(owner, ast.Name)
-                )
-                members = (inspect.getattr_static(each, name, None) for each in classes)
-                return [member for member in members if member is not None]
+                return self._list_attributes(function, owner, name)
         return []
+
+    def _list_attributes(self, function: FunctionType, owner: ast.expr, name: str) -> list[object]:
+        """Return the attribute in each class that a value may have. None stands for plain ones."""
+        # Only a variable can be the app itself: `self.pool.quote` is another app's.
+        classes = [
+            each
+            for each in self._classes
+            if each is not self._code.app or isinstance(owner, ast.Name)
+            if any(name in {*vars(base), *get_own_annotations(base)} for base in each.__mro__)
+        ]
+        if classes and (known := self._find_value_class(function, owner)):
+            classes = [each for each in classes if known in each.__mro__]
+        elif classes and any(hasattr(each, name) for each in value_classes.PYTHON_CLASSES):
+            classes.append(value_classes.Foreign)
+        return [inspect.getattr_static(each, name, None) for each in classes]
+
+    def _list_owners(self, method: FunctionType) -> list[type]:
+        members = (
+            (each, inspect.getattr_static(each, method.__name__, None)) for each in self._classes
+        )
+        return [each for each, member in members if source.unwrap_function(member) is method]
+
+    def _find_value_class(self, function: FunctionType, node: ast.expr) -> type | None:
+        owner = self._code.named.get(function)
+        owners = [owner] if owner else self._list_owners(function)
+        return value_classes.find_value_class(function, node, owners)
+
+    def _may_be_shared(
+        self,
+        function: FunctionType,
+        node: ast.expr,
+        *,
+        in_print: bool = False,
+        callers: tuple[FunctionType, ...] = (),
+    ) -> bool:
+        """Return whether an object may come from the function's caller, and so be the app's."""
+        pending = [node]
+        seen = set[str]()
+        for root in map(_get_root, pending):
+            match root:
+                case ast.Call(ast.Name("super")):
+                    return True
+                case ast.Call(ast.Name(name), arguments, keywords):
+                    if self._returns_input(source.resolve_name(function, name), callers):
+                        pending += *arguments, *(keyword.value for keyword in keywords)
+                case ast.IfExp(_, first, second):
+                    pending += first, second
+                case ast.Name(name) if name in _list_variables(function) and name not in seen:
+                    seen.add(name)
+                    values = _list_assigned_values(function, name)
+                    if in_print or not values:
+                        return True
+                    pending += values
+        return False
+
+    def _returns_input(self, helper: object, callers: tuple[FunctionType, ...]) -> bool:
+        """Return whether a function of the app may return a part of its arguments."""
+        if not isinstance(helper, FunctionType) or helper in callers:
+            return False
+        tree = source.parse_function(helper) if helper in self._code.functions else None
+        return any(
+            self._may_be_shared(helper, node.value, callers=(*callers, helper))
+            for node in (ast.walk(tree) if tree else ())
+            if isinstance(node, ast.Return) and node.value
+        )
+
+
+def split_conditional(node: ast.AST) -> tuple[list[ast.expr], list[ast.expr]]:
+    """Return the conditions of `a if b else c` or of a comprehension, and the results."""
+    if isinstance(node, ast.IfExp):
+        return [node.test], [node.body, node.orelse]
+    if isinstance(node, Comprehension):
+        conditions = [part for loop in node.generators for part in (loop.iter, *loop.ifs)]
+        return conditions, [node.key, node.value] if isinstance(node, ast.DictComp) else [node.elt]
+    return [], []
+
+
+def _exhausts_generators(node: ast.expr) -> bool:
+    is_call = isinstance(node, ast.Call) and _get_name(node.func) in _EXHAUSTING_FUNCTIONS
+    return is_call or isinstance(node, ast.Starred)
+
+
+def _find_option_checks(tree: source.FunctionNode, call: ast.Call) -> set[ast.AST]:
+    """Return the statements that only check an option: a default, or a string that a call names.
+
+    They end alike in all calls, so they are no rules.
+    """
+    if any(isinstance(each, ast.Starred) for each in call.args) or isinstance(tree, ast.Lambda):
+        return set()
+    names = [each.arg for each in tree.args.posonlyargs + tree.args.args]
+    arguments: dict[str | None, ast.expr] = {}
+    arguments.update(_map_defaults(tree).items())
+    arguments.update(zip((n for n in names if n not in {"self", "cls"}), call.args, strict=False))
+    arguments.update((keyword.arg, keyword.value) for keyword in call.keywords)
+    defaults = set(_map_defaults(tree).values())
+    options = {
+        name
+        for name, value in arguments.items()
+        if isinstance(value, ast.Constant) and (value in defaults or isinstance(value.value, str))
+    }
+    stored = {node.id for node in _iter_names(tree) if isinstance(node.ctx, ast.Store)}
+    variables = stored | {node.arg for node in ast.walk(tree) if isinstance(node, ast.arg)}
+    checks = set[ast.AST]()
+    for statement in tree.body if None not in arguments else ():
+        match statement:
+            case ast.Assert(test) | ast.If(test, [ast.Raise()], []):
+                read = variables & {node.id for node in _iter_names(test)}
+                if read and read <= options - stored:
+                    checks.add(statement)
+    return checks
+
+
+def _iter_names(tree: ast.AST) -> Iterator[ast.Name]:
+    return (node for node in ast.walk(tree) if isinstance(node, ast.Name))
+
+
+def _map_defaults(tree: source.FunctionNode) -> dict[str, ast.expr]:
+    parameters = tree.args
+    positional = reversed(parameters.posonlyargs + parameters.args)
+    pairs = (
+        *zip(positional, reversed(parameters.defaults), strict=False),
+        *zip(parameters.kwonlyargs, parameters.kw_defaults, strict=True),
+    )
+    return {parameter.arg: default for parameter, default in pairs if default}
+
+
+def _list_defaults(function: FunctionType, name: str) -> list[ast.expr]:
+    defaults = _map_defaults(tree) if (tree := source.parse_function(function)) else {}
+    return [defaults[name]] if name in defaults else []
+
+
+def _get_name(callee: ast.expr) -> str:
+    return getattr(callee, "attr", getattr(callee, "id", ""))
+
+
+def _is_getter(member: object) -> bool:
+    return isinstance(member, property | cached_property)
 
 
 def _is_wrapper(member: object) -> bool:
@@ -286,9 +488,15 @@ def _is_view(call: ast.Call) -> bool:
 
 
 def _list_assigned_values(function: FunctionType, name: str) -> list[ast.expr]:
-    values = []
-    for node in ast.walk(tree) if (tree := source.parse_function(function)) else ():
+    values: list[ast.expr] = []
+    nodes = list(ast.walk(tree)) if (tree := source.parse_function(function)) else []
+    for node in nodes:
         match node:
+            case ast.FunctionDef(helper, ast.arguments(args=parameters)) if node is not tree:
+                if any(each.arg == name for each in parameters):
+                    calls = (each for each in nodes if isinstance(each, ast.Call))
+                    own_calls = (each for each in calls if _get_name(each.func) == helper)
+                    values += (argument for call in own_calls for argument in call.args)
             case (
                 ast.Assign([target, *_], value)
                 | ast.AnnAssign(target, _, ast.expr() as value)
@@ -300,22 +508,3 @@ def _list_assigned_values(function: FunctionType, name: str) -> list[ast.expr]:
                 if any(each.id == name and isinstance(each.ctx, ast.Store) for each in names):
                     values += value.elts if isinstance(value, ast.Tuple) else [value]
     return values
-
-
-def _may_be_shared(function: FunctionType, node: ast.expr, *, in_print: bool) -> bool:
-    """Return whether an object may come from the function's caller, and so be the app's."""
-    pending = [node]
-    seen = set[str]()
-    for root in map(_get_root, pending):
-        match root:
-            case ast.Call(ast.Name("super")):
-                return True
-            case ast.IfExp(_, first, second):
-                pending += first, second
-            case ast.Name(name) if name in _list_variables(function) and name not in seen:
-                seen.add(name)
-                values = _list_assigned_values(function, name)
-                if in_print or not values:
-                    return True
-                pending += values
-    return False

@@ -28,7 +28,11 @@ from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.values import branch_decider, current_plain_call
 from grail.contract.edition import Correction
 from grail.contract.execution.debug.printed_effects import MUTATING_FUNCTIONS as MUTATING_FUNCTIONS  # noqa: PLC0414 -- exports it
-from grail.contract.execution.debug.printed_effects import EffectFinder
+from grail.contract.execution.debug.printed_effects import (
+    Comprehension,
+    EffectFinder,
+    split_conditional,
+)
 from grail.contract.execution.debug.recompile import (
     build_hook_call,
     copy_locations,
@@ -265,9 +269,9 @@ def find_unclear_prints(code: AppCode) -> Iterator[Doubt]:
     finder = EffectFinder(code)
     for function in code.print_guarded if Correction.PRINTED_RULES.applies else ():
         if guard := find_print_guard(function.__code__):
-            for node, _ in finder.iter_effects(
-                function, _find_debug_nodes(function, guard.effects)
-            ):
+            nodes = _find_debug_nodes(function, replace(guard.effects, kept=frozenset()))
+            effects = finder.iter_effects(function, nodes)
+            for node in (node for node, is_sure in effects if not is_sure):
                 yield Doubt(
                     (function.__code__.co_filename, node.lineno),
                     f"`{ast.unparse(node):.60}` may run a rule or change the app, but it stands "
@@ -402,7 +406,12 @@ class DebugCodeTransformer(ast.NodeTransformer):
             elif self._is_partly_kept(node):
                 parts = (part for part in ast.walk(node) if not self._has_kept_part(part))
                 kept = (part for part in ast.walk(node) if self._is_kept(part))
-                debug_nodes |= {*parts} - {inner for part in kept for inner in ast.walk(part)}
+                loops = filter(self._has_kept_branch, ast.walk(node))
+                targets = (
+                    each.target for loop in loops for each in getattr(loop, "generators", ())
+                )
+                compiled = {inner for part in (*kept, *targets) for inner in ast.walk(part)}
+                debug_nodes |= {*parts} - compiled
         return debug_nodes
 
     def _is_kept(self, node: ast.AST) -> bool:
@@ -524,18 +533,35 @@ class DebugCodeTransformer(ast.NodeTransformer):
                 return self.generic_visit(self._wrap_in_show_hook(node))
         return self.generic_visit(node)
 
+    def _has_kept_branch(self, node: Any) -> bool:
+        conditions, results = split_conditional(node)
+        return any(map(self._has_kept_part, [*conditions[1:], *results]))
+
+    def _wrap_results(self, node: ast.expr) -> ast.expr:
+        """Return a conditional expression or a comprehension whose results are debug code again."""
+        _, results = split_conditional(node)
+        for name, child in ast.iter_fields(node):
+            if child in results:
+                setattr(node, name, self._wrap_in_show_hook(child))
+        if isinstance(node, ast.GeneratorExp):  # the print that would exhaust it may not run
+            return copy_locations(ast.ListComp(node.elt, node.generators), node)
+        return node
+
     def _wrap_in_show_hook(self, expression: ast.expr) -> ast.expr:
         """Wrap an expression in a lambda. What must run outside becomes its defaults."""
         defaults: list[ast.expr] = []
         kept_left = set(filter(self._is_kept, ast.walk(expression)))
 
         def hoist(node: Any) -> Any:
-            if isinstance(node, ast.Starred) and node in kept_left:
-                kept_left.add(items := copy_locations(ast.List([node], ast.Load()), node))
-                return copy_locations(ast.Starred(hoist(items), ast.Load()), node)
             if (isinstance(node, ast.expr) and node in kept_left) or _depends_on_frame(node):
                 kept_left.difference_update(ast.walk(node))
                 defaults.append(node)
+            elif self._has_kept_branch(node):
+                kept_left.difference_update(ast.walk(node))
+                defaults.append(self._wrap_results(node))
+            elif isinstance(node, Comprehension) and self._has_kept_part(node):
+                node.generators[0].iter = hoist(node.generators[0].iter)
+                return node
             elif kept_left and _reads_state(node) and not self._has_kept_part(node):
                 defaults.append(self._wrap_in_show_hook(node))  # before a kept write changes it
             else:

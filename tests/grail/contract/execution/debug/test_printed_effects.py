@@ -41,6 +41,39 @@ class Small:
     n: U64
     def __post_init__(self):
         assert self.n < 9
+    @classmethod
+    def of(cls, n):
+        return cls(n)
+
+@dataclass
+class Money:
+    cents: U64
+    def __sub__(self, other):
+        assert self.cents > 2
+        return self.cents
+    def __call__(self):
+        assert self.cents > 3
+    def __format__(self, spec):
+        assert self.cents > 4
+        return "money"
+    def get(self):
+        assert self.cents > 5
+    def count(self):
+        assert self.cents > 6
+    @property
+    def height(self):
+        assert self.cents > 7
+
+def pick(app):
+    return app.stock
+
+def format_sats(n, unit="sat"):
+    if unit not in ("sat", "btc"):
+        raise ValueError(unit)
+    return f"{{n / 1e8:.8f}}"
+
+def iter_capped(n):
+    yield capped(n)
 
 @dataclass
 class Stock:
@@ -63,6 +96,12 @@ class Stock:
         parts.append(f"{{self.left / 3:.2f}}")
         LOG.append(1)
         return " ".join(parts)
+    def tabulate(self):
+        def add(rows):
+            rows.append(self.left / 3)
+        table = []
+        add(table)
+        return table
     def preview(self):
         return replace(self).count_down()
 
@@ -75,6 +114,9 @@ class App(PooledApp):
     def _room(self):
         assert self.debt <= 30, "above the limit"
         return 30 - self.debt
+
+    def _apply(self, n, check=capped):
+        return check(n)
 
     @action
     def take(self, tx, n: U64):
@@ -108,6 +150,19 @@ KEPT = [
     ("if n > 3:\n print(self._room())", "if n > 3:\n self._room()"),
     ("print(self._room() if n > 3 else 0)", "if n > 3:\n self._room()"),
     ("if self.stock.count_down():\n print('more')", "if self.stock.count_down():\n pass"),
+    ("print(f'{capped(n) / 3:.2f}' if n > 3 else 'none')", "if n > 3:\n capped(n)"),
+    ("print([capped(n + k) / 3 for k in (1, 2)])", "[capped(n + k) for k in (1, 2)]"),
+    ("print(' '.join(f'{capped(k) / 3}' for k in [n]))", "capped(n)"),
+    ("print([k / 3 for k in [capped(n)]])", "capped(n)"),
+    ("[print(capped(k) / 3) for k in [n]]", "capped(n)"),
+    ("print(capped(n) / 3 or 0.5)", "capped(n)"),
+    ("print(0 < n < 5 < capped(n))", "_ = [0 < n < 5 < capped(n)]"),
+    ("print(any(capped(k) > 1 for k in (n, 2)))", "_ = any(capped(k) > 1 for k in (n, 2))"),
+    ("print(Money(n) - 1)", "_ = Money(n) - 1"),
+    ("print(Small.of(n))", "Small(n)"),
+    ("small = Small(1)\nprint(replace(small, n=n))", "_ = replace(Small(1), n=n)"),
+    ("print(type(self)._room(self))", "self._room()"),
+    ("print(pick(self).count_down())", "self.stock.count_down()"),
     ("def check():\n assert n < 5\nprint(check())", "assert n < 5"),
 ]
 
@@ -126,6 +181,8 @@ def test_a_print_keeps_the_rules_and_writes_that_it_reaches(printed, plain, is_m
         "print(n - 50, 7 // n, n / 3, self.debts[tx.sender])",
         "print(self.stock.describe())",
         "print(self.stock.preview())",
+        "print(self.stock.tabulate())",
+        "print(format_sats(n), format_sats(n, 'btc'))",
         "print(statistics.mean([n, 2]))",
         "print('{:,}'.format(n), sorted([n, 3], key=lambda k: -k))",
     ],
@@ -139,6 +196,29 @@ def test_other_debug_code_changes_no_id(printed):
 @pytest.mark.parametrize(
     "printed",
     [
+        "print(tx.height, n - 1, self.debts[tx.sender] - n, len([n]) - 1)",
+        "print(self.debts.get(tx.sender, 0))",
+        "print([n, 1].count(1))",
+        "items = [n, 1]\nprint(items.count(1))",
+    ],
+)
+def test_a_record_with_a_method_of_the_same_name_changes_no_id(printed):
+    rules = "money = Money(n)\nmoney.get()\nmoney.count()\n_ = money.height"
+    app = define_app(f"{rules}\n{printed}")
+    assert trace_rules(app) == trace_rules(define_app(rules))
+    assert syntax.check_app(app) == []
+
+
+@pytest.mark.parametrize(
+    "printed",
+    [
+        "print(f'{Money(n):x}')",
+        "money = Money(n); print(money())",
+        "print(self._apply(n))",
+        "checked = (capped(k) for k in [n]); print(list(checked))",
+        "checked = map(capped, [n]); print(*checked)",
+        "print(list(iter_capped(n)))",
+        "print([each.get() for each in [Money(n)]])",
         "print(*map(capped, [n]))",
         "print(CHECKS['cap'](n))",
         "check = capped; print(check(n))",
@@ -168,6 +248,15 @@ def test_the_audit_mutates_a_method_without_the_debug_part_of_its_print():
     printing.install_print_guards(collect_app_code(app))
     tree, skipped = deepcopy((tree, printing.find_skipped_nodes(app.take, tree)))
     assert ast.unparse(_DebugCallRemover(skipped).visit(tree).body[-1]) == "(self._room(),)"
+
+
+def test_the_audit_keeps_the_conditions_of_a_printed_rule():
+    app = define_app("print([capped(k) / 3 for k in (n, 1)], capped(n) / 3 if n else 0.5)")
+    tree = source.parse_function(app.take)
+    printing.install_print_guards(collect_app_code(app))
+    tree, skipped = deepcopy((tree, printing.find_skipped_nodes(app.take, tree)))
+    kept = ast.unparse(_DebugCallRemover(skipped).visit(tree).body[-1])
+    assert kept == "([(capped(k),) for k in (n, 1)], (capped(n),) if n else ())"
 
 
 def test_an_app_that_lost_a_printed_rule_in_its_release_still_opens(monkeypatch):
