@@ -10,6 +10,7 @@ from grail.client.app_escrows import LIMIT
 from grail.client.exchanges.sizes import check_order
 from grail.client.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
 from grail.client.maps import privacy
+from grail.client.maps.secret_trials import list_plain_results
 from grail.contract.app_class.escrow import escrows_of
 from grail.contract.compiled.private_calls import CallerPrivacy
 from grail.contract.datatypes.abi.composites import NoteType
@@ -146,7 +147,18 @@ def _reads_existing_hash_key(plan: Plan) -> bool:
 def _accepts_other_secrets(plan: Plan) -> bool:
     arguments = vary_secret_arguments(plan.state.app, plan.name, plan.arguments)
     try:
-        QuotePlan(plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False)
+        trial = QuotePlan(
+            plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False
+        )
     except GrailError:
         return False
-    return True
+    return _summarize_results(trial) == _summarize_results(plan)
+
+
+def _summarize_results(plan: Plan) -> object:
+    app = plan.state.app
+    leaves = list(iter_field_leaves(app.outline.coins[0], plan.tx.main_utxo_after.fields))
+    for declared_map, entries in zip(app.plain.maps, plan.tx.maps, strict=False):
+        for value in get_map_writes(entries).values():
+            leaves += iter_row_leaves(declared_map.shape.values, value)
+    return list_plain_results(leaves), plan.gets

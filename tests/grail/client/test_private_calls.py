@@ -88,6 +88,23 @@ class Posts(grail.PooledApp):
         self.count += 1
 
 
+class Members(grail.PooledApp):
+    root: Hash
+    count: U64 = 0
+    spent: grail.Set[Hash] = grail.Set(capacity=3)
+
+    @action
+    def count_member(self, _tx, note: Note, sibling: Private[Hash]):
+        is_member = grail.reveal(grail.hash(grail.hash(note), sibling) == self.root)
+        self.count += 1 if is_member else 0
+        self.spent.add(grail.hash(note, "counted"))
+
+    @action
+    def enter(self, _tx, key: Private[grail.U128], salt: Note, tag: Hash):
+        assert grail.hash(key) == self.root
+        self.spent.add(grail.hash(key, salt, tag))
+
+
 @dataclass
 class Pair:
     low: U64
@@ -223,6 +240,18 @@ def test_a_proof_with_a_private_hash_as_its_secret_still_warns(launch):
     net, app = launch(Posts, root=grail.hash(SIBLING, ROOT))
     with pytest.warns(grail.PrivacyWarning):
         net.wallet("bob").use(app.post([SIBLING, ROOT]))
+
+
+def test_a_proof_that_only_changes_a_result_still_warns(launch):
+    net, app = launch(Members, root=grail.hash(grail.hash(NOTE), SIBLING))
+    with pytest.warns(grail.PrivacyWarning):
+        net.wallet("bob").use(app.count_member(NOTE, SIBLING))
+
+
+def test_a_proof_with_a_wide_number_as_its_secret_still_warns(launch):
+    net, app = launch(Members, root=grail.hash(2**100))
+    with pytest.warns(grail.PrivacyWarning):
+        net.wallet("bob").use(app.enter(2**100, NOTE, SIBLING))
 
 
 def test_the_api_and_the_form_mark_private_parameters(chain):

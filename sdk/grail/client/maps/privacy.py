@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection
+from dataclasses import replace
+from functools import partial
 
 from grail.bitcoin.tx import Tx
 from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: PLC0414 -- exports it
 from grail.calls.user_warnings import warn
-from grail.client.leaf_values import flatten_inputs
+from grail.client.apps.payees import find_payee_script
+from grail.client.leaf_values import flatten_inputs, iter_field_leaves, iter_row_leaves
 from grail.client.maps.reads import reads_existing_hash_key
-from grail.client.maps.secret_trials import vary_secrets
+from grail.client.maps.secret_trials import list_plain_results, vary_secrets
 from grail.contract.compiled.private_calls import classify_outcome
-from grail.draft.app_call import Planned
+from grail.contract.datatypes.bytes32.halves import join_field_pieces
+from grail.draft.app_call import AppCall, Planned, draft_app_calls
+from grail.draft.draft import Purse
 from grail.errors import GrailError
 from grail.payments.session import Session
 from grail.protocol.charms.app import script_fe
@@ -75,12 +80,9 @@ def warn_if_named(
     session: Session,
     planned: Planned,
     what: str,
-    run_trial: Callable[[Mapping[str, int]], object] | None = None,
+    _run_trial: object = None,
 ) -> None:
-    """Warn before a private call spends a user's coin, or pays an address that the chain has seen.
-
-    `run_trial` drafts the call with other inputs, and raises if the app rejects it.
-    """
+    """Warn before a private call spends a user's coin, or pays an address that is in use."""
     pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
     description = planned.app.description
     caller = classify_outcome(description, planned.asked.method, planned.outcome)
@@ -108,19 +110,32 @@ def warn_if_named(
         needs_acceptance &= any(_is_call_of_app(session, planned, txid) for txid in txids)
     else:
         return
-    if finds_key or run_trial is None or not _accepts_other_secrets(planned, run_trial):
+    if finds_key or not _accepts_other_secrets(session, planned, what):
         warn_of_leak(what, leak, needs_acceptance=needs_acceptance)
 
 
-def _accepts_other_secrets(
-    planned: Planned, run_trial: Callable[[Mapping[str, int]], object]
-) -> bool:
+def _accepts_other_secrets(session: Session, planned: Planned, what: str) -> bool:
     inputs = vary_secrets(planned.asked.method, planned.asked.private)
+    call = AppCall(
+        replace(planned.app, transit=None),
+        replace(planned.asked, private=inputs),
+        partial(find_payee_script, session, what),
+    )
     try:
-        run_trial(inputs)
+        [trial] = draft_app_calls([call], Purse((), planned.sender, 1), on_credit=True)
     except GrailError:
         return False
-    return True
+    return _summarize_results(trial) == _summarize_results(planned)
+
+
+def _summarize_results(planned: Planned) -> object:
+    outcome = planned.outcome
+    coin_class = planned.app.description.coins[0]
+    pieces = map(outcome.value, outcome.way.main_utxo_after.fields)
+    leaves = list(iter_field_leaves(coin_class, join_field_pieces(coin_class.means, pieces)))
+    for write in outcome.writes:
+        leaves += iter_row_leaves(write.shape.values, write.new)
+    return list_plain_results(leaves), planned.flows, planned.sats
 
 
 def _find_caller_chosen_payees(planned: Planned) -> set[bytes]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Mapping
 from functools import cached_property
 from typing import Final, Literal, NamedTuple
@@ -13,6 +14,7 @@ from grail.contract.datatypes.maps.hashes import list_digest_wires
 from grail.contract.execution.traced.call import TracedCall
 from grail.zk.circuit import Field
 from grail.zk.program import Op
+from grail.zk.r1cs import ONE
 
 Visibility = Literal["shows", "hashes", "reveals", "hides"]
 
@@ -101,10 +103,26 @@ class Dataflow:
 
     @cached_property
     def compared_digests(self) -> set[Hashable]:
-        """The hashes that the call compares with a value that no argument affects, as a field."""
+        """The hashes that the call may find equal to a value that no argument supplies."""
+        return {digest for digest, _ in self._comparisons}
+
+    @cached_property
+    def searched_digests(self) -> set[Hashable]:
+        """The `compared_digests` for which the call does not show which stored value they equal."""
+        counts = Counter(digest for digest, _ in self._comparisons)
+        return {
+            digest
+            for digest, selectors in self._comparisons
+            if counts[digest] > 1 or not selectors <= self.published_inputs
+        }
+
+    @cached_property
+    def _comparisons(self) -> list[tuple[Hashable, set[str]]]:
+        """Each compared hash, with the inputs that select the other side, as an index does."""
+        unequal = _find_false_registers(self.call)
         program = self._circuit.operations
         terms = set(self.preimages)  # the registers that have a hash as a term, not only its bits
-        digests: set[Hashable] = set()
+        comparisons = []
         register = 0
         for span, routine_call in program.runs():
             for index in range(span.start, span.stop):
@@ -112,13 +130,19 @@ class Dataflow:
                 code = program.codes[index]
                 if code in (Op.ADD, Op.SUB, Op.MUL) and not terms.isdisjoint(operands):
                     terms.add(register)
-                elif code == Op.EQ and not terms.isdisjoint(operands):
-                    routes = {source.via for source in self._collect_registers(operands)}
-                    digests |= routes if len(routes) == 1 else set()
+                elif code == Op.EQ and not terms.isdisjoint(operands) and register not in unequal:
+                    sources = self._collect_registers(operands)
+                    hashed = {source for source in sources if source.visibility == HASHES}
+                    digests = {source.via for source in hashed}
+                    others = sources - hashed
+                    is_supplied = any(source.via is None for source in others)
+                    is_zero_test = operands[0] in self.preimages  # and not a difference
+                    if len(digests) == 1 and not is_supplied and not is_zero_test:
+                        comparisons.append((digests.pop(), {source.input for source in others}))
                 register += 1
             if routine_call is not None:
                 register += routine_call.routine.length
-        return digests
+        return comparisons
 
     def find_sources(self, *values: Field) -> Sources:
         """Return the inputs on which these values depend."""
@@ -223,6 +247,13 @@ def _find_hidden_keys(call: TracedCall) -> dict[str, tuple[str, tuple[Terms, ...
             for index, access in enumerate(app.accesses):
                 keys[f"{app.prefix}#{index}"] = app.prefix, access.numbers
     return keys
+
+
+def _find_false_registers(call: TracedCall) -> set[int]:
+    """Return the results that a rule such as `assert a != b` requires to be 0."""
+    rows = call.circuit.constraints.single
+    wires = (wire for a, b, c in rows if len(a) == 1 and {*b} == {ONE} and not c for wire in a)
+    return set(call.circuit.list_registers(wires))
 
 
 def _find_implied_guards(call: TracedCall) -> dict[int, Field]:

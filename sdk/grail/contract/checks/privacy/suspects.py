@@ -53,7 +53,8 @@ def find_likely_leaks(
         private_names = find_private_parameters(calls[0].method, app)
         has_secret = any(type_ in (Note, Secret) for type_ in types.values())
         may_reveal = has_secret and len(calls) > 1
-        may_link = Note in types.values() and any(call.recorder.accesses for call in calls)
+        has_private_key = any(_list_salt_inputs(name, types[name]) for name in private_names)
+        may_link = Note in types.values() or has_private_key
         if not (private_names or may_reveal or may_link):
             continue
         flows = [Dataflow.from_parameters(call, types) for call in calls]
@@ -209,19 +210,24 @@ def _find_linking_hashes(flow: Dataflow) -> Iterator[Finding]:
     """Find a nullifier such as `hash(leaf, "voted")`, which anybody can compute for each leaf."""
     if Name.SIGNER in flow.call.known:
         return  # the call shows its sender anyway
-    hidden_keys = _collect_digests(flow.looked_up) - _collect_digests(flow.published)
+    keys = _collect_digests(flow.looked_up) | flow.searched_digests
+    hidden_keys = keys - _collect_digests(flow.published)
     if not hidden_keys:
         return
+    derived = set[Hashable]()
+    for digest, preimage in flow.preimages.items():
+        if _collect_digests(preimage) & (hidden_keys | derived):
+            derived.add(digest)
     unknowns = _find_unknown_preimages(flow)
     for output, sources in flow.outputs:
         for digest in _collect_digests(sources):
             is_computable = all(each.input in flow.published_inputs for each in unknowns[digest])
-            if is_computable and hidden_keys & _collect_digests(flow.preimages[digest]):
+            if is_computable and digest in derived:
                 text = (
-                    f"{output.label} has a hash of a key that the call looks up. All keys of a map "
-                    "are public, so anybody can find that key by hashing each. Hash the note "
-                    'itself, as in grail.hash(note, "spent"); to allow this, publish '
-                    "grail.reveal(hash)"
+                    f"{output.label} has a hash of a key that the call looks up. The keys of a map "
+                    "and the items of a list are public, so anybody can find that key by hashing "
+                    'each. Hash the note itself, as in grail.hash(note, "spent"); to allow this, '
+                    "publish grail.reveal(hash)"
                 )
                 yield output.line or _get_first_line(flow.call.method), text
 

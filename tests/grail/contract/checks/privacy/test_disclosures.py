@@ -93,6 +93,12 @@ def test_the_report_needs_a_class():
         ("assert salt in self.seen; self.kept = grail.hash(n, salt)", "Private[Hash]", True),
         ("assert grail.hash(salt) in self.seen; self.kept = grail.hash(n, salt)", "Note", False),
         ("assert grail.hash(salt) == self.kept; self.kept = grail.hash(n, salt)", "Note", False),
+        ("h = grail.hash(salt); assert h != 0; self.kept = grail.hash(n, h)", "Note", False),
+        (
+            "h = grail.hash(salt); assert h != self.kept; self.kept = grail.hash(n, h)",
+            "Note",
+            False,
+        ),
         ("assert salt != 0; self.kept = grail.hash(n, salt)", "Private[Hash]", False),
         (
             "h = grail.hash(salt); assert grail.hash(h) in self.seen; self.kept = grail.hash(n, h)",
@@ -125,6 +131,7 @@ def test_a_published_hash_without_a_salt_is_warned_of(body, salt_type, is_guessa
     [
         ("self.seen.add(grail.hash(leaf, 'voted'))  # here", True),
         ("self.seen.add(grail.hash(leaf, n)); self.total = n  # here", True),
+        ("self.seen.add(grail.hash(grail.hash(leaf), 'voted'))  # here", True),
         ("self.seen.add(grail.hash(note, 'voted'))", False),
         ("self.seen.add(grail.hash(leaf, note))", False),
         ("self.seen.add(reveal(grail.hash(leaf, 'voted')))", False),
@@ -135,6 +142,24 @@ def test_a_nullifier_of_a_public_leaf_is_warned_of(line, is_linking):
     body = f"leaf = grail.hash(note)\nassert leaf in self.seen\n{line}"
     app = make_app(body, "n: U64, note: Note", SET)
     assert list_warned_places(app) == [find_marked_place(app)] * is_linking
+
+
+@pytest.mark.parametrize("note_type", ["Note", "Private[Hash]"])
+@pytest.mark.parametrize(
+    ("rule", "published", "is_leak"),
+    [
+        ("self.leaves[n] == leaf", "leaf, vote", True),
+        ("self.by_id[n] == leaf", "leaf, vote", True),
+        ("leaf in self.leaves", "leaf, 'voted'", True),
+        ("leaf in self.leaves", "note, 'voted'", False),
+        ("leaf == self.kept", "leaf, 'next'", False),
+    ],
+)
+def test_a_leaf_of_a_stored_list_is_public(rule, published, is_leak, note_type):
+    body = f"leaf = grail.hash(note)\nassert {rule}\nself.kept = grail.hash({published})"
+    fields = "leaves: list[Hash] = [0, 0]; by_id: grail.Map[U64, Hash] = grail.Map(capacity=3)"
+    app = make_app(body, f"n: U64, note: {note_type}, vote: Private[bool]", fields)
+    assert list_warned_places(app) == [find_marked_place(app)] * is_leak
 
 
 @pytest.mark.parametrize(
