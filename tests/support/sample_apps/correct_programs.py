@@ -3,6 +3,8 @@
 Each function in `PROGRAMS` takes a simulation. Each entry of `NOTEBOOKS` is a list of cells.
 """
 
+from dataclasses import dataclass
+
 import grail
 from grail import SATS, U64, Hash, Map, Note, Private, Seal, Secret, Set, action
 
@@ -140,6 +142,57 @@ def move_the_deadline_of_a_base_class(sim):
     alice.use(fundraiser.give(5_000))
 
 
+FEE_BPS = 30
+
+
+def format_sats(sats, unit="sat"):
+    if unit not in {"sat", "btc"}:
+        raise ValueError(unit)
+    return f"{sats / 1e8:.8f}"
+
+
+@dataclass(frozen=True)
+class Parcel:
+    size: U64
+
+    @property
+    def height(self):
+        assert self.size < 100, "too large"
+        return self.size
+
+    @property
+    def label(self):
+        return f"parcel {self.size}"
+
+
+class Depot(grail.PooledApp):
+    fees: U64 = 0
+    receipt: Hash = 0
+
+    @action
+    def store(self, tx, parcel: Parcel):
+        print(tx.height, format_sats(self.fees))
+        message = parcel.label
+        message = message[0].upper() + message[1:]
+        tx.require(parcel.height > 0, message)
+        if parcel.size != 0 and FEE_BPS:
+            self.fees += FEE_BPS
+
+    @action
+    def vote(self, _tx, note: Note, choice: Private[bool]):
+        leaf = grail.hash(note)
+        assert leaf != 0
+        self.receipt = grail.hash(leaf, choice)
+
+
+def print_beside_rules_and_switches(sim):
+    alice = sim.wallet("alice")
+    depot = alice.deploy(Depot)
+    alice.use(depot.store(Parcel(5)))
+    alice.use(depot.vote(Note(), choice=True))
+    assert depot.state.fees == FEE_BPS
+
+
 PROGRAMS = [
     commit_to_a_name,
     reveal_a_sealed_bid,
@@ -148,6 +201,7 @@ PROGRAMS = [
     narrow_types_with_asserts,
     state_a_postcondition,
     move_the_deadline_of_a_base_class,
+    print_beside_rules_and_switches,
 ]
 
 NOTEBOOKS = {

@@ -10,7 +10,7 @@ from __future__ import annotations
 import ast
 import inspect
 from collections.abc import Iterator
-from dataclasses import is_dataclass
+from dataclasses import dataclass, is_dataclass
 from enum import Enum, Flag
 from functools import partial
 from itertools import product
@@ -97,11 +97,13 @@ class FunctionTests:
                 if not is_passed and not self._index.may_be_none(self._function, value):
                     cause = "this value is never None. Hint: test a map's key with `in`"
                     yield ConstantTest(test, outcome, cause)
-            case ast.Compare(left, _, [right]) if ast.dump(left) == ast.dump(right):
+            case ast.Compare(left, _, [right]) if self._are_same(left, right):
                 if self._is_in_rule(test):  # elsewhere, generated code may well have it
                     yield ConstantTest(test, outcome, "both sides are the same. Hint: correct one")
             case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
                 containers = self._list_values(right)
+                if self._is_never_filled(right):
+                    yield ConstantTest(test, outcome, "nothing adds to it. Hint: add each item")
                 if all(type(each) in {tuple, list, set, frozenset, dict} for each in containers):
                     items = [item for container in containers for item in container]
                     if _have_other_types(self._list_values(left), items):
@@ -109,6 +111,25 @@ class FunctionTests:
             case ast.Compare(left, _, [right]):
                 if _have_other_types(self._list_values(left), self._list_values(right)):
                     yield ConstantTest(test, outcome, _OTHER_TYPES)
+
+    def _are_same(self, left: ast.expr, right: ast.expr) -> bool:
+        match left, right:
+            case ast.Subscript(items, key), ast.Subscript(alias, other_key) if ast.dump(
+                key
+            ) == ast.dump(other_key) and not self._index.is_helper_parameter(self._function, alias):
+                pairs = list(zip(self._list_values(items), self._list_values(alias), strict=False))
+                if pairs and all(type(one) is list and one is other for one, other in pairs):
+                    return True  # `old = items` makes no copy
+        return ast.dump(left) == ast.dump(right)
+
+    def _is_never_filled(self, items: ast.expr) -> bool:
+        """Return whether a variable starts as `[]`, and has no use but this one."""
+        name = getattr(items, "id", None)
+        uses = [node for node in walk_source(self._function) if getattr(node, "id", "") == name]
+        match self._index.list_definitions(self._function, items, 0):
+            case [(scope, ast.List([]))]:
+                return scope is self._function and set(uses[1:]) == {items}
+        return False
 
     def _judge_cases(self, match: ast.Match) -> Iterator[ConstantTest]:
         subjects = [] if self._is_switch(match.subject) else self._list_values(match.subject)
@@ -123,16 +144,31 @@ class FunctionTests:
 
     def _judge_alternatives(self, chain: ast.BoolOp) -> Iterator[ConstantTest]:
         """Find `side == BUY or SELL`."""
-        match chain.values:
-            case [ast.Compare(_, [ast.Eq() | ast.NotEq()]) as first, *others]:
-                tests = {test for node in walk_source(self._function) for test in iter_tests(node)}
-                for other in others if self._list_values(first) else ():
-                    value = self._index.look_up(self._function, other)
-                    compared = self._index.look_up(self._function, first.comparators[0])
-                    is_alternative = type(value) is type(compared) and type(value) in {int, str}
-                    if other in tests and is_alternative:
-                        cause = "it lacks its comparison. Hint: write `x in (a, b)`"
-                        yield ConstantTest(other, bool(value), cause)
+        first, *others = chain.values
+        if not isinstance(first, ast.Compare) or not self._list_values(first):
+            return
+        tests = {test for node in walk_source(self._function) for test in iter_tests(node)}
+        for other in others:
+            if other in tests and self._lacks_comparison(chain, first, other):
+                cause = "it lacks its comparison. Hint: write `x in (a, b)`"
+                yield ConstantTest(other, bool(self._index.look_up(self._function, other)), cause)
+
+    def _lacks_comparison(self, chain: ast.BoolOp, first: ast.Compare, other: ast.expr) -> bool:
+        """Tell a second value from a switch, as in `n != 0 and FEE_BPS` or `n > 5 and 0`."""
+        value = self._index.look_up(self._function, other)
+        if type(value) not in {int, str}:
+            return False
+        compared = first.comparators[0]
+        is_alike = (
+            isinstance(first.ops[0], ast.Eq | ast.NotEq)
+            and isinstance(compared, ast.Constant) == isinstance(other, ast.Constant)
+            and type(self._index.look_up(self._function, compared)) is type(value)
+        )
+        if isinstance(other, ast.Constant):
+            return is_alike or value not in {0, 1}
+        is_choice = isinstance(chain.op, ast.Or) and isinstance(first.ops[0], ast.Eq)
+        is_suspect = is_choice or self._is_in_rule(other)
+        return is_alike and bool(value) and is_suspect and not self._is_switch(first.left)
 
     def _judge_truth(self, test: ast.expr) -> Iterator[ConstantTest]:
         outcome = self._find_only_outcome(test)
@@ -150,7 +186,9 @@ class FunctionTests:
         if callee is None or not source.is_outside_sdk(callee):
             return ""
         if callee in self._index.functions:
-            lacks_result = value is None and not can_return_value(callee.__code__)
+            returns = (node for node in walk_source(callee) if isinstance(node, ast.Return))
+            has_result = can_return_value(callee.__code__) or any(each.value for each in returns)
+            lacks_result = value is None and not has_result
             return "this function returns nothing. Hint: add its `return`" if lacks_result else ""
         if isinstance(value, bool) and not self._is_switch(test):
             return "this library cannot see the app's values. Hint: write the test in the app"
@@ -160,9 +198,15 @@ class FunctionTests:
         """Explain a test of an object that is true whatever it stands for."""
         if isinstance(test, ast.Constant | ast.JoinedStr) and isinstance(value, str):
             return "it is a string. Hint: put the condition before its message"
-        if isinstance(test, ast.List | ast.Tuple | ast.ListComp) or inspect.isgenerator(value):
+        if isinstance(value, str) and value and self._is_in_rule(test):
+            is_option = self._is_switch(test) and len(set(self._list_values(test))) == 1
+            if not is_option and not self._index.is_helper_parameter(self._function, test):
+                return "it is a string. Hint: test a bool, or compare the string"
+        if isinstance(test, ast.Lambda):
+            return "it is a function. Hint: delete `lambda:`"
+        if isinstance(test, ast.List | ast.Tuple | ast.ListComp) or isinstance(value, Iterator):
             is_filtered = any(loop.ifs for loop in getattr(test, "generators", ()))
-            is_unconditional = inspect.isgenerator(value) or (bool(value) and not is_filtered)
+            is_unconditional = isinstance(value, Iterator) or (bool(value) and not is_filtered)
             return "it is a collection. Hint: write all(..) or any(..)" if is_unconditional else ""
         if not _is_always_true(value):
             return ""
@@ -194,7 +238,8 @@ def _is_always_true(value: Any) -> bool:
         return not issubclass(enum, Flag) and all(map(bool, enum))
     has_own_truth = hasattr(kind, "__bool__") or hasattr(kind, "__len__")
     is_record = is_dataclass(kind) and kind is not MaybeNone and not has_own_truth
-    return is_record or kind is Cells or inspect.isroutine(value) or inspect.isgenerator(value)
+    is_iterator = issubclass(kind, Iterator) and not has_own_truth
+    return is_record or is_iterator or kind is Cells or inspect.isroutine(value)
 
 
 def _get_fixed_truth(value: Any) -> bool | None:
@@ -214,9 +259,18 @@ def _list_types(value: object) -> set[object]:
     """Return the types whose values can equal this one. It is empty if they are unknown."""
     if inspect.isroutine(value):
         return {FunctionType}
+    if _is_plain_record(type(value)):
+        return {dataclass}
     enums = {_get_enum(value)} if isinstance(value, Choice | Enum) else set()
     kind = next(iter(enums), type(value))
     return enums | {name for name, classes in _PYTHON_TYPES.items() if issubclass(kind, classes)}
+
+
+def _is_plain_record(kind: type) -> bool:
+    """Return whether a class is an author's dataclass that equals only its own instances."""
+    equals = source.unwrap_function(kind.__eq__)
+    is_generated = is_dataclass(kind) and equals is not None and source.is_generated(equals)
+    return is_generated and source.is_user_module(kind.__module__)
 
 
 def _have_other_types(lefts: list[Any], rights: list[Any]) -> bool:

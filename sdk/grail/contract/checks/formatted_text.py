@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import ast
 import dataclasses
+import inspect
 from collections.abc import Iterator
-from functools import partial
 from types import FunctionType, ModuleType
 
 from grail.contract.checks.source_index import UNKNOWN, SourceIndex, walk_source
 from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.execution import syntax
 from grail.contract.execution.tracer_checks.observations import Observations, list_inputs
 from grail.contract.language.texts import SYMBOLIC_MARK
 from grail.contract.reflection import source
@@ -23,6 +24,7 @@ from grail.zk import location
 _CONTAINERS = tuple, list, set, frozenset, dict
 _SEARCHING_METHODS = frozenset(
     {"get", "pop", "setdefault", "index", "count", "remove", "__getitem__", "__contains__"}
+    | {"isdisjoint", "issubset", "issuperset", "intersection", "difference", "symmetric_difference"}
 )
 _MAX_DEPTH = 4
 
@@ -56,6 +58,10 @@ def _has_formatted(value: object, depth: int = 0) -> bool:
     return depth < _MAX_DEPTH and any(_has_formatted(part, depth + 1) for part in parts)
 
 
+def _has_formatted_value(value: object) -> bool:
+    return isinstance(value, dict) and _has_formatted(list(value.values()))
+
+
 def _is_empty(value: object) -> bool:
     return value is None or (type(value) in {str, *_CONTAINERS} and not value)
 
@@ -68,14 +74,28 @@ class _FunctionUses:
     ) -> None:
         self._function = function
         self._index = index
-        self._list_values = partial(observations.list_values, function)
+        self._observations = observations
+
+    def _list_values(self, node: ast.expr) -> list[object]:
+        """Return a node's values. Slices and comprehensions have no probes, but their parts do."""
+        match node:
+            case ast.Subscript(whole, ast.Slice()):
+                return self._list_values(whole)
+            case ast.ListComp(item) | ast.GeneratorExp(item):
+                return [[value] for value in self._list_values(item)]
+        return self._observations.list_values(self._function, node)
 
     def iter_inspecting_nodes(self) -> Iterator[ast.expr]:
         nodes = list(walk_source(self._function))
-        unused_results = {node.value for node in nodes if isinstance(node, ast.Expr)}
-        for node in nodes:
+        unused_results = self._find_unused_results(nodes)
+        message_code = self._find_message_code(nodes)
+        for node in (node for node in nodes if node not in message_code):
             match node:
                 case ast.Compare(left, _, others) if self._compares([left, *others]):
+                    yield node
+                case ast.BinOp(left, ast.BitAnd() | ast.BitXor() | ast.Sub(), right) if (
+                    self._compares([left, right])
+                ):
                     yield node
                 case ast.Subscript(items, key) if self._looks_up(items, key):
                     yield node
@@ -90,6 +110,45 @@ class _FunctionUses:
                 case ast.Call() if node not in unused_results and self._parses(node):
                     yield node
 
+    def _find_unused_results(self, nodes: list[ast.AST]) -> set[ast.expr | None]:
+        calls = list(self._index.iter_calls(self._function))
+        is_procedure = bool(calls) and all(
+            any(isinstance(node, ast.Expr) and node.value is call for node in walk_source(caller))
+            for caller, call in calls
+        )
+        own_returns = getattr(nodes[0], "body", []) if nodes and is_procedure else []
+        return {
+            node.value
+            for node in nodes
+            if isinstance(node, ast.Expr) or (isinstance(node, ast.Return) and node in own_returns)
+        }
+
+    def _find_message_code(self, nodes: list[ast.AST]) -> set[ast.AST]:
+        """Return the nodes of the statements whose only effect is on the text of a message."""
+        messages = {part for node in nodes for part in syntax.iter_message_nodes(node)}
+        reads = [n for n in nodes if isinstance(n, ast.Name) and isinstance(n.ctx, ast.Load)]
+        names = set(self._function.__code__.co_varnames)
+        while True:
+            statements = (node for node in nodes if self._only_assigns(node, names))
+            code = {part for statement in statements for part in ast.walk(statement)}
+            needed = names & {
+                each.id for each in reads if each not in code and each not in messages
+            }
+            if not needed:
+                return code
+            names -= needed
+
+    def _only_assigns(self, node: ast.AST, names: set[str]) -> bool:
+        match node:
+            case ast.Assign([ast.Name(name)], value) | ast.AugAssign(ast.Name(name), _, value):
+                is_assignment = name in names
+            case ast.If(value, body, orelse):
+                is_assignment = all(self._only_assigns(each, names) for each in (*body, *orelse))
+            case _:
+                return False
+        calls = (part for part in ast.walk(value) if isinstance(part, ast.Call))
+        return is_assignment and all(self._is_unobserved(call.func) for call in calls)
+
     def _is_formatted(self, node: ast.expr) -> bool:
         return any(map(_is_formatted, self._list_values(node)))
 
@@ -98,8 +157,13 @@ class _FunctionUses:
 
     def _compares(self, sides: list[ast.expr]) -> bool:
         # `error is None` and `errors == []` only ask whether there is a message.
-        tests_presence = any(all(map(_is_empty, self._list_values(side))) for side in sides)
-        return any(map(self._has_formatted, sides)) and not tests_presence
+        values = list(map(self._list_values, sides))
+        if any(side and all(map(_is_empty, side)) for side in values):
+            return False
+        # Two dicts compare their values too, while `in` looks only at keys.
+        compares_dicts = all(any(isinstance(each, dict) for each in side) for side in values)
+        has_text = _has_formatted_value if compares_dicts else _is_formatted
+        return any(_has_formatted(each) or has_text(each) for side in values for each in side)
 
     def _looks_up(self, items: ast.expr, key: ast.expr) -> bool:
         if self._is_formatted(items):
@@ -108,7 +172,7 @@ class _FunctionUses:
 
     def _searches(self, items: ast.expr, key: ast.expr) -> bool:
         containers = [each for each in self._list_values(items) if isinstance(each, _CONTAINERS)]
-        is_text_key = any(isinstance(each, str | tuple) for each in self._list_values(key))
+        is_text_key = any(isinstance(each, (str, *_CONTAINERS)) for each in self._list_values(key))
         has_formatted_items = is_text_key and any(map(_has_formatted, containers))
         return bool(containers) and (self._has_formatted(key) or has_formatted_items)
 
@@ -128,6 +192,12 @@ class _FunctionUses:
             function = source.unwrap_function(value)
             is_lambda = getattr(function, "__name__", "") == "<lambda>"
             return is_lambda or function not in self._index.functions
+        if isinstance(callee, ast.Name):  # as after `get = PRICES.get`
+            definitions = self._index.list_definitions(self._function, callee, 0)
+            values = (self._index.look_up(*definition) for definition in definitions)
+            return any(
+                inspect.ismethoddescriptor(each) or inspect.isbuiltin(each) for each in values
+            )
         owners = self._list_values(callee.value) if isinstance(callee, ast.Attribute) else []
         return any(
             isinstance(owner, str | ModuleType) or type(owner).__module__ == "re"

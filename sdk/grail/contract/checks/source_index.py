@@ -84,6 +84,8 @@ class SourceIndex:
                 last = getattr(helper and source.parse_function(helper), "body", None)
                 if not isinstance(last, list) or not isinstance(last[-1], ast.Return):
                     return True
+                if re.search(_MAY_BE_NONE, str(_resolve_hints(helper).get("return", ""))):
+                    return True
         if hints:
             return any(re.search(_MAY_BE_NONE, str(hint)) for hint in hints)
         definitions = self.list_definitions(function, node, depth)
@@ -101,14 +103,17 @@ class SourceIndex:
                 )
         return hints
 
-    def is_helper_parameter(self, function: FunctionType, node: ast.expr) -> bool:
+    def is_helper_parameter(self, function: FunctionType, node: ast.expr, depth: int = 0) -> bool:
         """Return whether a node names a value that other code passes to a helper or a closure."""
         if not isinstance(node, ast.Name):
             return False
         owners = [each for each in walk_source(function) if isinstance(each, source.FunctionNode)]
         helpers = owners[1:] if self.is_entry_point(function) else owners
         parts = (part for helper in helpers for part in ast.walk(helper.args))
-        return any(isinstance(part, ast.arg) and part.arg == node.id for part in parts)
+        aliased = _iter_assigned_values(function, node.id) if depth < MAX_DEPTH else ()
+        return any(isinstance(part, ast.arg) and part.arg == node.id for part in parts) or any(
+            self.is_helper_parameter(function, value, depth + 1) for value in aliased
+        )
 
     def calls_own_require(self, call: ast.Call) -> bool:
         """Return whether this `x.require(..)` may be the author's, and so take other arguments."""

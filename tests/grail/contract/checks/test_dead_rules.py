@@ -110,6 +110,16 @@ PHASE = "---stage: Phase = Phase.OPEN"
 BEST = "---best: U64 | None = None"
 BID = "---bid: Bid = Bid()"
 CONSTANT_TESTS = [
+    "assert map(strict, [n]) #!",
+    "assert Bid(n) != 5 #!",
+    "assert 1 < n or 5 #!",
+    "assert n != BUY and SELL #!",
+    "assert lambda: n < 5 #!",
+    "checks = (tx.require(n > k) for k in (1, 2)) #!",
+    "check = lambda: tx.require(n < 5) #!",
+    "assert self._name(n) #!---def _name(self, n):\n return 'loan %s' % n",
+    "items = [n, 1]\nold = items\nitems[0] = 5\nassert items[0] == old[0] #!",
+    "seen = []\nfor k in (n, self.debt):\n assert k not in seen #!",
     "assert self.is_healthy and n > 0 #!",
     "tx.require(self.is_healthy and n > 0) #!",
     "assert (n > 0 and\n self.is_healthy) #!",
@@ -134,6 +144,17 @@ CONSTANT_TESTS = [
     "assert n > 0 and self.bid.sats is not None #!" + BID,
 ]
 ALWAYS_TRUE_ON_PURPOSE = [
+    "if n != 0 and SELL:\n self.debt = 0",
+    "if n != BUY and SELL:\n self.debt = 0",
+    "if self.debt == 0 and SELL:\n assert n >= SELL",
+    "if n == BUY or MINIMUM:\n self.debt = 0",
+    "if n > 5 and 0:\n self.debt = 0",
+    "if self._veto(n):\n raise ValueError---def _veto(self, n):\n return None",
+    "if self._cap() is not None:\n assert n < 9---def _cap(self) -> int | None:\n return self.debt",
+    "self._check(n)---def _check(self, cap):\n limit = cap\n if limit is not None:\n  assert cap",
+    "items = [n, 1]\nold = list(items)\nitems[1] = 5\nassert items[0] == old[0]",
+    "seen = []\nfor k in (n,):\n assert k not in seen\n seen.append(k)",
+    "assert MODE",
     "tx.require(self.best is not None)\nassert self.best is not None\nself.debt = self.best" + BEST,
     "self.best = n\nassert self.best is not None" + BEST,
     "if self.best is None: return\nbest = self.best\nassert best is not None and best > n" + BEST,

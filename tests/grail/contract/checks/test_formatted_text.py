@@ -23,6 +23,7 @@ from grail import *
 
 Side = enum.Enum("Side", "A B")
 PRICES = {{"1-12": 90}}
+LOG = logging.getLogger("app")
 PATTERN = re.compile("1-.*")
 
 @dataclass(frozen=True)
@@ -38,6 +39,8 @@ class Seat:
         return " " * (9 - len(self.label)) + self.label
     def log(self):
         logging.getLogger("app").debug(self.label)
+    def trace(self):
+        return LOG.debug(self.label)
     def check(self, tx, message):
         tx.require(self.row > 0, message)
         return True
@@ -89,6 +92,15 @@ def define_app(body, *, is_merged=False):
         "assert not any(digit == '7' for digit in seat.label) #!",
         "match seat.label: #!\n case '1-12':\n  self.paid += 1",
         "assert not seat.is_front()",
+        "assert seat.label[:2] != '20' #!",
+        "assert seat.label not in ['1-12'][:1] #!",
+        "assert [each.label for each in [seat]] != ['1-12'] #!",
+        "assert not {seat.label} & {'1-12'} #!",
+        "assert {'1-12'}.isdisjoint([seat.label]) #!",
+        "assert {'a': seat.label} != {'a': '1-12'} #!",
+        "get = PRICES.get\nself.paid += get(seat.label, 10) #!",
+        "size = len(seat.label) #!\ntx.require(seat.row > size, f'{size}')",
+        "def match():\n return PATTERN.match(seat.label) #!\nassert not match()",
     ],
 )
 def test_a_comparison_or_a_lookup_is_an_error_at_its_line(body, is_merged):
@@ -106,6 +118,10 @@ def test_a_comparison_or_a_lookup_is_an_error_at_its_line(body, is_merged):
         "assert seat.check(tx, seat.label)",
         "print(PRICES.get(seat.label), seat.is_front())",
         "seat.log()",
+        "seat.trace()",
+        "text = seat.label\nif len(text) > 60:\n text = text[:60]\ntx.require(seat.row > 0, text)",
+        "text = seat.label\ntext = text[0].upper() + text[1:]\nassert seat.row > 0, text",
+        "texts = {'row': seat.label}\nassert 'row' in texts",
         "error = ValueError(seat.label)\nif seat.row == 0:\n raise error",
         "errors = [seat.label]\nassert errors != [] and len(errors) == 1",
         "for test, text in ((seat.row > 0, seat.label),):\n tx.require(test, text)",

@@ -152,6 +152,10 @@ def _iter_observed_nodes(tree: ast.AST) -> Iterator[ast.expr]:
                 parts = [node, left, *others]
             case ast.Subscript(items, key, ast.Load()):
                 parts = [items, key]
+            case ast.BinOp(left, ast.BitAnd() | ast.BitXor() | ast.Sub(), right):  # of sets
+                parts = [left, right]
+            case ast.ListComp(item) | ast.GeneratorExp(item):
+                parts = [item]
             case ast.Match(subject) | ast.For(iter=subject) | ast.comprehension(iter=subject):
                 parts = [subject]
             case ast.Call() if not is_hook_call(node):
