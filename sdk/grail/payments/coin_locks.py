@@ -62,6 +62,7 @@ class CoinLocks:
         If the `with` block raises, the lock ends at once. Raises `CoinsTaken` if another call has
         locked one of the coins. In this case, none of them is locked.
         """
+        open_payments.settle_ended_calls()  # the previous call's lock may not be released yet
         call = _register_call()
         try:
             with self._store.locked():

@@ -115,3 +115,14 @@ def test_a_shrunk_claim_keeps_one_coin_until_its_call_ends(store: DiskStore) -> 
     call()
     assert other.locked() == set()
     assert store.read(CLAIMS) is None
+
+
+def test_a_call_that_has_returned_does_not_block_the_next_one(store):
+    locks = CoinLocks(store)
+
+    @acknowledged_on_return
+    def spend():
+        with locks.lock([ONE]):
+            return "spent"
+
+    assert [spend(), spend()] == ["spent", "spent"]
