@@ -86,7 +86,8 @@ def test_no_lesson_leads_into_what_a_browser_lacks():
 
 
 NOT_IN_A_BROWSER = (
-    "backports.zstd cryptography filelock prometheus-client psutil starlette tqdm typer uvicorn"
+    "backports.zstd btclib-wallet cryptography filelock prometheus-client psutil starlette tqdm "
+    "typer uvicorn"
 )
 
 

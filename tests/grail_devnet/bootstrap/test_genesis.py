@@ -171,7 +171,7 @@ def test_many_blocks_are_mined_a_hundred_at_a_time(tmp_path, monkeypatch) -> Non
         assert method == "getblockchaininfo"
         return {"time": 0, "mediantime": 0}
 
-    monkeypatch.setattr(Node, "generatetoaddress", generate)
+    monkeypatch.setattr(Node, "generatetodescriptor", generate)
     monkeypatch.setattr(Node, "call", describe_chain)
     assert len(anyio.run(faucet(tmp_path).mine, 10_000)) == 10_000
     assert max(asked) <= 100
