@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 from scenarios.charter_world import card_of, charter_of, folder_of, key_of, notice_of
 from scenarios.enclave_world import World
-from scenarios.public_world import public_host
+from scenarios.public_host import public_host
 
 from grail.errors import Unavailable
 from grail.protocol.requests.frames import STATUS, Frame, Reply, Status

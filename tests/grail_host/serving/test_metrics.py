@@ -14,7 +14,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 from scenarios.enclave_world import World
 from scenarios.host_world import TOKEN, served
-from scenarios.public_world import process_of, settings_of
+from scenarios.public_host import process_of, settings_of
 
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.requests import frames

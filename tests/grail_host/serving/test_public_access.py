@@ -16,7 +16,7 @@ import msgspec
 import pytest
 from fakes.passkeys import Signer
 from scenarios.host_world import TOKEN, served
-from scenarios.public_world import ANN, BOB, EVE, NAME, process_of, settings_of
+from scenarios.public_host import ANN, BOB, EVE, NAME, process_of, settings_of
 from scenarios.quorum import group_key
 
 import grail

@@ -14,7 +14,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
-from scenarios.public_world import BOB, EVE, IDENTITY, NAME, process_of, public_host, settings_of
+from scenarios.public_host import BOB, EVE, IDENTITY, NAME, process_of, public_host, settings_of
 
 from grail.errors import InvalidInput, Unavailable
 from grail.http import get_pinned_ssl_context

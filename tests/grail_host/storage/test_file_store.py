@@ -9,7 +9,7 @@ from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
-from scenarios.public_world import public_host
+from scenarios.public_host import public_host
 
 from grail.apps.shipped import shipped
 from grail.errors import GrailError, InvalidInput, Refused, TooLarge
