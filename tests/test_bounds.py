@@ -97,7 +97,7 @@ NOT_MADE = {
     "Stored": "it writes a simulated map's entries, in memory",
     "RecordReferences": "it writes records into the state of a proof, in memory",
     "Simulation": "its `save` keeps a snapshot in memory",
-    "Tree": "its file has a round trip and damaged forms in contract/maps/test_tree.py",
+    "Tree": "its file has a round trip and damaged forms in maps/test_tree.py",
     "Coverage": "it goes only from pytest's workers to their parent",
     "ClassNames": "its file has round trips in grail_devnet/test_class_register.py",
     "Manifest": "its file has a round trip and damaged forms in the ceremony's tests",

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dis
 import sys
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -127,8 +126,9 @@ def _is_unpickling() -> bool:
     module = str(frame.f_globals.get("__name__"))
     if module in {"pickle", "importlib"}:
         return module == "pickle"
-    is_call = "CALL" in dis.opname[frame.f_code.co_code[frame.f_lasti]]
-    return is_call and _LOOKUP_BUILTINS.isdisjoint(frame.f_code.co_names)
+    from grail.contract.reflection.instructions import is_calling_other_than
+
+    return is_calling_other_than(frame, _LOOKUP_BUILTINS)
 
 
 def _is_lookup_frame(frame: FrameType) -> bool:

@@ -297,7 +297,7 @@ def test_the_commands_of_the_page_run(monkeypatch):
 
 
 def test_the_page_lists_every_check():
-    root = Path(folder.__file__).parents[3]
+    root = Path(folder.__file__).parents[4]
     sources = [
         *root.glob("native/src/zk/phase2/*.rs"),
         *root.glob("grail/contract/circuits/ceremony/*.py"),

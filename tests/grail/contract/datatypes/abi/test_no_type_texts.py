@@ -1,4 +1,4 @@
-"""Only `contract/abi` knows the texts in which a description states types."""
+"""Only `datatypes/abi` knows the texts in which a description states types."""
 
 import ast
 import re
