@@ -104,10 +104,8 @@ class EffectFinder:
         match node:
             case ast.BoolOp(_, [_, *optional_parts]) | ast.Compare(_, _, [_, *optional_parts]):
                 pass
-            case ast.Call(_, arguments) if not _exhausts_generators(node):
-                is_print = getattr(node.func, "id", "") == "print"
-                generators = (each for each in arguments if isinstance(each, ast.GeneratorExp))
-                optional_parts = [] if is_print else [*generators]
+            case ast.Call(ast.Name("all" | "any" | "next"), [ast.GeneratorExp() as items, *_]):
+                optional_parts = [items]
             case ast.Name(name, ast.Load()):  # an iterator does its work in the print
                 values = value_classes.list_plain_values(function, name)
                 lazy = (each for each in values if self._is_lazy(function, each))

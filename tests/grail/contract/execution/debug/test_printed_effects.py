@@ -218,6 +218,7 @@ def test_a_record_with_a_method_of_the_same_name_changes_no_id(printed):
         "checked = (capped(k) for k in [n]); print(list(checked))",
         "checked = map(capped, [n]); print(*checked)",
         "print(list(iter_capped(n)))",
+        "print(dict(zip('ab', (capped(k) for k in (n, 1)))))",
         "print([each.get() for each in [Money(n)]])",
         "print(*map(capped, [n]))",
         "print(CHECKS['cap'](n))",
