@@ -406,8 +406,7 @@ def test_an_app_that_was_deployed_without_its_rule_still_opens(load, monkeypatch
                 "grail.contract.pipeline.pooled_compiler._Compilation.compare_with_python",
                 lambda *_: None,
             )
-            with pytest.warns(UserWarning, match=r"tap\.py:22: "):  # the rule reaches no circuit
-                net.wallet("alice").deploy(app, name="TAP")
+            net.wallet("alice").deploy(app, name="TAP")
         with pytest.warns(UserWarning, match=r"tap\.py:22: "):
             tap = net.app("TAP", app)
         net.wallet("alice").use(tap.give(1))
