@@ -11,7 +11,7 @@ WALLET and CALL are hashes of the wallet's script and of the call's intent.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from hashlib import sha256
 from typing import TypeVar
@@ -28,6 +28,9 @@ FORMAT = 1
 
 MAX_PREPARED = 100
 """Maximum number of one wallet's PSBTs that were never submitted, and could confirm now."""
+
+MAX_LIMITS = 1_000
+"""Maximum number of one wallet's unpaid calls whose first limits are stored."""
 
 _PSBT_SUFFIX, _LIMITS_SUFFIX = ".psbt", ".limits"
 
@@ -52,6 +55,7 @@ class Unsigned(Serializable):
     - `cancels`: whether it may spend the coins of pending transactions.
     - `creates`: what gets its name when the transaction is sent.
     - `number`: higher for a newer PSBT of the wallet.
+    - `rivals`: other calls' transactions that have spent its coins. One may look like its fee bump.
     """
 
     job: Outgoing
@@ -61,6 +65,7 @@ class Unsigned(Serializable):
     cancels: bool = False
     creates: tuple[NewContract, ...] = ()
     number: int = 0
+    rivals: tuple[Txid, ...] = ()
 
     @cached_property
     def parsed_psbt(self) -> Psbt:
@@ -76,10 +81,9 @@ class Unsigned(Serializable):
 
 @dataclass(frozen=True)
 class FirstLimits(Serializable):
-    """What a call's first PSBT promised at `height`: the wallet's gain by token, and a deadline."""
+    """What a call's first PSBT promised: an encoded quote (see `QuoteLimit`), and a deadline."""
 
-    height: int
-    gains: tuple[tuple[str, int], ...]
+    quote: bytes | None
     deadline: int | None
 
 
@@ -103,7 +107,7 @@ class PreparedStore:
         return bool(self._names(script, None, (_PSBT_SUFFIX, _LIMITS_SUFFIX)))
 
     def find(self, script: bytes, txid: Txid, intent: bytes | None = None) -> Unsigned | None:
-        """Return the newest PSBT with this txid. Calls with different keys may share one."""
+        """Return the PSBT with this txid, or None. No two calls of a wallet share a txid."""
         return next((each for each in self.list(script, intent) if each.job.txid == txid), None)
 
     def save(self, script: bytes, unsigned: Unsigned) -> None:
@@ -115,6 +119,14 @@ class PreparedStore:
         name = _make_psbt_name(script, job)
         self._store.remove(name)
         self._cache.pop(name, None)
+
+    def mark_sent(self, script: bytes, job: Outgoing) -> None:
+        """Forget a broadcast call's limits, and tell other calls' PSBTs that it is not theirs."""
+        for unsigned in self.list(script):
+            is_rival = unsigned.job.intent != job.intent and unsigned.job.coins & job.coins
+            if is_rival and job.txid not in unsigned.rivals:
+                self.save(script, replace(unsigned, rivals=(*unsigned.rivals, job.txid)))
+        self.drop_limits(script, job.intent)
 
     def get_limits(self, script: bytes, intent: bytes) -> FirstLimits | None:
         """Return the limits of a call's first PSBT, or None."""
@@ -128,11 +140,14 @@ class PreparedStore:
         """Let the call's next PSBT set new limits."""
         self._store.remove(_make_prefix(script, intent) + _LIMITS_SUFFIX)
 
-    def drop_limits_before(self, script: bytes, height: int) -> None:
-        """Delete a wallet's limits from before this height."""
+    def count_limits(self, script: bytes) -> int:
+        """Return the number of a wallet's calls that have limits."""
+        return len(self._names(script, None, _LIMITS_SUFFIX))
+
+    def drop_all_limits(self, script: bytes) -> None:
+        """Let each call of a wallet set new limits."""
         for name in self._names(script, None, _LIMITS_SUFFIX):
-            if (limits := self._read_limits(name)) is not None and limits.height < height:
-                self._store.remove(name)
+            self._store.remove(name)
 
     def _names(
         self, script: bytes, intent: bytes | None, suffix: str | tuple[str, ...]

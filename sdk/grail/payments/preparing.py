@@ -7,24 +7,33 @@ at an app, so nobody waits for a slow signer. `submitting` has the later steps.
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from grail.bitcoin import taproot
+from grail.bitcoin.script import dust_limit
 from grail.bitcoin.tx import Tx
+from grail.calls.user_warnings import warn
 from grail.display import amount
+from grail.display.amounts import replace_hint
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
+from grail.draft.fee_limit import ANY_USUAL, FeeLimit
 from grail.errors import InvalidInput, LimitMissed
-from grail.payments import hints, owner_psbt
+from grail.payments import owner_psbt
 from grail.payments.flow import Flow, flow_of
-from grail.payments.operation import get_idempotency_key, make_key_reused_error
+from grail.payments.operation import QuoteLimit, get_idempotency_key, make_key_reused_error
 from grail.payments.prepared_call import PreparedCall, SignatureNeeded
-from grail.payments.prepared_store import MAX_PREPARED, FirstLimits, NewContract, Unsigned
+from grail.payments.prepared_store import (
+    MAX_LIMITS,
+    MAX_PREPARED,
+    FirstLimits,
+    NewContract,
+    Unsigned,
+)
 from grail.payments.records import Outgoing, request_of
 from grail.payments.send_context import SendContext
-from grail.payments.status import DROPPED, REPLACED, TxStatus
-from grail.protocol.charms.app import TOKEN
+from grail.payments.status import DROPPED, REPLACED, TxStatus, same_but_fee
 from grail.protocol.charms.fact_list import Name
 from grail.wallet.account import Account, WatchOnlyAccount
 
@@ -35,15 +44,28 @@ HEIGHT_WINDOW = 1
 
 NEW_LIMITS_HINT = "nothing was sent. Make the same call again if you accept the present terms"
 
+EXPIRED_PENDING_HINT = (
+    "it is not sent now, but operators that got it earlier may still complete it. Make the same "
+    "call again, and you pay only once; or cancel it by wallet.give_up(), or `grail give-up`"
+)
+
+REVOKE_ADVICE = "revoke all PSBTs by wallet.give_up(), or `grail give-up`"
+
+BURN_WARNING = (
+    "the tokens go to your wallet program's own address. That program does not know tokens, and "
+    "will burn them when it spends their coin"
+)
+
 
 @dataclass(frozen=True)
 class Terms:
     """What a call asks of its PSBT. See `Operation` and `Unsigned` for the fields."""
 
     deadline: int | None = None
-    slippage: int | None = None
+    quote_limit: Callable[[], QuoteLimit] | None = None
     creates: tuple[NewContract, ...] = ()
     cancels: bool = False
+    fee_limit: FeeLimit = ANY_USUAL
 
 
 NO_TERMS = Terms()
@@ -66,9 +88,7 @@ def find_outside_signer(
     return signers[0] if signers else None
 
 
-def apply_first_limits(
-    session: SendContext, script: bytes, assembled: Assembled, intent: bytes, terms: Terms
-) -> Terms:
+def apply_first_limits(session: SendContext, script: bytes, intent: bytes, terms: Terms) -> Terms:
     """Hold a draft to the first PSBT of its call, and return its terms with that one's deadline.
 
     Otherwise each new PSBT could be worse than the last by the whole slippage. Raises
@@ -80,20 +100,20 @@ def apply_first_limits(
     if terms.deadline is None:
         terms = replace(terms, deadline=first.deadline)
         check_deadline(session, terms.deadline, NEW_LIMITS_HINT)
-    if terms.slippage is not None:
-        promised, gains = Counter(dict(first.gains)), _compute_gains(session, script, assembled)
-        for token in sorted({*promised, *gains}):
-            minimum = promised[token] - abs(promised[token]) * terms.slippage // 10_000
-            if gains[token] < minimum:
-                raise LimitMissed(
-                    "StaleTip",
-                    f"the call would change the wallet's {token} by {gains[token]:+,} units, and "
-                    f"its first PSBT by {promised[token]:+,}: that is beyond the slippage",
-                    got=str(gains[token]),
-                    expected=f"at least {minimum}",
-                    hint=NEW_LIMITS_HINT,
-                )
+    if terms.quote_limit is not None and first.quote is not None:
+        try:
+            terms.quote_limit().check(first.quote)
+        except LimitMissed as exc:
+            replace_hint(exc, NEW_LIMITS_HINT)
+            raise
     return terms
+
+
+def check_not_expired(session: SendContext, job: Outgoing) -> None:
+    """Raise `LimitMissed` if a pending transaction comes from a PSBT that has expired since."""
+    for script in session.watch_only_scripts.intersection(job.accounts):
+        if (unsigned := session.outbox.prepared.find(script, job.txid)) is not None:
+            check_deadline(session, unsigned.deadline, EXPIRED_PENDING_HINT)
 
 
 def check_deadline(session: SendContext, deadline: int | None, hint: str) -> None:
@@ -108,25 +128,33 @@ def check_deadline(session: SendContext, deadline: int | None, hint: str) -> Non
         )
 
 
-def _compute_gains(session: SendContext, script: bytes, assembled: Assembled) -> Counter[str]:
-    """Return the change of a wallet's holdings by token id, without the fee.
+def make_distinct(
+    session: SendContext, script: bytes, draft: Assembled, intent: bytes, terms: Terms
+) -> Assembled:
+    """Return the draft, changed a little if another call's PSBT has the same transaction.
 
-    Tokens that the transaction creates are left out, since a rebuilt one gives them other ids.
+    Only its txid tells which call a signed or broadcast PSBT has paid. Raises `InvalidInput`.
     """
-    charms = () if assembled.spell is None else assembled.spell.outs
-    changes = [(-1, spend.coin.output, spend.coin.charms) for spend in assembled.spends]
-    changes += [
-        (1, output, charms[index] if index < len(charms) else {})
-        for index, output in enumerate(assembled.tx.outputs)
-    ]
-    gains = Counter({SATS: assembled.fee})
-    for sign, output, held in changes:
-        if output.script == script:
-            gains[SATS] += sign * output.sats
-            for app, units in held.items():
-                if app.tag == TOKEN and session.ledger.token(app.fe) is not None:
-                    gains[str(app)] += sign * units
-    return gains
+    others = [each for each in session.outbox.prepared.list(script) if each.job.intent != intent]
+    taken = {each.draft for each in others}
+    while draft.tx.txid in taken:
+        draft = replace(draft, tx=_vary_transaction(draft, script))
+        terms.fee_limit.check(draft.fee, draft.vsize)
+    return draft
+
+
+def _vary_transaction(draft: Assembled, script: bytes) -> Tx:
+    """Operators fix the sequences, and an action's locktime is its height. So that pays a sat."""
+    tx = draft.tx
+    if not draft.acts and tx.locktime + 1 < draft.context.height:
+        return replace(tx, locktime=tx.locktime + 1)
+    *outputs, change = tx.outputs
+    if draft.acts and change.script == script and change.sats > dust_limit(script):
+        return replace(tx, outputs=(*outputs, replace(change, sats=change.sats - 1)))
+    raise InvalidInput(
+        "another prepared call of this wallet has the very same transaction",
+        hint=f"nothing was sent. Submit that one first, or {REVOKE_ADVICE}",
+    )
 
 
 def find_unchanged(
@@ -146,11 +174,18 @@ def check_may_prepare(session: SendContext, script: bytes, intent: bytes, terms:
         if key is not None and job.intent != intent and get_idempotency_key(job.intent) == key:
             raise make_key_reused_error(key, f"the prepared {job.what} {job.txid}")
     count = sum(outbox.status(job, session.ledger).state == DROPPED for job in jobs)
-    if count >= MAX_PREPARED and not terms.cancels:
+    if terms.cancels:
+        return
+    if count >= MAX_PREPARED:
         raise InvalidInput(
             f"{count} PSBTs of this wallet were never submitted, expected under {MAX_PREPARED}",
-            hint="their signer could still broadcast them. Submit one, or revoke them all by "
-            "wallet.give_up(), or `grail give-up`",
+            hint=f"their signer could still broadcast them. Submit one, or {REVOKE_ADVICE}",
+        )
+    count = outbox.prepared.count_limits(script)
+    if count >= MAX_LIMITS and outbox.prepared.get_limits(script, intent) is None:
+        raise InvalidInput(
+            f"{count:,} prepared calls of this wallet never paid, expected under {MAX_LIMITS:,}",
+            hint=f"the wallet still keeps their limits. To forget those, {REVOKE_ADVICE}",
         )
 
 
@@ -175,12 +210,28 @@ def hand_out(
         terms.creates,
         max((each.number for each in store.list(script)), default=0) + 1,
     )
-    if job.intent and store.get_limits(script, job.intent) is None:
-        gains = tuple(sorted(_compute_gains(session, script, draft).items()))
-        first = FirstLimits(session.ledger.height, gains, terms.deadline)
-        store.save_limits(script, job.intent, first)
+    has_limits = terms.quote_limit is not None or terms.deadline is not None
+    if has_limits and store.get_limits(script, job.intent) is None:
+        quote = None if terms.quote_limit is None else terms.quote_limit().encode()
+        store.save_limits(script, job.intent, FirstLimits(quote, terms.deadline))
     store.save(script, unsigned)
-    return SignatureNeeded.of(account.name, _describe(session, account, proven, unsigned))
+    prepared = _describe(session, account, proven, unsigned)
+    if _sends_tokens_to_program(account, draft):
+        rows = (("warning", BURN_WARNING), *prepared.rows)
+        summary = f"{prepared.summary}. Warning: {BURN_WARNING}"
+        prepared = replace(prepared, summary=summary, rows=rows)
+        if account.signer is not None:  # then nobody reads the summary
+            warn(UserWarning(BURN_WARNING))
+    return SignatureNeeded.of(account.name, prepared)
+
+
+def _sends_tokens_to_program(account: WatchOnlyAccount, draft: Assembled) -> bool:
+    """Whether tokens go to tr(KEY), the only address of the other program that is known here."""
+    if account.is_shared or draft.spell is None:
+        return False
+    script = taproot.output(account.internal_key).script_pubkey
+    outputs = zip(draft.tx.outputs, draft.spell.outs, strict=False)
+    return any(charms and output.script == script for output, charms in outputs)
 
 
 def _find_expiry(draft: Assembled) -> int | None:
@@ -203,7 +254,8 @@ def _describe(
     gets = flow.gets(owner, job.fee) if flow else {}
     rows = [*_iter_rows(flow, owner, job.fee)] if flow else []
     # `gets` leaves these sats out, but the owner's program shows them.
-    sats = _compute_gains(session, account.script, proven)[SATS]
+    sats = job.fee + sum(out.sats for out in tx.outputs if out.script == account.script)
+    sats -= sum(out.sats for out in proven.spent_outputs if out.script == account.script)
     if SATS not in gets and sats != job.fee and abs(sats) == CARRIER:
         rows.append(("tied to tokens", f"you {'get' if sats > 0 else 'pay'} {amount(CARRIER)}"))
     return PreparedCall(
@@ -230,27 +282,38 @@ def _iter_rows(flow: Flow, owner: str, fee: int) -> Iterator[tuple[str, str]]:
             yield label, ", ".join(texts)
 
 
-def adopt_broadcast(session: SendContext, script: bytes, intent: bytes | None = None) -> None:
+def adopt_broadcast(session: SendContext, script: bytes) -> None:
     """Make each PSBT pending that its signer has broadcast, and forget those that are dead.
 
-    The call then counts as interrupted, so its repeat returns the receipt. If several calls have
-    the same transaction, it goes to the first one that is repeated, whose `intent` is given.
+    The call then counts as interrupted, so its repeat returns the receipt.
     """
     outbox, ledger = session.outbox, session.ledger
     records = outbox.prepared.list(script)
-    calls = Counter(unsigned.job.txid for unsigned in records)
     for unsigned in records:
         job = unsigned.job
         status = outbox.status(job, ledger)
         tx = _find_signers_transaction(session, status)
-        if tx is None or (tx.txid != job.txid and tx.txid in calls):
+        if tx is None or _belongs_to_another(tx, unsigned, records):
             if status.dead or (status.final and outbox.pending.get(job.txid) is None):
                 outbox.prepared.drop(script, job)
-        elif calls[job.txid] == 1 or job.intent == intent:
-            outbox.pending.save(_make_broadcast_job(unsigned, tx))
-            if not unsigned.creates or tx.txid != job.txid:  # else `submit` still gives the names
-                outbox.prepared.drop(script, job)
-    outbox.prepared.drop_limits_before(script, ledger.height - hints.REPEAT_BLOCKS)
+            continue
+        broadcast_job = _make_broadcast_job(unsigned, tx)
+        outbox.prepared.mark_sent(script, broadcast_job)
+        outbox.pending.save(broadcast_job)
+        if not unsigned.creates or tx.txid != job.txid:  # else `submit` still gives the names
+            outbox.prepared.drop(script, job)
+
+
+def _belongs_to_another(tx: Tx, unsigned: Unsigned, records: Sequence[Unsigned]) -> bool:
+    """Whether a transaction only looks like this PSBT's fee bump, and comes from another PSBT."""
+    if tx.txid == unsigned.job.txid:
+        return False
+    others = [each.job.psbt.tx for each in records]
+    if tx.txid in {*unsigned.rivals, *(other.txid for other in others)}:
+        return True
+    return tx.locktime != unsigned.job.psbt.tx.locktime and any(
+        other.locktime == tx.locktime and same_but_fee(other, tx) for other in others
+    )
 
 
 def _find_signers_transaction(session: SendContext, status: TxStatus) -> Tx | None:

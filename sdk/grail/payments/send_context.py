@@ -57,6 +57,7 @@ class SendContext(Protocol):
     slow: Slow
     rate: int
     watch_only_scripts: frozenset[bytes]
+    trusted_scripts: frozenset[bytes]
 
     async def refresh(self) -> Context:
         """Read new blocks, and send dropped transactions again."""

@@ -126,7 +126,7 @@ async function signAndSend(needed, request, prompts = 1) {
     if (prompts >= MAX_PROMPTS) throw { ...error, message: `Other calls or new blocks came first, ${MAX_PROMPTS} times.`, hint: "send the form again, and sign sooner" };
     return callOnce(path, body, key).catch((next) => signAndSend(next, request, prompts + 1));
   }
-  if (path === "cancel") return { receipt: sent };
+  if (["cancel", "give-up"].includes(path)) return { receipt: sent };
   // Only the call's own receipt has an action's result. The repeat pays nothing.
   try {
     return { ...(await callOnce(path, body, key)), earlier: sent.earlier, signers: sent.signers };

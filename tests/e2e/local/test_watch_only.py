@@ -16,11 +16,21 @@ from hypothesis import strategies as st
 from scenarios.page_world import Served
 
 import grail
-from grail import U64, Call, Owner, OwnToken, PooledApp, Token, action
+from grail import U64, Call, Map, Owner, OwnToken, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
-from grail.bitcoin import psbt_file, taproot
-from grail.errors import DecodeError, InsufficientFunds, InvalidInput, LimitMissed, Refused, TooNew
-from grail.payments import owner_psbt, preparing
+from grail.bitcoin import addresses, psbt_file, taproot
+from grail.errors import (
+    DecodeError,
+    InsufficientFunds,
+    InvalidInput,
+    LimitMissed,
+    NodeError,
+    QuorumNotReached,
+    Refused,
+    TooNew,
+    Unavailable,
+)
+from grail.payments import owner_psbt, preparing, submitting
 from grail.payments.prepared_call import NothingToSign, SignatureNeeded
 from grail.types import TxOut
 from grail_enclave.rules import final_rules
@@ -51,6 +61,22 @@ class Mint(PooledApp):
     @action
     def dig(self, tx: Call, units: U64):
         tx.mint(units, token=self.gold)
+
+
+class Vault(PooledApp):
+    usd: Token
+    price: U64 = 1
+    credits: Map[Owner, U64]
+
+    @action
+    def raise_price(self, tx: Call):
+        tx.require(self.price < 100, "the price is at its maximum")
+        self.price += 1
+
+    @action
+    def buy(self, tx: Call, amount: U64):
+        tx.pay_in(self.usd, amount)
+        self.credits[tx.sender] = amount // self.price
 
 
 class Declined(Exception):
@@ -365,8 +391,7 @@ def test_X3_an_overtaken_call_is_not_sent_and_its_repeat_conflicts_with_it(net, 
     assert receipt.retry_of == ()
     assert carol.submit(keys.sign(old.psbt)).txid == receipt.txid
     net.mine(7)
-    with pytest.raises(Refused):
-        carol.submit(keys.sign(old.psbt))
+    assert carol.submit(keys.sign(old.psbt)).txid == receipt.txid
     assert carol.balance().units("USD") == 99_000
     assert not net.session.outbox.prepared.has_files(carol.script)
 
@@ -388,6 +413,59 @@ def test_X3_an_expired_call_is_not_sent(net, carol, keys):
         assert_nothing_pending(net, carol)
         carol.submit(keys.sign(call().psbt))
         net.mine()
+
+
+def test_X3_a_call_that_expires_during_an_outage_is_not_sent(net, carol, keys, monkeypatch):
+    async def fail(*_):
+        raise QuorumNotReached("QuorumNotReached", "no answer", replies={})
+
+    signed = keys.sign(carol.prepare.swap("POOL", "USD", 1_000, deadline=net.height + 2).psbt)
+    with monkeypatch.context() as patch:
+        patch.setattr(net.session, "sign", fail)
+        with pytest.raises(QuorumNotReached):
+            carol.submit(signed)
+    net.mine(3)
+    for finish in (
+        carol.retry,
+        lambda: carol.swap("POOL", "USD", 1_000),
+        lambda: carol.submit(signed),
+    ):
+        with pytest.raises(LimitMissed):
+            finish()
+    assert carol.balance().units("GOLD") == 0
+    carol.swap("POOL", "USD", 1_000)  # after the error, a repeat accepts the present terms
+    assert carol.balance().units("USD") == 99_000
+
+
+def test_X9_the_first_limits_cover_a_maps_entry_and_do_not_lapse(net, alice, carol):
+    vault = alice.deploy(Vault, usd="USD", credits={}, name="VAULT")
+    net.mine()
+
+    def prepare_together():
+        with carol.prepare.together() as t:
+            t.use(vault.buy(1_000))
+            t.use(net.app("CLUB").set_dues(1))
+        return t.prepared
+
+    calls = (lambda: carol.prepare.use(vault.buy(1_000), once="buy"), prepare_together)
+    for call in calls:
+        assert call().gets == call().gets
+    alice.use(vault.raise_price())
+    net.mine(150)
+    for call in calls:
+        with pytest.raises(LimitMissed) as caught:
+            call()
+        assert (caught.value.got, caught.value.expected) == ("500", "1000")
+        assert call().gets == {"USD": -1_000}
+
+
+def test_X9_too_many_first_limits_are_an_error_until_give_up(carol, monkeypatch):
+    monkeypatch.setattr(preparing, "MAX_LIMITS", 1)
+    carol.prepare.swap("POOL", "USD", 1_000)
+    with pytest.raises(InvalidInput):
+        carol.prepare.swap("POOL", "USD", 2_000)
+    carol.give_up()
+    assert carol.prepare.pay(5_000, "bob")
 
 
 def test_X9_a_new_psbt_keeps_the_limits_of_the_first(net, alice, carol):
@@ -539,14 +617,60 @@ def test_X4_a_fee_bump_by_the_signer_is_the_same_payment(net, carol, keys, paid)
     assert (carol.pay(5_000, "bob", once="rent").txid, paid()) == (txid, 5_000)
 
 
-def test_X4_one_transaction_of_two_keys_pays_only_one_of_them(net, carol, keys, paid):
-    first, second = (carol.prepare.pay(1_200_000, "bob", once=key) for key in "ab")
-    assert first.txid == second.txid
-    txid = broadcast(net, keys.sign(first.psbt))
-    net.faucet(carol, 1_000_000)
-    assert carol.pay(1_200_000, "bob", once="a").txid == txid
-    assert carol.pay(1_200_000, "bob", once="b").txid != txid
-    assert paid() == 2_400_000
+@pytest.mark.parametrize("signed_key", "ab")
+@pytest.mark.parametrize(
+    ("kind", "by_signer"),
+    [("payment", False), ("payment", True), ("payment with another fee", False), ("action", False)],
+)
+def test_X4_of_equal_calls_with_two_keys_only_the_signed_one_has_paid(
+    net, carol, kind, signed_key, by_signer
+):
+    carol.merge()
+    net.mine()
+
+    def call(wallet, key):
+        if kind == "action":
+            return wallet.use(net.app("CLUB").set_dues(1), once=key)
+        rate = 3 if kind != "payment" and key == "b" else None
+        return wallet.pay(5_000, "bob", once=key, fee_rate=rate)
+
+    prepared = {key: call(carol.prepare, key) for key in "ab"}
+    assert inputs_of(prepared["a"]) == inputs_of(prepared["b"])
+    assert call(carol.prepare, signed_key) == prepared[signed_key]
+    signed = OutsideWallet().sign(prepared[signed_key].psbt)
+    txid = broadcast(net, signed) if by_signer else carol.submit(signed).txid
+    assert call(carol, signed_key).txid == txid
+    net.mine(7)
+    assert not call(carol, "b" if signed_key == "a" else "a").earlier
+
+
+def test_X4_a_forgotten_psbt_is_not_said_to_be_safe_to_repeat(net, alice, carol, keys):
+    old = carol.prepare.swap("POOL", "USD", 1_000)
+    alice.swap("POOL", "USD", 10)
+    net.mine(7)
+    carol.swap("POOL", "USD", 1_000)
+    with pytest.raises(Refused) as caught:
+        carol.submit(keys.sign(old.psbt))
+    assert caught.value.hint == submitting.CHECK_FIRST_HINT
+
+
+def test_X4_give_up_outbids_a_psbt(net, carol, keys, paid):
+    signed = keys.sign(carol.prepare.pay(500_000, "bob", fee_rate=20).psbt)
+    assert carol.prepare.give_up() == carol.prepare.give_up()
+    assert (len(carol.give_up()), len(carol.give_up())) == (1, 0)
+    with pytest.raises(NodeError):
+        broadcast(net, signed)
+    net.mine()
+    assert paid() == 0
+
+
+def test_X4_give_up_waits_for_a_block_if_a_psbt_could_replace_a_cheaper_call(net, carol):
+    carol.prepare.pay(1_500_000, "bob", fee_rate=20)
+    carol.pay(1_400_000, "alice")
+    with pytest.raises(Unavailable):
+        carol.give_up()
+    net.mine()
+    assert carol.give_up() == []
 
 
 def test_X4_a_key_with_an_open_psbt_stands_for_no_other_call(carol):
@@ -598,6 +722,16 @@ def test_X8_tokens_are_at_an_address_that_the_other_program_does_not_have(net, c
     assert shared.script == programs_script
     net.faucet(shared, 50_000)
     assert shared.pay(5_000, "bob").txid
+
+
+def test_X8_tokens_for_the_other_programs_own_address_come_with_a_warning(carol):
+    script = taproot.output(carol.inner.account.internal_key).script_pubkey
+    address = addresses.to_address(script, "bcrt")
+    assert "warning" not in dict(carol.prepare.pay(5_000, address).rows)
+    prepared = carol.prepare.transfer("USD", 5, address)
+    assert dict(prepared.rows)["warning"] in prepared.summary
+    with pytest.warns(UserWarning, match="burn"):
+        carol.transfer("USD", 5, address)
 
 
 def test_the_json_api_answers_with_a_psbt_and_takes_the_signed_one(net, keys):

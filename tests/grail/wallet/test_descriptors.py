@@ -72,9 +72,16 @@ def test_every_spelling_gives_the_same_key(text, finish, export, newline, encodi
     assert parse_descriptor(saved.encode(encoding) if encoding else saved, REGTEST) == KEY
 
 
-@pytest.mark.parametrize("form", ["{}", "02{}", "03{}", "tr({})"])
+@pytest.mark.parametrize("form", ["02{}", "03{}", "tr({})"])
 def test_a_bare_public_key_is_a_descriptor(form):
     assert parse_descriptor(form.format(KEY.key.hex()), REGTEST).key == KEY.key
+
+
+@pytest.mark.parametrize("form", ["{}", "0x{}", '"{}"\n'])
+def test_X6_digits_that_may_be_a_secret_key_are_rejected_and_not_quoted(form):
+    with pytest.raises(InvalidInput) as caught:
+        parse_descriptor(form.format(KEY.key.hex()), REGTEST)
+    assert KEY.key.hex() not in f"{caught.value} {caught.value.hint}"
 
 
 @settings(max_examples=60, derandomize=True, deadline=None)

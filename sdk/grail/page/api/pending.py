@@ -7,8 +7,9 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from grail.client.wallet import AsyncWallet
 from grail.display import user_input
-from grail.errors import NodeError, Refused
+from grail.errors import LimitMissed, NodeError, Refused
 from grail.page.api.formatting import format_amounts
 from grail.page.api.values import (
     Input,
@@ -29,6 +30,7 @@ from grail.payments.pending_calls import (
     find_affected_by_retry,
     list_pending_calls,
 )
+from grail.payments.receipt import Receipt as SdkReceipt
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
 from grail.payments.signing import OUTDATED
@@ -123,6 +125,12 @@ class CancelRequest(Paying):
     wallet: WalletName
     txid: str
     affects: Affects = []  # noqa: RUF012 -- msgspec copies it
+
+
+class GiveUpRequest(Paying):
+    """The wallet whose pending calls and PSBTs are all cancelled."""
+
+    wallet: WalletName
 
 
 class Cancellation(Struct):
@@ -229,6 +237,7 @@ async def retry(call: ApiCall, body: RetryRequest) -> Receipt:
     except (Refused, NodeError) as exc:
         # The SDK advises to repeat the original call, but the client may have lost its key.
         is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
+        is_outdated |= isinstance(exc, LimitMissed)
         job = call.session.outbox.pending.get(txid)
         too_old_hint = TOO_OLD_PEG_IN_HINT if job and job.what == PEG_IN else TOO_OLD_HINT
         exc.hint = too_old_hint if is_outdated else RETRY_LATER_HINT
@@ -248,8 +257,19 @@ async def cancel(call: ApiCall, body: CancelRequest) -> Cancellation:
     receipt = await pending_actions.cancel_call(
         session, wallet.account, txid, affects, body.fee_rate
     )
-    await session.refresh()
-    pending = _list_wallet_calls(session, wallet.script)
+    return await _describe_cancellation(wallet, receipt)
+
+
+async def give_up(call: ApiCall, body: GiveUpRequest) -> Cancellation:
+    """Cancel all pending calls, and revoke a watch-only wallet's PSBTs, by one transaction."""
+    wallet = open_local_wallet(call.session, body.wallet)
+    receipts = await wallet.give_up(fee_rate=body.fee_rate)
+    return await _describe_cancellation(wallet, next((r for r in receipts if not r.earlier), None))
+
+
+async def _describe_cancellation(wallet: AsyncWallet, receipt: SdkReceipt | None) -> Cancellation:
+    await wallet.session.refresh()
+    pending = _list_wallet_calls(wallet.session, wallet.script)
     if receipt is None:
         return Cancellation(None, pending)
     # The cancellation itself counts as running until the client has this answer.

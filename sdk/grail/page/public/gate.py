@@ -136,8 +136,11 @@ class VisitorGate:
         sign_in = self._sign_in_routes.get(request.scope["path"])
         if sign_in is None or request.method != "POST":
             return visitor.site
-        if not self._sign_in_rate.try_acquire():
-            raise Unavailable("too many wallets are connecting", hint="try again in a few seconds")
+        if sign_in != self._disconnect and not self._sign_in_rate.try_acquire():
+            raise Unavailable(
+                "the server has reached its limit of requests to connect a wallet",
+                hint="try again in a few seconds",
+            )
         return await sign_in(request)
 
     def _is_busy(self, address: str) -> bool:

@@ -25,7 +25,7 @@ CHALLENGE_SECONDS = 900
 """How long a visitor has for the signature that connects their wallet."""
 
 SIGN_IN_RATE = 5, 100
-"""Requests per second to connect or disconnect, of all visitors together, and a burst's size."""
+"""Requests per second to connect a wallet, of all visitors together, and a burst's size."""
 
 MAX_FAUCET_PAYMENTS = 1_000
 """Maximum number of the faucet's payments while one server runs."""

@@ -51,6 +51,7 @@ _PROVING = {
     "peg-out",
     "swap",
     "cancel",
+    "give-up",
     "apps/{app}/use/{action}",
     "apps/{app}/place",
     "apps/{app}/take-back",

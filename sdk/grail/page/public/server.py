@@ -5,15 +5,15 @@ from __future__ import annotations
 import threading
 import weakref
 from collections.abc import Sequence
+from pathlib import Path
 from typing import cast
 from urllib.parse import urlsplit
 
 from grail.client.prices.sharing import AppSharer
 from grail.display import Cell, Renderable, amount
 from grail.errors import InvalidInput
-from grail.page.api.wallets import BlockingConnection
 from grail.page.public import limits
-from grail.page.public.faucet import Faucet
+from grail.page.public.faucet import Faucet, FaucetConnection
 from grail.page.public.gate import VisitorGate
 from grail.page.public.routes import PUBLIC_ROUTES, VisitorNetwork
 from grail.page.public.session import VisitorSession
@@ -106,12 +106,11 @@ class _VisitorSites:
 
     def open_visitor(self, address: str) -> Visitor:
         author = self._author
-        is_stored = address != limits.ANONYMOUS and isinstance(author.session.store, DiskStore)
-        folder = author.session.file.folder / VISITORS / address if is_stored else None
-        store = VisitorStore(author.session.store, folder)
+        store = self._open_store(address)
         session = VisitorSession(author.session, store, self._sharer)
         if self._faucet_script is not None:
             session.labels.owners[self._faucet_script] = "faucet"
+            session.trusted_scripts = frozenset({self._faucet_script})  # it pays without a block
         network = VisitorNetwork(
             session, author.portal, author.name, address, self._proofs, self._faucet
         )
@@ -122,6 +121,14 @@ class _VisitorSites:
 
         site = SiteApp(get_network, PUBLIC_VIEWS, PUBLIC_ROUTES, self.stop_event, has_token=False)
         return Visitor(address, store, site)
+
+    def _open_store(self, address: str) -> VisitorStore:
+        session = self._author.session
+        if address == limits.ANONYMOUS:
+            return VisitorStore(session.store)
+        if isinstance(session.store, DiskStore):
+            return VisitorStore(session.store, session.file.folder / VISITORS / address)
+        return VisitorStore(session.store, Path(VISITORS, address), session.visitor_stores)
 
 
 def _read_origin(text: str) -> str:
@@ -145,4 +152,4 @@ def _open_faucet(author: Network, sats: int) -> Faucet | None:
             f"faucet: got {sats:,} sats, expected at least {MIN_FAUCET_SATS:,}",
             hint="give the sats for each visitor, such as 1000000",
         )
-    return Faucet(cast(BlockingConnection, author), sats)
+    return Faucet(cast(FaucetConnection, author), sats)

@@ -18,13 +18,24 @@ _SHARED_SUFFIXES = ".amounts", ".class", ".defaults", ".edition", ".lines", ".ty
 
 
 class VisitorStore:
-    """A `Store` whose own files are in `folder`, or in memory without one."""
+    """A `Store` whose own files are in `folder`, or in a temporary memory without one.
 
-    def __init__(self, author: Store, folder: Path | None = None) -> None:
+    On a network without files, `in_memory` has the stores by their folders. It outlives the server.
+    """
+
+    def __init__(
+        self,
+        author: Store,
+        folder: Path | None = None,
+        in_memory: dict[Path, MemoryStore] | None = None,
+    ) -> None:
         self._author = author
         self._folder = folder
+        self._in_memory = in_memory
         self._own: Store = MemoryStore()
-        if folder is not None:
+        if folder is not None and in_memory is not None:
+            self._own = in_memory.setdefault(folder, MemoryStore())
+        elif folder is not None:
             private_folder(folder.parent)
             private_folder(folder)
             self._own = DiskStore.open(folder)
@@ -32,8 +43,12 @@ class VisitorStore:
 
     def delete_if_unused(self) -> None:
         """Delete the folder if it has only the wallet's file, which the next visit writes again."""
-        if self._folder and sum(len(self._own.names(folder)) for folder in FOLDERS) <= 1:
+        if self._folder is None or sum(len(self._own.names(folder)) for folder in FOLDERS) > 1:
+            return
+        if self._in_memory is None:
             shutil.rmtree(self._folder, ignore_errors=True)
+        else:
+            self._in_memory.pop(self._folder, None)
 
     def read(self, name: str, *, secret: bool = False) -> bytes | None:
         """See `Store.read`."""

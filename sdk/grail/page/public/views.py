@@ -67,7 +67,15 @@ def _render_signed_psbt_tab() -> Tab:
         render_labelled_field("Signed PSBT", control),
     )
     form = render_form("submit", "submit", "Send", *fields, answer="retry")
-    return Tab("psbt", "PSBT", Html(tag("p", about, class_="soft") + form))
+    revoke_text = (
+        "A PSBT that you have signed stays valid until its coins are spent. One transaction to "
+        "yourself revokes all of them, and cancels your pending calls."
+    )
+    revoke_form = render_form(
+        "give-up", "give-up", "Revoke all PSBTs", answer="cancellation", sends_wallet=True
+    )
+    parts = tag("p", about, class_="soft"), form, tag("p", revoke_text, class_="soft"), revoke_form
+    return Tab("psbt", "PSBT", Html("".join(parts)))
 
 
 def _render_toolbar(visitor: VisitorNetwork) -> Html:

@@ -109,12 +109,23 @@ def test_V4_a_visitor_pays_through_the_guides_reverse_proxy(tmp_path):
         ):
             assert visitor.http.get("api/network", headers=headers).status_code == status
 
+        # V5: the proxy stops one machine long before it has used up everybody's sign-ins.
+        attempts = range(limits.SIGN_IN_RATE[1] // 2)
+        answers = [visitor.http.post("api/challenge", json={}) for _ in attempts]
+        assert any(each.status_code == 503 and "nginx" in each.text for each in answers)
+        visitor.post("disconnect")
+
 
 def test_the_guide_states_the_limits():
     table = GUIDE.partition("## Limits")[2]
     numbers = [int(text.replace(",", "")) for text in re.findall(r"\d[\d,]*", table)]
     assert numbers == [
-        *(limits.MAX_VISITORS, limits.IDLE_SECONDS // 60, limits.MAX_BROWSERS),
+        *(
+            limits.MAX_VISITORS,
+            limits.IDLE_SECONDS // 60,
+            *limits.SIGN_IN_RATE,
+            limits.MAX_BROWSERS,
+        ),
         *(limits.PROOFS.total, limits.PROOFS.per_visitor, MAX_PREPARED),
         *(limits.REQUESTS.total, limits.REQUESTS.per_visitor),
         *(limits.LIVE_VIEWS.total, limits.LIVE_VIEWS.per_visitor),

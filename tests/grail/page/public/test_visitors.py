@@ -27,7 +27,7 @@ from grail.page.public.session import VisitorSession
 from grail.page.public.sign_in import Challenges
 from grail.page.public.store import VisitorStore
 from grail.page.public.visitors import Visitor, Visitors
-from grail.payments import steps
+from grail.payments import preparing, steps
 from grail.storage.store import FAUCET, MemoryStore
 from grail.wallet.account import WatchOnlyAccount
 from grail.web.api import MOST_SENT
@@ -264,6 +264,17 @@ def test_a_new_browser_finishes_the_call_that_the_old_one_prepared(page, new_vis
     assert new_browser.read_holdings()["USD"] == 90_000
 
 
+def test_X4_a_reopened_page_knows_a_visitors_keys_and_psbts(page, open_page, new_visitor):
+    visitor = new_visitor()
+    payment = {"to": visitor.key.address, "amount": "5000"}
+    txid = visitor.submit(visitor.prepare("pay", "paid", **payment))["txid"]
+    needed = visitor.prepare("pay", "open", **payment)
+    page.close()
+    visitor = VisitorClient(open_page(), visitor.key).connect()
+    assert visitor.post("pay", key="paid", wallet="my-wallet", **payment)["txid"] == txid
+    assert visitor.submit(needed)["txid"] != txid
+
+
 def test_a_descriptor_signs_for_a_key_that_a_browser_wallet_connected_first(page):
     visitor = VisitorClient(page)
     bare_key = visitor.key.public_key.hex()
@@ -380,6 +391,20 @@ def test_V5_connecting_has_a_rate_limit(open_page, monkeypatch):
     visitor = VisitorClient(open_page()).connect()
     visitor.post("challenge", 503, descriptor=visitor.key.descriptor)
     visitor.get("wallets/my-wallet")
+    visitor.post("disconnect")
+    visitor.get("wallets/my-wallet", 400)
+
+
+def test_V5_a_visitor_with_too_many_psbts_revokes_them(new_visitor, monkeypatch):
+    monkeypatch.setattr(preparing, "MAX_PREPARED", 1)
+    visitor = new_visitor()
+    payment = {"to": visitor.key.address, "amount": "5000"}
+    declined = visitor.prepare("pay", "declined", **payment)
+    assert "give-up" in visitor.post("pay", 400, "new", wallet="my-wallet", **payment)["hint"]
+    visitor.submit(visitor.prepare("give-up"))
+    assert visitor.post("give-up", wallet="my-wallet")["receipt"] is None
+    visitor.submit(declined, 409)
+    visitor.submit(visitor.prepare("pay", "new", **payment))
 
 
 def test_V5_only_an_idle_visitor_makes_room_for_a_new_one(net, monkeypatch, tmp_path):
@@ -440,6 +465,15 @@ def test_V6_the_faucet_pays_each_key_once_and_only_so_many(net, page, open_page,
     after_restart = VisitorClient(open_page(faucet=FAUCET_SATS), first.key).connect()
     assert after_restart.post("faucet")["earlier"]
     assert [each.read_holdings()["sats"] for each in (first, third)] == [FAUCET_SATS, 0]
+
+
+def test_V6_the_faucet_mines_no_block_and_its_sats_can_be_paid_at_once():
+    with grail.local(1, 1, proofs=False) as net:
+        height = net.height
+        visitor = VisitorClient(net.public_page(faucet=FAUCET_SATS)).connect()
+        visitor.post("faucet")
+        visitor.submit(visitor.prepare("pay", to=visitor.key.address, amount="5000"))
+        assert net.height == height
 
 
 # ---- opening it
