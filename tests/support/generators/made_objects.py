@@ -35,6 +35,7 @@ from grail.codec import decode, encode
 from grail.crypto import essr
 from grail.crypto.frost import GroupKey
 from grail.crypto.schnorr import KeyPair
+from grail.payments.prepared_store import FirstLimits, NewContract, Unsigned
 from grail.payments.records import Outgoing, Sent
 from grail.protocol.charms import envelope, spell
 from grail.protocol.charms.app import MAX_UNITS, App, Contract
@@ -701,6 +702,18 @@ STOCKS = st.builds(
     _SIZE,
 )
 
+OUTGOING = st.builds(
+    Outgoing,
+    st.text(max_size=9),
+    st.binary(max_size=60),
+    SATS,
+    U32,
+    U32,
+    some(st.binary(max_size=34)),
+    st.binary(max_size=9),
+    SATS,
+)
+
 MADE: dict[str, Codec] = {
     "transaction": Codec(TXS, Tx.parse),
     "psbt": Codec(psbts(), Psbt.parse),
@@ -824,19 +837,33 @@ MADE: dict[str, Codec] = {
     "sent": Codec(
         st.builds(Sent, st.text(max_size=9), TXS, SATS, U32, st.binary(max_size=20)), Sent.parse
     ),
-    "unfinished": Codec(
+    "unfinished": Codec(OUTGOING, Outgoing.parse),
+    "prepared PSBT": Codec(
         st.builds(
-            Outgoing,
-            st.text(max_size=9),
+            Unsigned,
+            OUTGOING,
             st.binary(max_size=60),
-            SATS,
+            TXIDS,
+            st.none() | U32,
+            st.booleans(),
+            some(
+                st.builds(
+                    NewContract,
+                    st.binary(max_size=32),
+                    st.none() | st.text(max_size=9),
+                    st.none() | TXIDS,
+                )
+            ),
             U32,
-            U32,
-            some(st.binary(max_size=34)),
-            st.binary(max_size=9),
-            SATS,
+            some(TXIDS),
         ),
-        Outgoing.parse,
+        lambda raw: Unsigned.from_fields(decode(raw)),
+        lambda record: encode(record.fields()),
+    ),
+    "first limits": Codec(
+        st.builds(FirstLimits, st.none() | st.binary(max_size=60), st.none() | U32),
+        lambda raw: FirstLimits.from_fields(decode(raw)),
+        lambda record: encode(record.fields()),
     ),
 }
 """Each format by its name."""
