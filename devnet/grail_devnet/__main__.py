@@ -28,6 +28,7 @@ from grail_devnet.backend.fork_server import write_to
 from grail_devnet.backend.sandbox import lacks
 from grail_devnet.bootstrap.zones import ZONES
 from grail_devnet.devnet import Devnet
+from grail_devnet.network.exit_log import ExitWatcher
 
 POLL_SECONDS = 0.2
 """Seconds between two checks for ended processes and new requests."""
@@ -92,9 +93,11 @@ def main() -> int:
         write_to(devnet.folder.path / "logs" / "manager.log")  # nobody reads the pipe any more
         for missing_feature in lacks(devnet.folder.sandbox):
             print(f"enclaves are not isolated from this machine: {missing_feature}", flush=True)  # noqa: T201
+        exits = ExitWatcher(devnet.backend.exit_code)
         # without its folder, the network is unusable
         while devnet.folder.is_ours and not stop_requested:
-            devnet.processes()  # reaps children that ended
+            for line in exits.describe_new_exits(devnet.processes()):  # this also reaps them
+                print(time.strftime("%Y-%m-%d %H:%M:%S"), line, flush=True)  # noqa: T201
             devnet.serve_requests()
             time.sleep(POLL_SECONDS)
     except KeyboardInterrupt:
