@@ -76,12 +76,7 @@ def warn_of_leak(label: str, leak: str, *, needs_acceptance: bool = True) -> Non
     warn(warning)
 
 
-def warn_if_named(
-    session: Session,
-    planned: Planned,
-    what: str,
-    _run_trial: object = None,
-) -> None:
+def warn_if_named(session: Session, planned: Planned, what: str) -> None:
     """Warn before a private call spends a user's coin, or pays an address that is in use."""
     pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
     description = planned.app.description
