@@ -69,7 +69,7 @@ FAULTS = {
 def test_the_judge_finds_a_fault_of_0_5(fault, monkeypatch):
     FAULTS[fault](monkeypatch)
     monkeypatch.setattr(
-        same_meaning, "check_circuits_match_python", lambda *_: None
+        same_meaning, "check_circuits_match_python", lambda *_, **__: None
     )  # it finds some before the judge
     with pytest.raises(serial_orders.Differs):  # noqa: PT012
         for seed in range(30):

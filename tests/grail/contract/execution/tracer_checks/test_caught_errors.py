@@ -34,7 +34,7 @@ def _values_in_enums(monkeypatch):
 @pytest.fixture
 def _no_samples(monkeypatch):
     """Sample calls find a lost rule only with luck."""
-    monkeypatch.setattr(same_meaning, "check_circuits_match_python", lambda *_: None)
+    monkeypatch.setattr(same_meaning, "check_circuits_match_python", lambda *_, **__: None)
 
 
 def define_app(helper, *, branches=0):
