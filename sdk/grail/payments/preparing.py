@@ -21,6 +21,7 @@ from grail.draft.draft import CARRIER
 from grail.draft.fee_limit import ANY_USUAL, FeeLimit
 from grail.errors import InvalidInput, LimitMissed
 from grail.payments import owner_psbt
+from grail.payments.call_tags import TAGS
 from grail.payments.flow import Flow, flow_of
 from grail.payments.operation import QuoteLimit, get_idempotency_key, make_key_reused_error
 from grail.payments.prepared_call import PreparedCall, SignatureNeeded
@@ -33,8 +34,9 @@ from grail.payments.prepared_store import (
 )
 from grail.payments.records import Outgoing, request_of
 from grail.payments.send_context import SendContext
-from grail.payments.status import DROPPED, REPLACED, TxStatus, same_but_fee
+from grail.payments.status import DROPPED, REPLACED, TxStatus
 from grail.protocol.charms.fact_list import Name
+from grail.types import OutPoint
 from grail.wallet.account import Account, WatchOnlyAccount
 
 SATS = "sats"
@@ -131,29 +133,47 @@ def check_deadline(session: SendContext, deadline: int | None, hint: str) -> Non
 def make_distinct(
     session: SendContext, script: bytes, draft: Assembled, intent: bytes, terms: Terms
 ) -> Assembled:
-    """Return the draft, changed a little if another call's PSBT has the same transaction.
+    """Return the draft, changed so that it cannot be taken for another call's PSBT.
 
-    Only its txid tells which call a signed or broadcast PSBT has paid. Raises `InvalidInput`.
+    Only the transaction tells which call a signed or broadcast PSBT has paid. Raises
+    `InvalidInput`.
     """
     others = [each for each in session.outbox.prepared.list(script) if each.job.intent != intent]
+    if draft.tx.locktime in TAGS:
+        return replace(draft, tx=_add_tag(draft.tx, [each.job.psbt.tx for each in others]))
     taken = {each.draft for each in others}
     while draft.tx.txid in taken:
-        draft = replace(draft, tx=_vary_transaction(draft, script))
+        draft = replace(draft, tx=_add_sat_of_fee(draft.tx, script))
         terms.fee_limit.check(draft.fee, draft.vsize)
     return draft
 
 
-def _vary_transaction(draft: Assembled, script: bytes) -> Tx:
-    """Operators fix the sequences, and an action's locktime is its height. So that pays a sat."""
-    tx = draft.tx
-    if not draft.acts and tx.locktime + 1 < draft.context.height:
-        return replace(tx, locktime=tx.locktime + 1)
+def _add_tag(tx: Tx, others: Sequence[Tx]) -> Tx:
+    """Give `tx` the lowest tag that no transaction with the same coins and payees has."""
+    route = _get_route(tx)
+    taken = {other.locktime for other in others if _get_route(other) == route}
+    if (tag := next((tag for tag in TAGS if tag not in taken), None)) is None:
+        raise _make_indistinct_error()
+    return replace(tx, locktime=tag)
+
+
+def _get_route(tx: Tx) -> tuple[list[OutPoint], list[bytes]]:
+    """Return the inputs and the paid scripts. The spell is left out, since a draft lacks proofs."""
+    return [txin.outpoint for txin in tx.inputs], [out.script for out in tx.outputs if out.sats]
+
+
+def _add_sat_of_fee(tx: Tx, script: bytes) -> Tx:
+    """Vary an action that reads the height: that is its locktime, and operators fix sequences."""
     *outputs, change = tx.outputs
-    if draft.acts and change.script == script and change.sats > dust_limit(script):
-        return replace(tx, outputs=(*outputs, replace(change, sats=change.sats - 1)))
-    raise InvalidInput(
-        "another prepared call of this wallet has the very same transaction",
-        hint=f"nothing was sent. Submit that one first, or {REVOKE_ADVICE}",
+    if change.script != script or change.sats <= dust_limit(script):
+        raise _make_indistinct_error()
+    return replace(tx, outputs=(*outputs, replace(change, sats=change.sats - 1)))
+
+
+def _make_indistinct_error() -> InvalidInput:
+    return InvalidInput(
+        "this call's transaction cannot be told from that of another prepared call of this wallet",
+        hint=f"nothing was sent. Submit that one first, change the amount, or {REVOKE_ADVICE}",
     )
 
 
@@ -308,12 +328,7 @@ def _belongs_to_another(tx: Tx, unsigned: Unsigned, records: Sequence[Unsigned])
     """Whether a transaction only looks like this PSBT's fee bump, and comes from another PSBT."""
     if tx.txid == unsigned.job.txid:
         return False
-    others = [each.job.psbt.tx for each in records]
-    if tx.txid in {*unsigned.rivals, *(other.txid for other in others)}:
-        return True
-    return tx.locktime != unsigned.job.psbt.tx.locktime and any(
-        other.locktime == tx.locktime and same_but_fee(other, tx) for other in others
-    )
+    return tx.txid in {*unsigned.rivals, *(each.job.txid for each in records)}
 
 
 def _find_signers_transaction(session: SendContext, status: TxStatus) -> Tx | None:

@@ -132,6 +132,13 @@ def inputs_of(prepared):
     return {txin.outpoint for txin in psbt_file.read(prepared.psbt).tx.inputs}
 
 
+def bump_fee(prepared, **changes):
+    asked = psbt_file.read(prepared.psbt)
+    payment, change = asked.tx.outputs
+    outputs = (payment, replace(change, sats=change.sats - 500))
+    return replace(asked, tx=replace(asked.tx, outputs=outputs, **changes)).to_base64()
+
+
 def assert_nothing_pending(net, wallet):
     assert not net.session.outbox.find_pending(wallet.script)
     assert not net.session.outbox.locks.locked()
@@ -609,10 +616,7 @@ def test_X4_a_signer_that_broadcasts_and_then_answers_or_fails_pays_once(net, ke
 
 
 def test_X4_a_fee_bump_by_the_signer_is_the_same_payment(net, carol, keys, paid):
-    asked = psbt_file.read(carol.prepare.pay(5_000, "bob", once="rent").psbt)
-    payment, change = asked.tx.outputs
-    bumped = replace(asked.tx, outputs=(payment, replace(change, sats=change.sats - 500)))
-    txid = broadcast(net, keys.sign(replace(asked, tx=bumped).to_base64()))
+    txid = broadcast(net, keys.sign(bump_fee(carol.prepare.pay(5_000, "bob", once="rent"))))
     net.mine(10)
     assert (carol.pay(5_000, "bob", once="rent").txid, paid()) == (txid, 5_000)
 
@@ -644,6 +648,40 @@ def test_X4_of_equal_calls_with_two_keys_only_the_signed_one_has_paid(
     assert not call(carol, "b" if signed_key == "a" else "a").earlier
 
 
+def test_X4_a_fee_bump_with_the_height_as_locktime_is_the_same_payment(net, carol, keys, paid):
+    prepared = carol.prepare.pay(5_000, "bob", once="rent")
+    txid = broadcast(net, keys.sign(bump_fee(prepared, locktime=net.height)))
+    assert (carol.pay(5_000, "bob", once="rent").txid, paid()) == (txid, 5_000)
+
+
+@pytest.mark.parametrize("case", [(None, "a", "b"), ("b", "b", "a"), ("a", "b", "a")])
+def test_X4_a_replacement_by_the_signer_pays_only_for_its_own_key(net, carol, keys, paid, case):
+    submitted, winner, loser = case
+
+    def pay(wallet, key, **options):
+        return wallet.pay(1_500_000, "bob", once=key, **options)  # this needs both of her coins
+
+    prepared = {key: pay(carol.prepare, key, fee_rate=rate) for key, rate in (("a", 2), ("b", 3))}
+    if submitted:
+        carol.submit(keys.sign(prepared[submitted].psbt))
+    txid = broadcast(net, keys.sign(bump_fee(prepared[winner])))
+    net.faucet(carol, 2_000_000)
+    assert (pay(carol, winner).txid, paid()) == (txid, 1_500_000)
+    assert (pay(carol, loser).earlier, paid()) == (False, 3_000_000)
+
+
+def test_X5_a_declined_peg_out_does_not_block_an_equal_one(net, carol):
+    deposit = carol.deposit(200_000)
+    net.mine(6)
+    carol.peg_in(deposit)
+    net.mine(6)
+    carol.prepare.peg_out(50_000, once="declined")
+    receipt = carol.peg_out(50_000, once="again")
+    net.mine(7)
+    assert carol.peg_out(50_000, once="again").txid == receipt.txid
+    assert not carol.peg_out(50_000, once="declined").earlier
+
+
 def test_X4_a_forgotten_psbt_is_not_said_to_be_safe_to_repeat(net, alice, carol, keys):
     old = carol.prepare.swap("POOL", "USD", 1_000)
     alice.swap("POOL", "USD", 10)
@@ -662,6 +700,25 @@ def test_X4_give_up_outbids_a_psbt(net, carol, keys, paid):
         broadcast(net, signed)
     net.mine()
     assert paid() == 0
+
+
+def test_X4_give_up_outbids_a_psbt_that_spends_unconfirmed_change(net, carol, keys, paid):
+    carol.pay(1_200_000, "alice")
+    signed = keys.sign(carol.prepare.pay(500_000, "bob", fee_rate=20).psbt)
+    assert (len(carol.give_up()), len(carol.give_up())) == (1, 0)
+    with pytest.raises(NodeError):
+        broadcast(net, signed)
+    net.mine()
+    assert paid() == 0
+
+
+def test_X4_give_up_waits_for_a_block_if_the_psbts_whole_fee_is_above_the_limit(net, carol):
+    carol.pay(1_200_000, "alice")
+    carol.prepare.pay(500_000, "bob", fee_rate=80)
+    with pytest.raises(Unavailable):
+        carol.give_up()
+    net.mine()
+    assert len(carol.give_up()) == 1
 
 
 def test_X4_give_up_waits_for_a_block_if_a_psbt_could_replace_a_cheaper_call(net, carol):

@@ -31,6 +31,7 @@ from grail.contract.execution.plain.coins import Coin
 from grail.draft.app_call import Asked
 from grail.errors import InvalidInput
 from grail.payments.block_state import charms_at
+from grail.payments.call_tags import get_lock_height
 from grail.protocol.charms import spell
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin as Utxo
@@ -126,7 +127,7 @@ class ChainSource(MetricSource):
         """Return `tx.height` of a past call; without a lock time, the block before its own."""
         confirmed_at = self._app.session.ledger.confirmed_at(tx.txid)
         tip = self._chain.height if confirmed_at is None else confirmed_at - 1
-        return min(tx.locktime or tip, tip)
+        return min(get_lock_height(tx) or tip, tip)
 
     def _select_own(self, utxos: Iterable[Utxo]) -> list[Coin]:
         return sorted(

@@ -22,6 +22,7 @@ from grail.client.together.steps import Step
 from grail.draft.app_call import AppOnChain
 from grail.draft.escrow import OpenEscrow, Terms
 from grail.payments import hints, recovery
+from grail.payments.call_tags import get_lock_height
 from grail.payments.operation import get_idempotency_key, make_intent
 from grail.payments.send import Payer
 from grail.protocol.charms import spell
@@ -112,8 +113,8 @@ def iter_app_states_before(app: AsyncDeployedApp, tx: Tx) -> Iterator[AsyncDeplo
 
     An argument such as a newly signed price may be valid only at today's height.
     """
-    if tx.locktime:
-        yield _AsFound(app, tx, tx.locktime)
+    if height := get_lock_height(tx):
+        yield _AsFound(app, tx, height)
     yield _AsFound(app, tx, app.session.ledger.height)
 
 

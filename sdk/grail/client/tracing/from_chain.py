@@ -15,6 +15,7 @@ from grail.contract.datatypes.maps.journal import EventShape, MapShape, Numbers
 from grail.contract.execution.debug.circuit_records import ESCROW
 from grail.contract.execution.debug.recorded import CoinNumbers, Effects, Recorded
 from grail.draft.draft import CARRIER
+from grail.payments.call_tags import get_lock_height
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import TOKEN, Contract, script_fe
@@ -137,4 +138,4 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.
     signer = spent.get(public_inputs.signers[0]) if public_inputs.signers else None
     sender = 0 if signer is None else script_fe(signer.output.script)
     details: Any = {"description": description, "effects": effects, "app": contract}
-    return Recorded(name, None, {}, [], tx.locktime, sender, (0, 0), **details)
+    return Recorded(name, None, {}, [], get_lock_height(tx), sender, (0, 0), **details)
