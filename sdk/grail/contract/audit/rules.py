@@ -25,7 +25,7 @@ from grail.contract.app_class.utxo_classes import (
 )
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.execution.debug import printing
-from grail.contract.execution.debug.printed_effects import split_conditional
+from grail.contract.execution.debug.printed_effects import replace_results, split_conditional
 from grail.contract.execution.tracer_checks import endless_loops
 from grail.contract.reflection import source
 from grail.contract.reflection.source_text import differs_from_file, format_reload_hint
@@ -321,21 +321,21 @@ class _DebugCallRemover(ast.NodeTransformer):
             node = ast.copy_location(ast.Tuple(effects, ast.Load()), node)
         return self.generic_visit(node)
 
+    def _pack_kept_parts(self, result: ast.expr) -> ast.expr:
+        return ast.Tuple(list(self._iter_kept_parts(ast.Expr(result))), ast.Load())
+
     def _iter_kept_parts(self, node: ast.AST) -> Iterator[ast.expr]:
         """Yield the largest expressions inside a node that have no debug code."""
         for child in ast.iter_child_nodes(node):
             parts = (part for part in ast.walk(child) if isinstance(part, ast.expr))
             is_printed = isinstance(child, ast.JoinedStr | ast.FormattedValue)
-            conditions, results = split_conditional(child)
+            conditions, results = split_conditional(child, lambda each: each not in self._looks)
             if (
                 conditions
                 and isinstance(child, ast.expr)
                 and not any(each in self._looks for each in conditions)
             ):
-                for name, result in ast.iter_fields(child):
-                    if result in results:
-                        kept = self._iter_kept_parts(ast.Expr(result))
-                        setattr(child, name, ast.Tuple(list(kept), ast.Load()))
+                replace_results(child, results, self._pack_kept_parts)
                 yield (
                     ast.List([ast.Starred(child, ast.Load())], ast.Load())
                     if isinstance(child, ast.GeneratorExp)

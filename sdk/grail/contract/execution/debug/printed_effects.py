@@ -11,16 +11,16 @@ import ast
 import builtins
 import dataclasses
 import inspect
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from enum import Flag, auto
 from functools import cached_property, partial, reduce
 from operator import or_
-from types import FunctionType
+from types import FunctionType, MethodType, ModuleType
 
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.datatypes.list_fields import get_own_annotations
-from grail.contract.execution.debug import value_classes
+from grail.contract.execution.debug import option_checks, value_classes
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 
@@ -41,6 +41,20 @@ _EXHAUSTING_FUNCTIONS = frozenset(
 )
 
 Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
+
+
+@dataclasses.dataclass(frozen=True)
+class _Parameters:
+    """What a call tells about the parameters of its helper."""
+
+    options: frozenset[str] = frozenset()
+    """Those that hold a constant."""
+    foreign: frozenset[str] = frozenset()
+    """Those that get a value of Python or of the SDK, such as a number."""
+
+
+_UNKNOWN = _Parameters()
+_Binder = Callable[[object], _Parameters]
 
 
 class _Effect(Flag):
@@ -66,7 +80,8 @@ class EffectFinder:
 
     def __init__(self, code: AppCode) -> None:
         self._code = code
-        self._running: list[ast.AST] = []
+        self._running: list[tuple[ast.AST, _Parameters]] = []
+        """The functions that are being read, each with what its call tells."""
 
     def iter_effects(
         self, function: FunctionType, debug_nodes: Collection[ast.AST]
@@ -85,7 +100,9 @@ class EffectFinder:
                     if self._combine(function, ast.walk(node), in_print=True):
                         yield node, False  # it runs only when it is used
                     continue
-                conditions, results = split_conditional(node)
+                conditions, results = split_conditional(
+                    node, lambda operand: self._has_sure_effect(function, [operand])
+                )
                 if conditions and self._has_sure_effect(function, [*conditions[1:], *results]):
                     yield from ((condition, True) for condition in conditions)
                     parts = [*results]
@@ -102,7 +119,7 @@ class EffectFinder:
         """Return the effect of an expression that can run apart from the print around it."""
         optional_parts: list[ast.expr] = []
         match node:
-            case ast.BoolOp(_, [_, *optional_parts]) | ast.Compare(_, _, [_, *optional_parts]):
+            case ast.Compare(_, _, [_, *optional_parts]):
                 pass
             case ast.Call(ast.Name("all" | "any" | "next"), [ast.GeneratorExp() as items, *_]):
                 optional_parts = [items]
@@ -201,7 +218,43 @@ class EffectFinder:
             effect = self._find_common_effect(methods).weaken()
             effect |= self._find_indirect_effect(function, values)
             return effect, [callee, *values, *inputs]
-        return self._find_common_effect(members, call), [*owners, *inputs]
+        bind = partial(self._bind_parameters, function, call)
+        return self._find_common_effect(members, bind), [*owners, *inputs]
+
+    def _bind_parameters(self, caller: FunctionType, call: ast.Call, member: object) -> _Parameters:
+        helper = source.unwrap_function(member)
+        if helper is None or (tree := source.parse_function(helper)) is None:
+            return _UNKNOWN
+        is_bound = isinstance(member, classmethod | MethodType)
+        if member is helper and isinstance(call.func, ast.Attribute):
+            owner = call.func.value
+            values = value_classes.list_plain_values(caller, getattr(owner, "id", "")) or [owner]
+            owners = (each for value in values for each in self._list_members(caller, value))
+            is_bound = not any(isinstance(each, type | ModuleType) for each in owners)
+        arguments = option_checks.map_arguments(helper, call, is_bound=is_bound).items()
+        constant = (name for name, each in arguments if not each or self._is_constant(caller, each))
+        foreign = (
+            name
+            for name, each in arguments
+            if each and self._find_value_class(caller, each) is value_classes.Foreign
+        )
+        options = frozenset(constant) - option_checks.list_assigned_names(tree)
+        return _Parameters(options, frozenset(foreign))
+
+    def _get_parameters(self, function: FunctionType) -> _Parameters:
+        tree = source.parse_function(function)
+        return dict(self._running).get(tree, _UNKNOWN) if tree else _UNKNOWN
+
+    def _is_constant(self, function: FunctionType, argument: ast.expr) -> bool:
+        """Return whether an argument has only literals, globals and the function's own options."""
+        values = getattr(argument, "value", None), *self._list_members(function, argument)
+        if any(isinstance(each, bool) for each in values):
+            return False  # a flag such as `allow_debt=False` may switch a rule on
+        variables = _list_variables(function) - self._get_parameters(function).options
+        return not any(
+            isinstance(node, ast.Call) or (isinstance(node, ast.Name) and node.id in variables)
+            for node in ast.walk(argument)
+        )
 
     def _find_indirect_effect(self, function: FunctionType, values: list[ast.expr]) -> _Effect:
         """Return the possible effect of calling what these expressions give."""
@@ -215,15 +268,14 @@ class EffectFinder:
         return reduce(or_, effects, self._combine(function, nodes)).weaken()
 
     def _find_common_effect(
-        self, members: Iterable[object], call: ast.Call | None = None
+        self, members: Iterable[object], bind: _Binder | None = None
     ) -> _Effect:
         """Return the effect of running one of these, where it is unknown which."""
-        effects = [self._find_member_effect(each, call) for each in members] or [_Effect.NONE]
-        if all(effect & _SURE for effect in effects):
-            return reduce(or_, effects)
-        return reduce(or_, effects).weaken()
+        effects = [self._find_member_effect(each, bind) for each in members]
+        combined = reduce(or_, effects, _Effect.NONE)
+        return combined if all(effect & _SURE for effect in effects) else combined.weaken()
 
-    def _find_member_effect(self, member: object, call: ast.Call | None = None) -> _Effect:
+    def _find_member_effect(self, member: object, bind: _Binder | None = None) -> _Effect:
         if isinstance(member, type):  # a constructor writes only to its new object
             constructors = (inspect.getattr_static(member, name, None) for name in _CONSTRUCTORS)
             return reduce(or_, map(self._find_member_effect, constructors)) & ~_WRITES
@@ -237,8 +289,7 @@ class EffectFinder:
         if (tree := source.parse_function(function)) is None:
             has_raise = "RAISE_VARARGS" in summarize_bytecode(function.__code__).opnames
             return effect | (_Effect.RULE if has_raise else _Effect.NONE)
-        options = _find_option_checks(tree, call) if call else set()
-        effect |= self._find_tree_effect(function, tree, options)
+        effect |= self._find_tree_effect(function, tree, bind(member) if bind else _UNKNOWN)
         if effect & _Effect.WRITE and function in self._helper_methods:
             return effect & ~_Effect.WRITE | _Effect.MAYBE_WRITE  # it may wrap the app, or not
         return effect
@@ -249,13 +300,20 @@ class EffectFinder:
         return function in (self._code.reachable if is_special else self._code.functions)
 
     def _find_tree_effect(
-        self, function: FunctionType, tree: source.FunctionNode, skipped: Collection[ast.AST] = ()
+        self,
+        function: FunctionType,
+        tree: source.FunctionNode,
+        parameters: _Parameters = _UNKNOWN,
     ) -> _Effect:
-        if tree in self._running:
+        if (tree, parameters) in self._running:
             return _Effect.NONE
-        self._running.append(tree)
+        self._running.append((tree, parameters))
+        checks = option_checks.iter_option_checks(
+            tree, parameters.options, _list_variables(function)
+        )
+        skipped = {node for check in checks for node in ast.walk(check)}
         body = tree.body if isinstance(tree.body, list) else [tree.body]
-        nodes = (node for part in body if part not in skipped for node in ast.walk(part))
+        nodes = (node for part in body for node in ast.walk(part) if node not in skipped)
         effect = self._combine(function, nodes)
         self._running.pop()
         return effect
@@ -336,7 +394,8 @@ class EffectFinder:
     def _find_value_class(self, function: FunctionType, node: ast.expr) -> type | None:
         owner = self._code.named.get(function)
         owners = [owner] if owner else self._list_owners(function)
-        return value_classes.find_value_class(function, node, owners)
+        foreign = self._get_parameters(function).foreign
+        return value_classes.Scope(function, owners, foreign).find_class(node)
 
     def _may_be_shared(
         self,
@@ -378,8 +437,16 @@ class EffectFinder:
         )
 
 
-def split_conditional(node: ast.AST) -> tuple[list[ast.expr], list[ast.expr]]:
-    """Return the conditions of `a if b else c` or of a comprehension, and the results."""
+def split_conditional(
+    node: ast.AST, has_effect: Callable[[ast.expr], bool]
+) -> tuple[list[ast.expr], list[ast.expr]]:
+    """Return the conditions of `a if b else c`, `and`, `or` or a comprehension, and the results.
+
+    The conditions of `and` and `or` are the operands before the last one that has an effect.
+    """
+    if isinstance(node, ast.BoolOp):
+        last = max((i for i, each in enumerate(node.values) if has_effect(each)), default=0)
+        return (node.values[:last], node.values[last:]) if last else ([], [])
     if isinstance(node, ast.IfExp):
         return [node.test], [node.body, node.orelse]
     if isinstance(node, Comprehension):
@@ -388,43 +455,20 @@ def split_conditional(node: ast.AST) -> tuple[list[ast.expr], list[ast.expr]]:
     return [], []
 
 
+def replace_results(
+    node: ast.AST, results: Collection[ast.expr], convert: Callable[[ast.expr], ast.expr]
+) -> None:
+    """Convert the results that `split_conditional` has found, in place."""
+    if isinstance(node, ast.BoolOp):
+        node.values = [convert(each) if each in results else each for each in node.values]
+    for name, child in ast.iter_fields(node):
+        if child in results:
+            setattr(node, name, convert(child))
+
+
 def _exhausts_generators(node: ast.expr) -> bool:
     is_call = isinstance(node, ast.Call) and _get_name(node.func) in _EXHAUSTING_FUNCTIONS
     return is_call or isinstance(node, ast.Starred)
-
-
-def _find_option_checks(tree: source.FunctionNode, call: ast.Call) -> set[ast.AST]:
-    """Return the statements that only check an option: a default, or a string that a call names.
-
-    They end alike in all calls, so they are no rules.
-    """
-    if any(isinstance(each, ast.Starred) for each in call.args) or isinstance(tree, ast.Lambda):
-        return set()
-    names = [each.arg for each in tree.args.posonlyargs + tree.args.args]
-    arguments: dict[str | None, ast.expr] = {}
-    arguments.update(_map_defaults(tree).items())
-    arguments.update(zip((n for n in names if n not in {"self", "cls"}), call.args, strict=False))
-    arguments.update((keyword.arg, keyword.value) for keyword in call.keywords)
-    defaults = set(_map_defaults(tree).values())
-    options = {
-        name
-        for name, value in arguments.items()
-        if isinstance(value, ast.Constant) and (value in defaults or isinstance(value.value, str))
-    }
-    stored = {node.id for node in _iter_names(tree) if isinstance(node.ctx, ast.Store)}
-    variables = stored | {node.arg for node in ast.walk(tree) if isinstance(node, ast.arg)}
-    checks = set[ast.AST]()
-    for statement in tree.body if None not in arguments else ():
-        match statement:
-            case ast.Assert(test) | ast.If(test, [ast.Raise()], []):
-                read = variables & {node.id for node in _iter_names(test)}
-                if read and read <= options - stored:
-                    checks.add(statement)
-    return checks
-
-
-def _iter_names(tree: ast.AST) -> Iterator[ast.Name]:
-    return (node for node in ast.walk(tree) if isinstance(node, ast.Name))
 
 
 def _map_defaults(tree: source.FunctionNode) -> dict[str, ast.expr]:

@@ -31,6 +31,7 @@ from grail.contract.execution.debug.printed_effects import MUTATING_FUNCTIONS as
 from grail.contract.execution.debug.printed_effects import (
     Comprehension,
     EffectFinder,
+    replace_results,
     split_conditional,
 )
 from grail.contract.execution.debug.recompile import (
@@ -534,15 +535,13 @@ class DebugCodeTransformer(ast.NodeTransformer):
         return self.generic_visit(node)
 
     def _has_kept_branch(self, node: Any) -> bool:
-        conditions, results = split_conditional(node)
+        conditions, results = split_conditional(node, self._has_kept_part)
         return any(map(self._has_kept_part, [*conditions[1:], *results]))
 
     def _wrap_results(self, node: ast.expr) -> ast.expr:
         """Return a conditional expression or a comprehension whose results are debug code again."""
-        _, results = split_conditional(node)
-        for name, child in ast.iter_fields(node):
-            if child in results:
-                setattr(node, name, self._wrap_in_show_hook(child))
+        _, results = split_conditional(node, self._has_kept_part)
+        replace_results(node, results, self._wrap_in_show_hook)
         if isinstance(node, ast.GeneratorExp):  # the print that would exhaust it may not run
             return copy_locations(ast.ListComp(node.elt, node.generators), node)
         return node

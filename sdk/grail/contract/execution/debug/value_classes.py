@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import ast
 import inspect
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import is_dataclass
-from types import FunctionType
+from dataclasses import dataclass, is_dataclass, replace
+from types import FunctionType, MethodType
 from typing import Any, get_args, get_origin
 
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
@@ -44,44 +44,158 @@ class Foreign:
     """Stands for the classes of Python and of the SDK, which have none of the app's methods."""
 
 
-def find_value_class(
-    function: FunctionType, node: ast.expr, owners: Sequence[type], seen: tuple[str, ...] = ()
-) -> type | None:
-    """Return a class that a value surely has, or None. `owners` have the function as a method."""
-    found: set[type | None] = set()
-    match node:
-        case ast.Name("self") if owners:
-            found = {each for each in owners if set(each.__mro__[1:]).isdisjoint(owners)}
-        case ast.Name("tx"):
-            return Foreign
-        case ast.Name(name) if name not in seen:
-            values = list_plain_values(function, name)
-            found = {find_value_class(function, each, owners, (*seen, name)) for each in values}
-            if name in inspect.getargs(function.__code__).args or not values:
-                found.add(_classify_hint(_get_hint(function, name)))
-        case ast.Attribute(inner, name):
-            owner = find_value_class(function, inner, owners, seen)
-            is_of_tx = isinstance(inner, ast.Name) and inner.id == "tx"
-            return Foreign if is_of_tx else _classify_hint(_get_hint(owner, name))
-        case ast.Subscript(ast.Attribute(inner, name), key) if not isinstance(key, ast.Slice):
-            hint = _get_hint(find_value_class(function, inner, owners, seen), name)
-            is_table = get_origin(hint) in {list, Map}
-            return _classify_hint(get_args(hint)[-1]) if is_table else None
-        case ast.Call(ast.Name("len" | "int" | "float" | "str" | "bool")):
-            return Foreign
-        case ast.Call(ast.Name(name)):
-            callee = source.resolve_name(function, name)
-            is_class = isinstance(callee, type)
-            return _classify_hint(callee if is_class else _get_hint(callee, "return"))
-        case ast.Call(ast.Attribute(inner, name)):
-            owner = find_value_class(function, inner, owners, seen)
-            return _classify_hint(_get_hint(inspect.getattr_static(owner, name, None), "return"))
-        case ast.BinOp(left, _, right):
-            found = {find_value_class(function, each, owners, seen) for each in (left, right)}
-            return Foreign if found == {Foreign} else None
-        case _ if isinstance(node, _LITERALS):
-            return Foreign
+@dataclass(frozen=True)
+class Scope:
+    """The function in which an expression stands."""
+
+    function: FunctionType
+    owners: Sequence[type]
+    """The classes that have the function as a method."""
+    foreign_parameters: Collection[str] = ()
+    callers: tuple[FunctionType, ...] = ()
+    seen: tuple[str, ...] = ()
+    """The variables whose values are being read."""
+
+    def find_class(self, node: ast.expr) -> type | None:
+        """Return a class that a value surely has, or None."""
+        match node:
+            case ast.Name("self") if self.owners:
+                owners = set(self.owners)
+                return _get_only(each for each in owners if owners.isdisjoint(each.__mro__[1:]))
+            case ast.Name("tx") | ast.Attribute(ast.Name("tx")):
+                return Foreign
+            case ast.Name(name):
+                # In `fee = fee + 1`, the variable stays foreign if all its other values are.
+                return Foreign if name in self.seen else _get_only(self._iter_classes(name))
+            case ast.Attribute(inner, name):
+                return _classify_hint(_get_hint(self.find_class(inner), name))
+            case ast.Subscript(items, key) if not isinstance(key, ast.Slice):
+                hint = self._get_declared_type(items)
+                is_map = get_origin(hint) is Map
+                return _classify_hint(get_args(hint)[-1]) if is_map else self.find_item_class(items)
+            case ast.Call(ast.Name("len" | "int" | "float" | "str" | "bool")):
+                return Foreign
+            case ast.Call(ast.Name("min" | "max" | "sum"), [items], []):
+                return Foreign if self.find_item_class(items) is Foreign else None
+            case ast.Call(ast.Name("min" | "max" | "abs" | "round" | "pow"), operands, []):
+                return self.find_foreign(operands)
+            case ast.Call(ast.Name(name)):
+                return self._find_result_class(node, source.resolve_name(self.function, name), None)
+            case ast.Call(ast.Attribute(inner, name)):
+                owner = self.find_class(inner)
+                return self._find_result_class(
+                    node, inspect.getattr_static(owner, name, None), owner
+                )
+            case ast.BinOp(left, _, right) | ast.IfExp(_, left, right):
+                return self.find_foreign([left, right])
+            case ast.UnaryOp(_, operand):
+                return self.find_foreign([operand])
+        return Foreign if isinstance(node, _LITERALS) else None
+
+    def find_foreign(self, nodes: Iterable[ast.expr]) -> type | None:
+        """Return `Foreign` if all these values are, or else None."""
+        return Foreign if all(self.find_class(each) is Foreign for each in nodes) else None
+
+    def _iter_classes(self, name: str) -> Iterator[type | None]:
+        """Yield the class of each value that a variable gets."""
+        inner = replace(self, seen=(*self.seen, name))
+        nodes = list(ast.walk(tree)) if (tree := source.parse_function(self.function)) else []
+        found: list[type | None] = []
+        for node in nodes:
+            match node:
+                case ast.Assign([ast.Name(target)], value) | ast.AnnAssign(
+                    ast.Name(target), _, ast.expr() as value
+                ) if target == name:
+                    found.append(inner.find_class(value))
+                case ast.AugAssign(ast.Name(target), _, value) if target == name:
+                    found.append(inner.find_foreign([value]))
+                case ast.For(variables, items) | ast.comprehension(variables, items):
+                    pairs = _pair_loop_variables(variables, items)
+                    found += (
+                        inner.find_item_class(each) for var, each in pairs if _binds(var, name)
+                    )
+        if name in inspect.getargs(self.function.__code__).args:
+            is_foreign = name in self.foreign_parameters
+            found.append(Foreign if is_foreign else _classify_hint(_get_hint(self.function, name)))
+        bindings = sum(_binds(node, name) for node in nodes)
+        if not bindings:
+            found.append(_classify_hint(type(source.resolve_name(self.function, name))))
+        yield from found if len(found) >= bindings else [None]
+
+    def _get_declared_type(self, node: ast.expr) -> Any:
+        if isinstance(node, ast.Attribute):
+            return _get_hint(self.find_class(node.value), node.attr)
+        return _get_hint(self.function, node.id) if isinstance(node, ast.Name) else None
+
+    def find_item_class(self, items: ast.expr) -> type | None:
+        """Return a class that all items of a sequence surely have, or None."""
+        match items:
+            case ast.List(values) | ast.Tuple(values):
+                return _get_only(map(self.find_class, values))
+            case ast.ListComp(value) | ast.GeneratorExp(value):
+                return self.find_class(value)
+            case ast.Call(ast.Name("range")):
+                return Foreign
+            case ast.Name(name) if values := list_plain_values(self.function, name):
+                inner = replace(self, seen=(*self.seen, name))
+                is_unknown = name in self.seen or _may_get_items(self.function, name)
+                return None if is_unknown else _get_only(map(inner.find_item_class, values))
+        hint = self._get_declared_type(items)
+        return _get_only(map(_classify_hint, get_args(hint))) if get_origin(hint) is list else None
+
+    def _find_result_class(self, call: ast.Call, callee: object, owner: type | None) -> type | None:
+        """Return the class that a helper declares, or else the class of all that it returns."""
+        if isinstance(callee, type):
+            return _classify_hint(callee)
+        helper = source.unwrap_function(callee)
+        if hint := _get_hint(helper or callee, "return"):
+            return _classify_hint(hint)
+        if helper is None or helper in self.callers or not source.is_outside_sdk(helper):
+            return None
+        names = inspect.getargs(helper.__code__).args
+        is_bound = isinstance(callee, classmethod | MethodType) or (owner and callee is helper)
+        has_positions = not any(isinstance(each, ast.Starred) for each in call.args)
+        pairs = zip(names[1:] if is_bound else names, call.args, strict=False)
+        given = dict(pairs) if has_positions else {}
+        given |= {each.arg: each.value for each in call.keywords if each.arg}
+        foreign = {name for name, value in given.items() if self.find_class(value) is Foreign}
+        scope = Scope(helper, [owner] if owner else [], foreign, (*self.callers, helper))
+        nodes = ast.walk(tree) if (tree := source.parse_function(helper)) else ()
+        results = (node.value for node in nodes if isinstance(node, ast.Return) and node.value)
+        return _get_only(map(scope.find_class, results))
+
+
+def _get_only(classes: Iterable[type | None]) -> type | None:
+    found = set(classes)
     return found.pop() if len(found) == 1 else None
+
+
+def _pair_loop_variables(target: ast.expr, items: ast.expr) -> Iterable[tuple[ast.expr, ast.expr]]:
+    """Return each part of a loop's target with the sequence that it runs through."""
+    match target, items:
+        case ast.Tuple([index, item]), ast.Call(ast.Name("enumerate"), [inner, *_]):
+            return (index, ast.Call(ast.Name("range"), [], [])), (item, inner)
+        case ast.Tuple(parts), ast.Call(ast.Name("zip"), sequences):
+            return zip(parts, sequences, strict=False)
+    return [(target, items)]
+
+
+def _may_get_items(function: FunctionType, name: str) -> bool:
+    """Return whether a function assigns an item of a list, or calls one of its methods."""
+    for node in ast.walk(tree) if (tree := source.parse_function(function)) else ():
+        match node:
+            case ast.Subscript(ast.Name(owner), _, ast.Store()) | ast.Attribute(
+                ast.Name(owner)
+            ) if owner == name:
+                return True
+    return False
+
+
+def _binds(node: ast.AST, name: str) -> bool:
+    match node:
+        case ast.Name(bound, ast.Store()) | ast.arg(bound) | ast.MatchAs(_, str(bound)):
+            return bound == name
+    return False
 
 
 def _is_record(class_: type) -> bool:

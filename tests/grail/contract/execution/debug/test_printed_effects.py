@@ -56,6 +56,10 @@ class Money:
     def __format__(self, spec):
         assert self.cents > 4
         return "money"
+    def check(money, label):
+        assert money.cents > 1
+    def limit(self, label, amount):
+        assert amount < 8
     def get(self):
         assert self.cents > 5
     def count(self):
@@ -71,6 +75,41 @@ def format_sats(n, unit="sat"):
     if unit not in ("sat", "btc"):
         raise ValueError(unit)
     return f"{{n / 1e8:.8f}}"
+
+UNIT = "btc"
+
+def format_unit(n, unit, decimals=2):
+    assert decimals >= 0
+    if unit == "btc":
+        if n == 0:
+            return "nothing"
+        return f"{{n / 10**decimals}}"
+    raise ValueError(unit)
+
+def format_case(n, unit):
+    match unit:
+        case "btc":
+            return format_unit(n, unit)
+        case _:
+            raise ValueError(unit)
+
+def check_role(n, role):
+    if n < 5:
+        return n
+    if role == "admin":
+        return n
+    raise ValueError(role)
+
+def check_flag(n, is_allowed):
+    if n < 5:
+        return n
+    assert is_allowed
+
+def less(value):
+    return value - 1
+
+def unchanged(value):
+    return value
 
 def iter_capped(n):
     yield capped(n)
@@ -159,11 +198,18 @@ KEPT = [
     ("print(0 < n < 5 < capped(n))", "_ = [0 < n < 5 < capped(n)]"),
     ("print(any(capped(k) > 1 for k in (n, 2)))", "_ = any(capped(k) > 1 for k in (n, 2))"),
     ("print(Money(n) - 1)", "_ = Money(n) - 1"),
+    ("print([each.get() for each in [Money(n)]])", "Money(n).get()"),
     ("print(Small.of(n))", "Small(n)"),
     ("small = Small(1)\nprint(replace(small, n=n))", "_ = replace(Small(1), n=n)"),
     ("print(type(self)._room(self))", "self._room()"),
     ("print(pick(self).count_down())", "self.stock.count_down()"),
     ("def check():\n assert n < 5\nprint(check())", "assert n < 5"),
+    ("print(Money.limit(Money(1), 'label', n))", "assert n < 8"),
+    ("print(Money(n).check('label'))", "assert n > 1"),
+    ("print(check_role(n, 'guest'))", "check_role(n, 'guest')"),
+    ("print(check_flag(n, False))", "check_flag(n, False)"),
+    ("print(n > 15 or capped(n) - 100)", "n > 15 or (capped(n),)"),
+    ("print(n < 15 and f'{capped(n) - 100}' and n / 3)", "n < 15 and (capped(n),)"),
 ]
 
 
@@ -183,6 +229,7 @@ def test_a_print_keeps_the_rules_and_writes_that_it_reaches(printed, plain, is_m
         "print(self.stock.preview())",
         "print(self.stock.tabulate())",
         "print(format_sats(n), format_sats(n, 'btc'))",
+        "print(format_unit(n, 'btc', 8), format_sats(n, UNIT), format_case(n, unit=UNIT))",
         "print(statistics.mean([n, 2]))",
         "print('{:,}'.format(n), sorted([n, 3], key=lambda k: -k))",
     ],
@@ -200,6 +247,10 @@ def test_other_debug_code_changes_no_id(printed):
         "print(self.debts.get(tx.sender, 0))",
         "print([n, 1].count(1))",
         "items = [n, 1]\nprint(items.count(1))",
+        "for k in [n, 1]:\n print(k - 1, [i - 1 for i in range(2)])",
+        "print(min(n, 5) - 1, sum([n, 1]) - 1, less(n) - 1)",
+        "print([(i - 1, k - 1) for i, k in enumerate([n, 1])])",
+        "fee = 1\nfee += 1\nfee = fee * 2\nprint(fee - 1)",
     ],
 )
 def test_a_record_with_a_method_of_the_same_name_changes_no_id(printed):
@@ -219,7 +270,11 @@ def test_a_record_with_a_method_of_the_same_name_changes_no_id(printed):
         "checked = map(capped, [n]); print(*checked)",
         "print(list(iter_capped(n)))",
         "print(dict(zip('ab', (capped(k) for k in (n, 1)))))",
-        "print([each.get() for each in [Money(n)]])",
+        "print([each.get() for each in reversed([Money(n)])])",
+        "print([each - 1 for each in [n, Money(n)]])",
+        "print(unchanged(Money(n)) - 1)",
+        "print(less(Money(n)))",
+        "items = [None]; items[0] = Money(n); print(items[0] - 1)",
         "print(*map(capped, [n]))",
         "print(CHECKS['cap'](n))",
         "check = capped; print(check(n))",
@@ -258,6 +313,23 @@ def test_the_audit_keeps_the_conditions_of_a_printed_rule():
     tree, skipped = deepcopy((tree, printing.find_skipped_nodes(app.take, tree)))
     kept = ast.unparse(_DebugCallRemover(skipped).visit(tree).body[-1])
     assert kept == "([(capped(k),) for k in (n, 1)], (capped(n),) if n else ())"
+
+
+def test_the_audit_keeps_the_operands_that_lead_to_a_printed_rule():
+    app = define_app("print(n > 15 or capped(n) - 100 or n / 3)")
+    tree = source.parse_function(app.take)
+    printing.install_print_guards(collect_app_code(app))
+    tree, skipped = deepcopy((tree, printing.find_skipped_nodes(app.take, tree)))
+    kept = ast.unparse(_DebugCallRemover(skipped).visit(tree).body[-1])
+    assert kept == "(n > 15 or (capped(n),) or (),)"
+
+
+def test_a_printed_or_shows_the_value_that_python_gives(capsys):
+    alice = grail.simulate().wallet("alice")
+    app = alice.deploy(define_app("print('got', n > 15 or capped(n) / 4 or 'none')"))
+    for n, text in (20, "True"), (2, "0.5"), (0, "none"):
+        alice.use(app.take(n))
+        assert f"got {text}" in capsys.readouterr().out
 
 
 def test_an_app_that_lost_a_printed_rule_in_its_release_still_opens(monkeypatch):
