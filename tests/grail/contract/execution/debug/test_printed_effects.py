@@ -208,8 +208,8 @@ KEPT = [
     ("print(Money(n).check('label'))", "assert n > 1"),
     ("print(check_role(n, 'guest'))", "check_role(n, 'guest')"),
     ("print(check_flag(n, False))", "check_flag(n, False)"),
-    ("print(n > 15 or capped(n) - 100)", "n > 15 or (capped(n),)"),
-    ("print(n < 15 and f'{capped(n) - 100}' and n / 3)", "n < 15 and (capped(n),)"),
+    ("print(n > 15 or capped(n) - 100)", "_ = [n > 15 or (capped(n),)]"),
+    ("print(n < 15 and f'{capped(n) - 100}' and n / 3)", "_ = [n < 15 and (capped(n),)]"),
 ]
 
 
