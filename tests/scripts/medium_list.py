@@ -54,6 +54,7 @@ def choose_medium_tests(file, seconds_by_function, setup_seconds, kept):
         if seconds > MAX_FUNCTION_SECONDS
     ]
     is_mostly_costly = 3 * len(costly) >= len(seconds_by_function)
+    is_mostly_costly |= f"{file}::runTest" in costly  # a state machine, which has no function
     has_kept_test = any(name.startswith(f"{file}::") for name in kept)
     if not has_kept_test and (is_mostly_costly or setup_seconds > MAX_SETUP_SECONDS):
         return [file]
