@@ -243,7 +243,8 @@ def test_a_moved_module_is_an_attribute_of_its_old_package(old, monkeypatch) -> 
     name = f"grail.contract.{old}"
     package, _, module = name.rpartition(".")
     monkeypatch.delitem(sys.modules, name, raising=False)
-    monkeypatch.delitem(vars(importlib.import_module(package)), module, raising=False)
+    with warnings.catch_warnings(action="ignore"):  # the package may have moved too
+        monkeypatch.delitem(vars(importlib.import_module(package)), module, raising=False)
     new_name = MODULES.get(MODULES[name], MODULES[name])
     with pytest.warns(DeprecationWarning, match=new_name):
         assert getattr(sys.modules[package], module) is importlib.import_module(new_name)
