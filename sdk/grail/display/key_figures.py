@@ -9,6 +9,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from grail.display.amounts import Denomination, amount
+from grail.display.number_formats import has_ambiguous_comma
 from grail.markup import Html, card, join, tag
 
 ID = re.compile(r"(?:[tn]/)?([0-9a-f]{64})[/:][0-9a-f]{64}")
@@ -38,6 +39,16 @@ def format_figure(number: int | Fraction) -> str:
         return f"{round(number):,}"
     decimals = 4 + len(str(int(1 / magnitude))) if magnitude < 1 else 5 - len(str(int(magnitude)))
     return f"{float(number):,.{decimals}f}".rstrip("0").rstrip(".")
+
+
+def format_decimal_figure(number: Fraction) -> str:
+    """As `format_figure`, for a price or an amount that may have decimals."""
+    return disambiguate_figure(format_figure(number), number)
+
+
+def disambiguate_figure(text: str, number: float | Fraction) -> str:
+    """Give a rounded number such as `1,500` two decimals, since calls reject it as ambiguous."""
+    return f"{float(number):,.2f}" if has_ambiguous_comma(text) else text
 
 
 class Figure(NamedTuple):
@@ -101,6 +112,7 @@ class Unit:
 
     def to_figure(self, label: str, units: int) -> Figure:
         """Round an amount for a key figure."""
-        rounded = format_figure(Fraction(units, self.denomination.scale))
+        number = Fraction(units, self.denomination.scale)
+        rounded = format_decimal_figure(number) if self.decimals else format_figure(number)
         exact = amount(units, abbreviate_token(self.denomination))
         return Figure(label, rounded, self.label, exact)

@@ -90,6 +90,17 @@ def read_typed_number(text: str) -> FormattedNumber | None:
     return split_exact_number(text, ",") if number is None and "," in text else number
 
 
+def has_ambiguous_comma(text: str) -> bool:
+    """Whether a number is like `1,500`, which is 1.5 in many countries. `1,000,000` is not."""
+    number = read_typed_number(text) if text.count(",") == 1 and "." not in text else None
+    return number is not None and "," in number.separators
+
+
+def remove_ambiguous_comma(text: str) -> str:
+    """Turn `1,500` into `1500`, for a hint whose suggestion must be valid input."""
+    return text.replace(",", "") if has_ambiguous_comma(text) else text
+
+
 def has_decimal_comma(text: str) -> bool:
     """Whether `read_typed_number` reads a comma of this number as its decimal mark."""
     number = read_typed_number(text) if "," in text else None

@@ -9,7 +9,7 @@ from grail.client.exchanges.paths import PathQuote
 from grail.client.exchanges.trade_fees import TradeFee
 from grail.client.together.routes import Route
 from grail.display.amounts import Denomination
-from grail.display.key_figures import abbreviate_id, format_figure
+from grail.display.key_figures import abbreviate_id, format_decimal_figure
 from grail.display.trade_figures import render_amount, render_price_impact, render_trade
 from grail.markup import Html, card
 
@@ -31,7 +31,7 @@ def render_quote(path: PathQuote, route: Route, fee: TradeFee, curve: Html) -> I
     if base_units:
         rate = Fraction(quote_units * scale.base.scale, base_units * scale.quote.scale)
         unit = f"{_name_unit(scale.quote, 'sats')} per {_name_unit(scale.base, 'sat')}"
-        facts.append(card.figure("Rate", format_figure(rate), unit))
+        facts.append(card.figure("Rate", format_decimal_figure(rate), unit))
     facts += [
         render_price_impact(route.price_impact),
         _render_fee(fee, token_in, token_out),

@@ -27,7 +27,10 @@ function formatRate({ quote, give, get }) {
   const received = Number(quote.amount_out) / 10 ** get.decimals;
   const [base, other, rate] = paid > received ? [get, give, paid / received] : [give, get, received / paid];
   const precision = rate < 10_000 ? { maximumSignificantDigits: 5 } : { maximumFractionDigits: 0 };
-  return `1 ${base.label.replace("sats of", "sat of")} = ${rate.toLocaleString("en-US", precision)} ${other.label}`;
+  let number = rate.toLocaleString("en-US", precision);
+  // As in disambiguate_figure: a field would reject 1,500.
+  if (/^\d+,\d+$/.test(number)) number = rate.toLocaleString("en-US", { minimumFractionDigits: 2, maximumFractionDigits: 2 });
+  return `1 ${base.label.replace("sats of", "sat of")} = ${number} ${other.label}`;
 }
 
 // The only place that sets `card.offer`, so that the card always shows what it would send.

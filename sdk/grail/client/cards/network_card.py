@@ -8,7 +8,7 @@ from fractions import Fraction
 from grail.client.overview.units import ViewUnits
 from grail.display.amounts import BTC
 from grail.display.card_sections import describe_gap, format_preview, render_listing, render_summary
-from grail.display.key_figures import abbreviate_id, format_figure
+from grail.display.key_figures import abbreviate_id, format_decimal_figure
 from grail.display.token_card import describe_decimals
 from grail.markup import Html, card, tag
 from grail.markup.long_tables import select_ends
@@ -21,7 +21,7 @@ MAX_TOKEN_COLUMNS = 4
 
 def render_vault_figure(sats: int) -> Html:
     """Render the bitcoin that backs zkBTC."""
-    rounded = format_figure(Fraction(sats, BTC.scale))
+    rounded = format_decimal_figure(Fraction(sats, BTC.scale))
     return card.figure("Vault", rounded, "BTC", exact=f"{sats:,} sats")
 
 

@@ -1,4 +1,4 @@
-"""The units in which metrics are shown, and how their numbers are rounded."""
+"""The units in which metrics are shown, and how ratios are rounded."""
 
 from __future__ import annotations
 
@@ -8,22 +8,25 @@ from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple
 
-from grail.apps.lending.first_price import UNIT
 from grail.client.amount_tokens import AmountTokens
 from grail.client.prices.declarations import Pair
-from grail.display.amounts import BTC, SATS_DENOMINATION, Denomination, Denominations
-
-SIGNIFICANT_DIGITS = 5
-
-WHOLE_FROM = 100_000
-"""From this size on, an amount is shown without its fraction."""
+from grail.display.amounts import BTC, SATS_DENOMINATION, Denomination, Denominations, PriceScale
 
 
 class MetricUnit(NamedTuple):
-    """A label such as `USD`, and the factor that converts a method's result to it."""
+    """A label such as `USD`, and the factor that converts a method's result to it.
+
+    An amount and a price have a `formatter`: the exact one that all other displays use.
+    """
 
     label: str = ""
     factor: Fraction = Fraction(1)
+    formatter: Denomination | PriceScale | None = None
+
+    @classmethod
+    def from_price_scale(cls, scale: PriceScale) -> MetricUnit:
+        """Return the unit for stored prices."""
+        return cls(scale.symbol, Fraction(scale.base.scale, scale.fine_quote.scale), scale)
 
 
 NO_UNIT = MetricUnit()
@@ -62,7 +65,7 @@ class TokenUnits:
     def make_amount_unit(self, token: Denomination) -> MetricUnit:
         """Return the unit for amounts of a token."""
         is_btc = token.name == "zkBTC" and token.decimals and not self._labels.known(BTC.name)
-        return MetricUnit(BTC.name if is_btc else token.symbol, Fraction(1, token.scale))
+        return MetricUnit(BTC.name if is_btc else token.symbol, Fraction(1, token.scale), token)
 
     def find_unit(self, declared: str | Pair, tokens: Mapping[str, int]) -> MetricUnit:
         """Return the unit of an `AmountOf` or a `PriceOf`, whose names are keys of `tokens`."""
@@ -70,43 +73,43 @@ class TokenUnits:
             if (number := tokens[declared]) not in self._amount_units:
                 self._amount_units[number] = self.make_amount_unit(self.get_denomination(number))
             return self._amount_units[number]
-        base = self._find_price_unit(declared.base, tokens)
-        quote = self._find_price_unit(declared.quote, tokens)
-        return MetricUnit(f"{quote.label} per {base.label}", quote.factor / base.factor / UNIT)
-
-    def _find_price_unit(self, field: str, tokens: Mapping[str, int]) -> MetricUnit:
-        """Count bitcoin in BTC, as the web UI's field for a new price does."""
-        number = tokens[field]
-        if number and self.get_denomination(number).name != "zkBTC":
-            return self.find_unit(field, tokens)
-        label = BTC.name
-        if self._labels.known(BTC.name):  # an issued token has that name
-            label = "zkBTC" if number else "bitcoin"
-        return MetricUnit(label, Fraction(1, BTC.scale))
+        base, quote = (self.get_denomination(tokens[name]) for name in declared)
+        is_btc_taken = self._labels.known(BTC.name) is not None
+        scale = PriceScale.from_declared_pair(base, quote, is_btc_taken=is_btc_taken)
+        return MetricUnit.from_price_scale(scale)
 
 
-def format_number(value: float, unit: MetricUnit, minimum: float | None = None) -> str:
-    """Round a result for people. It never reads as 0, or as on the other side of its minimum."""
+def format_number(
+    value: float, unit: MetricUnit, minimum: float | None = None, *, maximum: float | None = None
+) -> str:
+    """Format a result without its unit. Amounts and prices are exact, and ratios are rounded."""
     if value in (math.inf, -math.inf):
         return "∞" if value > 0 else "-∞"
-    number = Fraction(str(value)) * unit.factor  # as text, the float 1.15 is not below 1.15
-    is_ratio = unit == PERCENT or (unit == NO_UNIT and isinstance(value, float))
-    if is_ratio:
-        decimals = _count_decimals(number, 2)
-    elif number.denominator == 1 or abs(number) >= WHOLE_FROM:
-        decimals = 0
+    if unit.formatter is not None:
+        return unit.formatter.format_number(int(value))  # no call takes a fraction of a unit
+    if unit == NO_UNIT and isinstance(value, int):
+        return f"{value:,}"
+    ratio = _scale_exactly(value, unit)
+    if maximum is not None:
+        digits, decimals = _round_ratio(-ratio, -_scale_exactly(maximum, unit))
+        digits = -digits
     else:
-        decimals = _count_decimals(number, SIGNIFICANT_DIGITS)
-    if minimum is None:
-        return Denomination("", decimals).format_number(round(number * 10**decimals))
-    threshold = Fraction(str(minimum)) * unit.factor
-    while math.floor(number * 10**decimals) < threshold * 10**decimals <= number * 10**decimals:
-        decimals += 1
-    return Denomination("", decimals).format_number(math.floor(number * 10**decimals))
+        threshold = None if minimum is None else _scale_exactly(minimum, unit)
+        digits, decimals = _round_ratio(ratio, threshold)
+    return Denomination("", decimals).format_number(digits)
 
 
-def _count_decimals(number: Fraction, significant_digits: int) -> int:
+def _scale_exactly(value: float, unit: MetricUnit) -> Fraction:
+    return Fraction(str(value)) * unit.factor  # as text, the float 1.15 is not below 1.15
+
+
+def _round_ratio(ratio: Fraction, minimum: Fraction | None) -> tuple[int, int]:
+    """Return digits and their decimals. They never read as 0, and never cross the minimum."""
     decimals = 2
-    while 0 < abs(number) * 10**decimals < 10 ** (significant_digits - 1):
+    while 0 < abs(ratio) * 10**decimals < 10:
         decimals += 1
-    return decimals
+    if minimum is None:
+        return round(ratio * 10**decimals), decimals
+    while math.floor(ratio * 10**decimals) < minimum * 10**decimals <= ratio * 10**decimals:
+        decimals += 1
+    return math.floor(ratio * 10**decimals), decimals

@@ -10,7 +10,14 @@ from grail.client.exchanges.market import Market
 from grail.client.exchanges.trade_fees import describe_fee_rate
 from grail.display import Html, tag
 from grail.display.chart import ChartPoint, render_curve_chart
-from grail.display.key_figures import Figure, Unit, abbreviate_id, format_figure, render_figure
+from grail.display.key_figures import (
+    Figure,
+    Unit,
+    abbreviate_id,
+    disambiguate_figure,
+    format_decimal_figure,
+    render_figure,
+)
 from grail.errors import InvalidInput
 
 CURVE_POINTS = 60
@@ -90,8 +97,8 @@ def _render_price(price: Fraction | None, base: Unit, quote: Unit) -> str:
     """A price in both directions."""
     if price is None:
         return tag("div", "none: it accepts no swaps now")
-    forth = f"1 {format_singular(base)} = {format_figure(price)} {quote.label}"
-    back = f"1 {format_singular(quote)} = {format_figure(1 / price)} {base.label}"
+    forth = f"1 {format_singular(base)} = {format_decimal_figure(price)} {quote.label}"
+    back = f"1 {format_singular(quote)} = {format_decimal_figure(1 / price)} {base.label}"
     return tag("div", forth) + tag("div", back)
 
 
@@ -115,8 +122,9 @@ def list_exchange_figures(exchange: ExchangeSummary, points: Sequence[ChartPoint
         percent = float(100 * (price / points[0][1] - 1))
         text = f"{percent:+z,.2f} % since block {height:,}"
         trend = tag("small", text, class_="bad" if round(percent, 2) < 0 else "good")
-    precise = f"{float(price):,.10g} {quote.label}"
-    figure = Figure(label, format_figure(price), quote.label, precise, trend)
+    precise_number = disambiguate_figure(f"{float(price):,.10g}", price)
+    precise = f"{precise_number} {quote.label}"
+    figure = Figure(label, format_decimal_figure(price), quote.label, precise, trend)
     return [figure, *exchange.figures]
 
 
