@@ -3,25 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any, cast
+from typing import Any
 
 from grail.apps.lending.first_price import Priced, tell_first_price
 from grail.apps.pool.fairness import warn_of_locked
 from grail.calls.user_warnings import warn
 from grail.client.amount_tokens import AmountTokens
 from grail.client.app_arguments import ArgumentReader, Arguments
-from grail.client.apps.amount_declarations import SHARES
+from grail.client.apps.amount_declarations import SHARES, has_first_price
 from grail.client.call_options import split_options
 from grail.client.exchanges.declarations import find_fee_declaration
+from grail.client.list_arguments import expand_list_arguments
 from grail.client.lists.entries import ParsedEntries
 from grail.client.maps.first_entries import read_lists, read_maps
 from grail.client.name_clashes import AppWarning, warn_of_hidden_names
+from grail.client.prices.declarations import has_number_price
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces.constructors import get_initial_values
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.scalars import TOKEN, Integer
-from grail.contract.datatypes.abi.types import prefix_errors
+from grail.contract.datatypes.abi.types import join_path, prefix_errors
+from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.language.settings import get_first_price_names, get_locked_shares
 from grail.contract.pooled_app import PooledApp
 from grail.display.basis_points import (
@@ -30,8 +34,10 @@ from grail.display.basis_points import (
     read_basis_points,
     suggest_basis_points,
 )
-from grail.display.user_input import as_given, has_amount_text, split_amount
+from grail.display.user_input import as_given, split_amount
 from grail.errors import InvalidInput
+from grail.runtime.code_origin import Origin, find_origin
+from grail.wallet.amount_parser import parse_amount
 from grail.wallet.token_decimals import check_decimals, read_supply_units
 
 DEPLOY_OPTIONS = frozenset({"name", "decimals", "keys", "fee_rate", "fee_limit", "once"})
@@ -99,17 +105,54 @@ def _convert_shares(
     return converted
 
 
-def _convert_first_price(
+def _convert_prices(tokens: AmountTokens, values: Mapping[str, object]) -> Mapping[str, object]:
+    """Convert the written prices, also those in the first entries of maps."""
+    description = tokens.description
+    deploy = description.method(DEPLOY)
+    if not has_number_price(tokens.get_declarations(), DEPLOY):
+        return values
+    expanded = expand_list_arguments(description, deploy, values)
+    prices = tokens.written_prices.with_tokens(deploy.types, expanded)
+    converted = prices.convert_arguments(deploy, expanded)
+    for shape in (shape for shape in description.maps if shape.name in values):
+        path = join_path(DEPLOY, shape.name)
+        converted[shape.name] = prices.convert_entries(path, shape, values[shape.name])
+    return converted
+
+
+def _convert_inherited_amounts(
     app: type, tokens: AmountTokens, values: Mapping[str, object]
 ) -> Mapping[str, object]:
-    """Convert a written first price. As an amount, it would be off by a power of ten."""
-    names = get_first_price_names(app)
-    match [values[name] for name in names if name in values]:
-        case text, base, quote if has_amount_text(text):
-            with prefix_errors(DEPLOY, names[0]):
-                pair = [tokens.labels.token(cast(Any, token)) for token in (base, quote)]
-                return {**values, names[0]: tokens.read_price(str(text), None, pair)}
-    return values
+    """Accept another of the app's tokens for a field that a subclass inherits from a shipped app.
+
+    The subclass may have given the field a new meaning before 0.11.0 declared its token.
+    """
+    labels = tokens.labels
+    types = tokens.description.method(DEPLOY).types
+    given_tokens: dict[str, Any] = {n: v for n, v in values.items() if types.get(n) is TOKEN}
+    converted = dict(values)
+    for name, value in values.items():
+        text = split_amount(value)
+        declared = tokens.get_declarations().get(join_path(DEPLOY, name))
+        if text is None or declared not in given_tokens or not _is_shipped_field(app, name):
+            continue
+        with suppress(InvalidInput):  # the app's reader reports it
+            units, token = parse_amount(labels, text, [*map(labels.token, given_tokens.values())])
+            if token not in (None, labels.token(given_tokens[declared])):
+                converted[name] = units
+                message = (
+                    f"{DEPLOY}: {name}: got {text}, but the base class counts it in {declared}. If "
+                    f"{app.__name__} means another token, annotate it again, as in `{name}: U64`"
+                )
+                warn(AppWarning(message))
+    return converted
+
+
+def _is_shipped_field(app: type, name: str) -> bool:
+    """Whether an author's class inherits the annotation of a field from one of our apps."""
+    owner = next((base for base in app.__mro__ if name in get_own_annotations(base)), app)
+    owner_origin, app_origin = (find_origin(class_.__module__) for class_ in (owner, app))
+    return owner_origin is Origin.SHIPPED_APP and app_origin is not Origin.SHIPPED_APP
 
 
 def _convert_fee(
@@ -158,11 +201,11 @@ class DeployArguments:
         decimals = check_decimals(options.get("decimals", 0), options.get("name"))
         warn_of_hidden_names(description)
         values = _convert_shares(reader.amounts, values, options.get("name"), decimals)
-        values = _convert_first_price(app, reader.amounts, values)
+        values = _convert_inherited_amounts(app, reader.amounts, values)
         values = _convert_fee(app, reader, values)
         lists = read_lists(app, description, values, reader.part)
         items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
-        values = {**values, **items}
+        values = _convert_prices(reader.amounts, {**values, **items})
         arguments = replace(reader.read(description.method(DEPLOY), (), values), decimals=decimals)
         lists = reader.check_lists(lists, arguments.private)
         return cls(app, description, reader, values, arguments, lists)
@@ -173,11 +216,8 @@ class DeployArguments:
 
     @property
     def has_first_price(self) -> bool:
-        """Whether the class names its first price. A subclass may have other parameters."""
-        match [*map(self.arguments.types.get, get_first_price_names(self.app))]:
-            case Integer(), base, quote:
-                return base is quote is TOKEN
-        return False
+        """Whether the class names its first price."""
+        return has_first_price(self.app, self.description)
 
     def warn_of_terms(
         self,

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Mapping
 
 from grail.client.amount_checks import iter_number_cells
 from grail.contract.datatypes.abi.types import AbiType, prefix_errors
-from grail.display.amounts import BTC, AmountText
+from grail.display.amounts import BTC, AmountText, PriceScale
 from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import (
     Asset,
@@ -47,6 +47,17 @@ def list_bare_number_notes(
         )
         if isinstance(cell, int) and (note := explain_bare_number(name, cell, tokens)):
             return [note]
+    return []
+
+
+def list_bare_price_notes(name: str, type_: AbiType, value: object, scale: PriceScale) -> list[str]:
+    """As `list_bare_number_notes`, for a parameter that declares a `PriceOf`."""
+    for _, cell in iter_number_cells(type_, value, name):
+        if isinstance(cell, int) and cell:
+            return [
+                f"{name}: {cell} has no unit, so as a price it is {scale.format_price(cell)}. "
+                f'If that is right, write "{cell} units"; or else write "{cell} {scale.symbol}"'
+            ]
     return []
 
 

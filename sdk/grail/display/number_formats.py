@@ -36,6 +36,8 @@ TYPED_SEPARATORS = "'’ \u00a0\u202f"
 _TYPED = re.compile(rf"-?[0-9.,][0-9.,{TYPED_SEPARATORS}]*(?:[eE]-[0-9]+)?")
 """Python prints 0.00005 as 5e-05. With a positive exponent, a program may have dropped digits."""
 
+_HUGE = re.compile(r"[1-9](?:[,_]?[0-9]){79}|[1-9][0-9.]{0,79}[eE]\+?0*(?:[89][0-9]|[1-9][0-9]{2})")
+
 
 class FormattedNumber(NamedTuple):
     """`$1,250.75` has the `digits` "1250.75", the `separators` "," and the `currency` "$"."""
@@ -99,6 +101,11 @@ def has_ambiguous_comma(text: str) -> bool:
 def remove_ambiguous_comma(text: str) -> str:
     """Turn `1,500` into `1500`, for a hint whose suggestion must be valid input."""
     return text.replace(",", "") if has_ambiguous_comma(text) else text
+
+
+def is_huge_number(text: str) -> bool:
+    """Whether a text begins with a number far above 2^256, such as `1e999`."""
+    return _HUGE.match(text) is not None
 
 
 def has_decimal_comma(text: str) -> bool:

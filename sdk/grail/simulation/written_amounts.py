@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from grail.client.prices.declarations import has_number_price
 from grail.contract.datatypes.abi.scalars import APP, BOOL, I64, TOKEN, U64, U128
 from grail.contract.datatypes.abi.types import AbiType
 from grail.display.amounts import AmountText
@@ -26,6 +27,12 @@ def list_token_field_indexes(app: Deployed) -> list[int]:
     """Return the indexes of the main UTXO's fields that `AmountOf` and `Trades` can name."""
     types = app.outline.main_utxo.types
     return [index for index, type_ in enumerate(types) if type_ in (TOKEN, APP)]
+
+
+def _may_be_price(app: Deployed, parameter: str) -> bool:
+    """Whether some method declares a `PriceOf` for it. "1900 USD" is then another number."""
+    paths = (f"{method}.{parameter}" for method in app.outline.methods)
+    return any(has_number_price(app.amount_declarations, path) for path in paths)
 
 
 class UncheckedArguments(NamedTuple):
@@ -47,7 +54,7 @@ class WrittenAmountConverter:
             name: integer
             for name, type_ in types.items()
             for integer in INTEGER_TYPES
-            if type_ is integer
+            if type_ is integer and not _may_be_price(app, name)
         }
 
     def convert(

@@ -1,8 +1,8 @@
-"""Applies an app's `AmountOf` declarations to its values, for every display on every network.
+"""Applies an app's `AmountOf` and `PriceOf` to its values, for every display on every network.
 
-The formatter returns a copy of a value in which each declared number is a `FormattedAmount`. Lists
-and records keep their shape, so a display lays the copy out as it would the value. Programs, JSON
-and data frames never get such a copy.
+The formatter returns a copy of a value in which each declared number is a `FormattedAmount` or a
+`FormattedPrice`. Lists and records keep their shape, so a display lays the copy out as it would the
+value. Programs, JSON and data frames never get such a copy.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.abi.scalars import APP, TOKEN
 from grail.contract.datatypes.abi.types import join_path
 from grail.display.amounts import (
+    BTC,
     NO_DECIMALS,
     SATS_DENOMINATION,
     Denomination,
@@ -32,8 +33,11 @@ SHARES = "own_token"
 RESULT = "return"
 """The name of a method's result in a path. No parameter can have it."""
 
-PRICE_COLUMN = ".price_column."
-"""Begins the key of a price among a coin's view results. Its value is the base and the quote."""
+PRICE_PREFIX = ".price."
+"""Begins a price's key, before its path. The value begins with the base and the quote."""
+
+_OLD_PRICE_PREFIX = ".price_column."
+"""As `PRICE_PREFIX`, in what 0.11.0 has stored for the view results of a coin."""
 
 Declarations = Mapping[str, str | None]
 """`AmountOf.token` by a number's path, such as `grant.terms.amount`.
@@ -66,6 +70,26 @@ class FormattedAmount(NumberText):
         return str(self)  # a list or a record prints it without quotes
 
 
+class FormattedPrice(NumberText):
+    """An exact price as text, such as `1,900.00 USD per ETH`. `value` is the stored number."""
+
+    value: int
+    scale: PriceScale
+
+    def __new__(cls, value: int, scale: PriceScale) -> Self:
+        """Format a stored price."""
+        instance = super().__new__(cls, scale.format_price(value))
+        instance.value = value
+        instance.scale = scale
+        return instance
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return FormattedPrice, (self.value, self.scale)
+
+    def __repr__(self) -> str:
+        return str(self)
+
+
 @dataclass(frozen=True, eq=False)
 class AmountFormatter:
     """Formats the declared amounts of one app, with the names and decimals of one moment.
@@ -95,6 +119,18 @@ class AmountFormatter:
         name = self.declarations.get(path)
         return None if name is None else self.resolve_token(name, scopes)
 
+    def find_price_scale(self, path: str, scopes: Scopes = ()) -> PriceScale | None:
+        """Return the scale of a path's `PriceOf`; None if there is none, or a token is unknown."""
+        declarations = self.declarations
+        words = declarations.get(PRICE_PREFIX + path) or declarations.get(_OLD_PRICE_PREFIX + path)
+        if not words:
+            return None
+        match [self.resolve_token(name, scopes) for name in words.split()[:2]]:
+            case Denomination() as base, Denomination() as quote:
+                names = base.name, quote.name, *self.denominations.decimals
+                return PriceScale.from_declared_pair(base, quote, is_btc_taken=BTC.name in names)
+        return None
+
     def find_stored_token(
         self, name_token: Callable[[int], TokenName | None], path: str, scope: Mapping[str, int]
     ) -> Denomination | None:
@@ -121,10 +157,10 @@ class AmountFormatter:
     def format_value(self, path: str, value: Any, scopes: Scopes = ()) -> Any:
         """Return a value for a display: with formatted amounts, and with classmates' names."""
         if type(value) is int:
+            if (scale := self.find_price_scale(path, scopes)) is not None:
+                return FormattedPrice(value, scale)
             token = self.find_token(path, scopes)
-            return (
-                self._format_price(path, value) if token is None else FormattedAmount(value, token)
-            )
+            return value if token is None else FormattedAmount(value, token)
         if isinstance(value, Record):
             record = Record.of(self.format_fields(path, vars(value), scopes[-1:]))
             record.__record_name__ = value.__record_name__
@@ -138,16 +174,6 @@ class AmountFormatter:
                 for item_path, item in zip(paths, value, strict=True)
             )
         return label_owner(value)
-
-    def _format_price(self, path: str, value: int) -> int | NumberText:
-        """Format a declared price exactly, if one of its tokens has decimals."""
-        names = (self.declarations.get(PRICE_COLUMN + path) or "").split()
-        tokens = [token for token in map(self.resolve_token, names) if token is not None]
-        if len(tokens) != 2 or not (scale := PriceScale.from_pair(*tokens)).has_decimals:
-            return value
-        # A price is the worth of 10^8 units.
-        number = Denomination("", scale.quote.decimals + 8).format_number(value * scale.base.scale)
-        return NumberText(f"{number} {scale.quote.symbol} per {scale.base.symbol}")
 
     def format_fields(
         self, path: str, values: Mapping[str, Any], scopes: Scopes = ()

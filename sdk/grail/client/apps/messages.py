@@ -100,6 +100,9 @@ def sign_message(
             "a frozen dataclass works too",
         )
     shape = find_message_shape(description, message, fields)
+    with prefix_errors(shape.name):
+        prices = reader.amounts.written_prices
+        fields = prices.convert_fields(shape.name, get_field_types(shape, fields), fields)
     absent = object()
     leaves = []
     for name, type_ in get_field_types(shape, fields).items():

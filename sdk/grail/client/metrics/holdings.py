@@ -7,13 +7,13 @@ from typing import Any
 
 from grail.client.app_coins import CoinView, format_field_value, get_displayed_fields
 from grail.client.maps.views import Show, format_subscripts, shown_value
-from grail.client.metrics.units import NO_UNIT, TokenUnits
+from grail.client.metrics.units import NO_UNIT, MetricUnit, TokenUnits
 from grail.client.metrics.values import MetricValue
 from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.abi.scalars import OWNER
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.execution.plain.stored import Content
-from grail.wallet.amount_formatter import AmountFormatter, FormattedAmount
+from grail.wallet.amount_formatter import AmountFormatter, FormattedAmount, FormattedPrice
 
 
 def iter_coin_holdings(
@@ -60,6 +60,9 @@ def _make_value(name: str, value: Any, units: TokenUnits, coin: str = "") -> Met
     if isinstance(value, FormattedAmount):
         scale = units.make_amount_unit(value.token)
         value = value.units
+    elif isinstance(value, FormattedPrice):
+        scale = MetricUnit.from_price_scale(value.scale)
+        value = value.value
     elif type(value) not in (int, bool):
         value = format_field_value(value)
     return MetricValue(name, lambda: value, scale, coin=coin, is_personal=True, is_stored=True)

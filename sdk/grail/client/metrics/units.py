@@ -11,6 +11,7 @@ from typing import NamedTuple
 from grail.client.amount_tokens import AmountTokens
 from grail.client.prices.declarations import Pair
 from grail.display.amounts import BTC, SATS_DENOMINATION, Denomination, Denominations, PriceScale
+from grail.wallet.amount_parser import make_price_scale
 
 
 class MetricUnit(NamedTuple):
@@ -74,9 +75,7 @@ class TokenUnits:
                 self._amount_units[number] = self.make_amount_unit(self.get_denomination(number))
             return self._amount_units[number]
         base, quote = (self.get_denomination(tokens[name]) for name in declared)
-        is_btc_taken = self._labels.known(BTC.name) is not None
-        scale = PriceScale.from_declared_pair(base, quote, is_btc_taken=is_btc_taken)
-        return MetricUnit.from_price_scale(scale)
+        return MetricUnit.from_price_scale(make_price_scale(self._labels, base, quote))
 
 
 def format_number(

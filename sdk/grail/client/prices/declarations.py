@@ -11,13 +11,11 @@ from grail.contract.datatypes.abi.composites import PriceType
 from grail.contract.datatypes.abi.scalars import APP, TOKEN
 from grail.contract.language.price_of import PriceOf
 from grail.errors import InvalidInput
-from grail.wallet.amount_formatter import SHARES, Declarations
+from grail.wallet.amount_formatter import PRICE_PREFIX, SHARES, Declarations
 
 EXAMPLE = 'price: Annotated[Price, grail.PriceOf("collateral", "asset")]'
 
-_PREFIX = ".price."
-"""Begins a price's key, before its path. The value is the base, the quote and one word below."""
-
+# The last word of a declaration, after the base and the quote.
 _UNSIGNED = "unsigned"
 _SIGNED = "signed"
 _SIGNED_WITH_TOKEN = "signed-with-token"  # noqa: S105 -- not a password
@@ -90,12 +88,27 @@ def declare_price(
     use = _UNSIGNED
     if isinstance(method.types.get(name), PriceType):
         use = _SIGNED_WITH_TOKEN if annotation.names_token else _SIGNED
-    return {f"{_PREFIX}{method.name}.{name}": f"{pair.base} {pair.quote} {use}"}
+    return {f"{PRICE_PREFIX}{method.name}.{name}": f"{pair.base} {pair.quote} {use}"}
+
+
+def declare_number_price(path: str, pair: Pair) -> Declarations:
+    """Return the declaration of a number that is a price, such as a coin's field."""
+    return {PRICE_PREFIX + path: f"{pair.base} {pair.quote} {_UNSIGNED}"}
+
+
+def has_number_price(declarations: Declarations, path: str) -> bool:
+    """Whether a number at this path, or inside it, declares a price. Signed prices do not count."""
+    key = PRICE_PREFIX + path
+    prefixes = f"{key}.", f"{key}["
+    return any(
+        (other == key or other.startswith(prefixes)) and (words or "").endswith(f" {_UNSIGNED}")
+        for other, words in declarations.items()
+    )
 
 
 def find_declared_price(declarations: Declarations, path: str) -> DeclaredPrice | None:
     """Return what a path such as `borrow.price` declares, or None."""
-    match (declarations.get(_PREFIX + path) or "").split():
+    match (declarations.get(PRICE_PREFIX + path) or "").split():
         case base, quote, use:
             is_signed = use in (_SIGNED, _SIGNED_WITH_TOKEN)
             return DeclaredPrice(Pair(base, quote), is_signed, use == _SIGNED_WITH_TOKEN)
@@ -104,6 +117,6 @@ def find_declared_price(declarations: Declarations, path: str) -> DeclaredPrice 
 
 def list_signed_prices(declarations: Declarations) -> list[DeclaredPrice]:
     """Return the different prices that an app's methods take."""
-    paths = (key.removeprefix(_PREFIX) for key in declarations if key.startswith(_PREFIX))
+    paths = (key.removeprefix(PRICE_PREFIX) for key in declarations if key.startswith(PRICE_PREFIX))
     prices = (find_declared_price(declarations, path) for path in paths)
     return [*dict.fromkeys(price for price in prices if price and price.is_signed)]

@@ -16,6 +16,8 @@ async def set_price(self: Payer, app: object, *prices: str) -> None:
     This sends no transaction and mines no block. A price that was signed earlier stays valid for
     as many blocks as the app's `within=` allows.
 
+    A price with more digits than the app stores is rounded to the nearest, by at most 0.01 %.
+
     Sets all of the prices, or none. Raises `InvalidInput`, and `NotOnThisNetwork` on any chain
     but regtest.
     """

@@ -13,7 +13,10 @@ class PriceOf:
     or an app, a list's item such as "reserves[1]", "own_token" or "sats". Set `names_token` if the
     method passes the base token to `require_signed` as `of=`.
 
-    A call may omit such a parameter after the oracle's wallet has called `set_price`
+    On a number, such as a `U64` parameter or field, it makes calls read "1900 USD per ETH" and
+    "1900 USD" as that price, and displays show it so. Integers stay the worth of 10^8 units.
+
+    A call may omit a `Price` parameter after the oracle's wallet has called `set_price`
     (docs/how-to/oracles.md). The annotation is not part of the app's id.
     """
 

@@ -15,15 +15,28 @@ from grail.contract.datatypes.abi import defined
 from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver
 from grail.contract.datatypes.abi.types import ID_BITS, Kind, Scalar
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
-from grail.display.amounts import AmountText
-from grail.display.number_formats import is_exact_json_integer
-from grail.display.user_input import advice, as_given, joined, pasted, split_amount, whole
+from grail.display.amounts import AmountText, PriceText
+from grail.display.number_formats import is_exact_json_integer, is_huge_number
+from grail.display.user_input import (
+    TOO_LARGE_HINT,
+    advice,
+    as_given,
+    joined,
+    pasted,
+    split_amount,
+    split_price,
+    whole,
+)
 from grail.errors import InvalidInput
 from grail.zk.location import centered
 
 _INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
 _HEX = re.compile(r"(?:0x)?([0-9a-f]{64})", re.IGNORECASE)
 _SIZED_TEXT_NAME = re.compile(r"Text([1-9][0-9]{0,2})")
+_UNDECLARED_PRICE_HINT = (
+    "give this price as an integer, in the app's own scale; only a number that declares a PriceOf "
+    "takes a written price, and not from a file"
+)
 _BOOLS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
 
 
@@ -117,26 +130,33 @@ class Integer(Scalar):
         """Take any integer, also NumPy's, or an amount such as "1.5 USD"."""
         if text := split_amount(value):
             value = resolver.units(text)
+        elif isinstance(value, PriceText):  # `WrittenPrices` converts the declared ones
+            raise self._make_digits_error(value, _UNDECLARED_PRICE_HINT)
         try:
             number = whole(value, "units")
         except InvalidInput:
             hint = 'give amounts in the smallest units, or with their token, as in "1.5 USD"'
-            if isinstance(value, str) and " per " in value:
-                hint = "give this price as an integer, in the app's own scale"
+            if isinstance(value, str) and is_huge_number(value):
+                hint = TOO_LARGE_HINT
+            elif isinstance(value, str) and " per " in value:
+                hint = _UNDECLARED_PRICE_HINT
             raise self.make_value_error(value, hint) from None
         if number not in self.range:
             raise self.make_value_error(value, expected=self._limits)
         return number - self.range.start
 
-    def from_text(self, text: str) -> int | AmountText:
-        """Take decimal digits, hexadecimal ones after `0x`, or an amount with its unit."""
+    def from_text(self, text: str) -> int | AmountText | PriceText:
+        """Take decimal digits, hexadecimal ones after `0x`, or an amount or a price with units."""
         if (number := _parse_integer(text)) is not None:
             return number
         if (amount := AmountText.from_text(pasted(text))) is not None:
             return amount
-        raise self._make_digits_error(text, advice(text[:100], "units"))
+        if (price := split_price(text)) is not None:
+            return price
+        hint = TOO_LARGE_HINT if is_huge_number(text) else advice(text[:100], "units")
+        raise self._make_digits_error(text, hint)
 
-    def from_json(self, value: object) -> int | AmountText:
+    def from_json(self, value: object) -> int | AmountText | PriceText:
         """Accept a string, or a JSON integer that nobody can have rounded."""
         if not isinstance(value, str) and not is_exact_json_integer(value):
             raise self.make_value_error(
