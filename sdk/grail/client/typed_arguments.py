@@ -54,10 +54,11 @@ def list_bare_price_notes(name: str, type_: AbiType, value: object, scale: Price
     """As `list_bare_number_notes`, for a parameter that declares a `PriceOf`."""
     for _, cell in iter_number_cells(type_, value, name):
         if isinstance(cell, int) and cell:
-            return [
+            note = (
                 f"{name}: {cell} has no unit, so as a price it is {scale.format_price(cell)}. "
                 f'If that is right, write "{cell} units"; or else write "{cell} {scale.symbol}"'
-            ]
+            )
+            return [note]
     return []
 
 

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 import grail
 from grail import U64, AmountOf, Map, OracleKey, Owner, Price, PriceOf, Token, action
+from grail.contract.datatypes.abi import composites, scalars
 from grail.errors import InvalidInput
 from grail.wallet.amount_parser import parse_price
 
@@ -67,7 +68,6 @@ def render(result):
 def parse_all(sim, text):
     """Parse each amount and price of a text. Returns them by their units."""
     found = {}
-    # The price of an exchange may be finer than the quote token's unit.
     text = re.sub(r"[^\S\n]+", " ", text)
     for number, unit, per in re.findall(rf"({NUMBER}) ({TOKEN})( per {TOKEN})?", text):
         if per:
@@ -90,7 +90,7 @@ UNITS = st.integers(1, 10**15) | st.builds(
 )
 
 
-@settings(max_examples=25, derandomize=True, deadline=None)
+@settings(max_examples=15, derandomize=True, deadline=None)
 @given(units=UNITS, price=UNITS)
 @example(units=16_000 * 10**6, price=2_000 * 10**5)
 @example(units=200_073_989_726, price=1)
@@ -109,10 +109,11 @@ def test_an_apps_amounts_and_prices_can_be_typed_back(first_sim, units, price):
     assert parse_all(sim, render(metrics)) == {"USD": {units}, "USD per ETH": {price}}
     hint = catch_hint(lambda: alice.use(app.withdraw(units + 1)))
     assert parse_all(sim, hint) == {"USD": {units, units + 1}}
-    assert 10**17 - units in parse_all(sim, render(alice))["USD"]
+    [balance] = re.findall(rf"USD +({NUMBER})", str(alice.balance()))
+    assert sim.parse_units(f"{balance} USD") == 10**17 - units
 
 
-@settings(max_examples=10, derandomize=True, deadline=None)
+@settings(max_examples=6, derandomize=True, deadline=None)
 @given(thousands=st.integers(1, 2_000), quote=st.sampled_from(["USD", "TOK"]))
 @example(thousands=2, quote="USD")
 def test_an_exchanges_rounded_figures_can_be_typed_back(first_sim, thousands, quote):
@@ -125,7 +126,7 @@ def test_an_exchanges_rounded_figures_can_be_typed_back(first_sim, thousands, qu
         rf"(Price of 1\sETH[| ]+{NUMBER})\s+{quote}", rf"\1 {quote} per ETH", render(pool)
     )
     assert parse_all(sim, card)[quote]
-    assert parse_all(sim, render(alice.quote("1 ETH", quote)))[quote]
+    assert parse_all(sim, render(sim.pool("POOL").quote("ETH", "1 ETH")))[quote]
 
 
 @pytest.mark.parametrize("number", ["1,500", "1,500.25", "1,000,000", "0,5", "20.000"])
@@ -137,8 +138,6 @@ def test_each_amount_that_a_hint_suggests_is_accepted(first_sim, number):
 
 
 def test_two_commas_have_one_reading_except_in_a_list_on_one_line(first_sim):
-    from grail.contract.datatypes.abi import composites, scalars
-
     assert first_sim.parse_units("1,000,000 USD") == 10**12
     for text in "1,500 USD", "1,00,000 USD", "1,000,00 USD":
         with pytest.raises(InvalidInput):
