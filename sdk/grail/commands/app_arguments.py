@@ -52,6 +52,7 @@ def parse_method_arguments(
 
     A number that matches `passthrough` stays a text, for the caller to replace.
     """
+    from grail.client.max_amount.request import is_max
     from grail.client.private_arguments import mask_errors
     from grail.contract.datatypes.abi.types import prefix_errors  # not needed for `--help`
 
@@ -68,7 +69,7 @@ def parse_method_arguments(
             raise InvalidInput(f"{method.name}: {name} is given twice", hint="give it once")
         type_ = method.types.get(name)  # the app's own reader reports an unknown parameter
         with mask_errors(method, name), prefix_errors(method.name, name):
-            is_passthrough = (
+            is_passthrough = is_max(type_, text) or (
                 type_ and type_.kind == "number" and passthrough and passthrough.fullmatch(text)
             )
             argument = text if type_ is None or is_passthrough else parse_argument(type_, text)

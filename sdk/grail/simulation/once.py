@@ -7,6 +7,7 @@ from contextvars import copy_context
 from typing import Any, TypeVar
 
 from grail.calls import block_hooks
+from grail.client.max_amount.request import MAX
 from grail.contract.datatypes.abi.message_shape import SIGNATURE_INPUTS
 from grail.payments.operation import (
     check_has_idempotency_key,
@@ -14,7 +15,7 @@ from grail.payments.operation import (
     parse_idempotency_key,
     require_idempotency_keys,
 )
-from grail.simulation.arguments import Owned
+from grail.simulation.arguments import Owned, WrittenArguments
 from grail.simulation.changes import DEFERRED_COMMITS, DeferredCommit, commit
 from grail.simulation.compiling import has_same_rules
 from grail.simulation.private_calls import wrap_private_values
@@ -34,6 +35,8 @@ def make_call_identity(
         if name not in omitted
         and (not isinstance(argument, Mapping) or SIGNATURE_INPUTS[-1] in argument)
     }
+    if isinstance(arguments, WrittenArguments) and (request := arguments.parsed.max_request):
+        stable_arguments[request.parameter] = MAX  # a repeat would find another number
     values = wrap_private_values(app.outline.method(action), stable_arguments)
     return app.key, action, list(values.values())
 

@@ -1,0 +1,33 @@
+"""Lists what a call on a chain moves, for trials that compare it with other arguments."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from grail.client.moved_tokens import SENDER, Move
+from grail.draft.app_call import Called, Planned
+from grail.draft.draft import CARRIER
+
+
+def iter_call_moves(planned: Planned) -> Iterator[Move]:
+    """Yield what the sender gets, each payment, and each change of an app's holdings."""
+    yield from ((token, SENDER, units) for token, units in planned.flows.items())
+    yield None, SENDER, planned.sats
+    calls: list[Planned | Called] = [planned, *planned.called]
+    for index, call in enumerate(calls):
+        outcome = call.outcome
+        main_output = outcome.way.main_utxo_after
+        fields = [outcome.value(terms) for terms in main_output.fields]
+        for token, units in call.app.units(outcome, main_output.units, fields).items():
+            before = call.app.pool.units(token) if call.app.pool else 0
+            yield token, f"app {index}", units - before
+        # `planned.sats` includes the sats that only carry a new or a closed coin.
+        spent_coins = filter(None, (call.app.pool, *call.asked.coins))
+        sats_before = sum(coin.sats - CARRIER for coin in spent_coins)
+        sats_after = sum(outcome.value(coin.sats) - CARRIER for coin in outcome.way.coins)
+        yield None, f"app {index}", sats_after - sats_before
+        for payment in outcome.way.payments:
+            amounts = call.app.units(outcome, payment.units, fields)
+            yield from ((token, "payees", units) for token, units in amounts.items())
+            if not amounts:
+                yield None, "payees", outcome.value(payment.sats)

@@ -1,0 +1,82 @@
+"""Searches for a call's largest amount on one state of a chain. It sends and prints nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from grail.client.app_arguments import Arguments
+from grail.client.call_moves import iter_call_moves
+from grail.client.max_amount.request import MaxRequest
+from grail.client.max_amount.search import Effects, MaxAmount, find_max
+from grail.display import amount
+from grail.draft.app_call import AppCall, Planned, draft_app_call
+from grail.draft.draft import Purse
+from grail.errors import InsufficientFunds
+from grail.payments.coin_selection import protect_payments
+from grail.payments.session import Session
+from grail.wallet.coins import plain
+
+FEE_RESERVE = 10_000
+"""The sats that a call for "max" leaves if it pays sats. Without any, no call could get them back."""
+
+
+class MaxSearch:
+    """The arguments of a call, with the number for their "max" from the latest search.
+
+    `prepare_call` looks up the call's coins and prices in the present state.
+    """
+
+    def __init__(
+        self, session: Session, arguments: Arguments, prepare_call: Callable[[], AppCall]
+    ) -> None:
+        assert arguments.max_request is not None
+        self.arguments = arguments
+        self._session = session
+        self._request = arguments.max_request
+        self._prepare_call = prepare_call
+        self._latest: tuple[object, MaxAmount] | None = None
+
+    def run(self, funding: Purse) -> MaxAmount:
+        """Search with these coins, unless nothing has changed. Raises as `find_max` does."""
+        call = self._prepare_call()
+        # Since a smaller amount needs no further coin, "max" never cancels another payment.
+        funding = protect_payments(self._session, funding, lambda _: None)
+        inputs = call.app, call.asked, funding
+        # `call.app` does not show the apps behind an interface.
+        if self._latest is None or self._latest[0] != inputs or call.asked.method.has_requests:
+            self._latest = inputs, _search_call(call, self._request, funding)
+        largest = self._latest[1]
+        self.arguments = self.arguments.with_max(largest.stored, largest.later_request)
+        return largest
+
+
+def _search_call(call: AppCall, request: MaxRequest, funding: Purse) -> MaxAmount:
+    def run_trial(stored: int) -> Effects:
+        asked = replace(call.asked, private={**call.asked.private, request.parameter: stored})
+        planned = draft_app_call(call.app, asked, funding, call.script_of)
+        _check_fee_reserve(planned, funding)
+        assert planned.built.spell is not None  # every action has one
+        return Effects([*iter_call_moves(planned)], planned.built.spell.outs)
+
+    return find_max(call.asked.method, request, run_trial)
+
+
+def _check_fee_reserve(planned: Planned, funding: Purse) -> None:
+    if planned.sats >= 0:
+        return
+    built = planned.built
+    spent = {spend.coin.outpoint for spend in built.spends}
+    unspent = (coin for coin in (*funding.coins, *funding.waiting) if coin.outpoint not in spent)
+    assert built.spell is not None
+    change = (
+        output.sats
+        for output, charms in zip(built.tx.outputs, built.spell.outs, strict=False)
+        if output.script == funding.keep_at and not charms
+    )
+    remaining = sum(coin.sats for coin in plain(unspent)) + sum(change)
+    if remaining < (reserve := max(FEE_RESERVE, 2 * built.fee)):
+        raise InsufficientFunds(
+            f'the call would leave {amount(remaining)}, and "max" keeps {reserve:,} for later fees',
+            hint="get more sats, or give a number",
+        )

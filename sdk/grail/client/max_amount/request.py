@@ -1,0 +1,52 @@
+"""Recognizes the word "max" among a call's arguments."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from grail.contract.compiled.description import Method
+from grail.contract.datatypes.abi.scalars import Integer
+from grail.contract.datatypes.abi.types import AbiType
+from grail.errors import InvalidInput
+
+MAX = "max"
+
+
+@dataclass(frozen=True)
+class MaxRequest:
+    """The parameter that is "max". The search never exceeds `ceiling`, which a user was shown."""
+
+    parameter: str
+    ceiling: int | None = None
+
+
+def is_max(type_: AbiType | None, value: object) -> bool:
+    """Whether an argument asks for the largest amount. For a string or an owner, "max" is text."""
+    return isinstance(value, str) and isinstance(type_, Integer) and value.strip().lower() == MAX
+
+
+def read_max_request(
+    method: Method, values: Mapping[str, object], *, is_allowed: bool
+) -> MaxRequest | None:
+    """Return the argument that is "max", if any. Raises `InvalidInput` if it may not be."""
+    names = [name for name, type_ in method.types.items() if is_max(type_, values.get(name))]
+    if not names:
+        return None
+    name = names[0]
+    if not is_allowed:
+        raise InvalidInput(
+            f"{method.name}: {name}: got {values[name]!r}, expected {Integer.expected}",
+            hint='give a number: "max" works only when you preview or send one action by itself',
+        )
+    if len(names) > 1:
+        raise InvalidInput(
+            f'{method.name}: got "max" for {" and ".join(names)}, expected it for one amount',
+            hint="give numbers for the others, since each maximum depends on them",
+        )
+    if name in method.private:
+        raise InvalidInput(
+            f'{method.name}: {name} is private, so it cannot be "max"',
+            hint="give a number: anybody could compute the largest one",
+        )
+    return MaxRequest(name)
