@@ -4,6 +4,8 @@ That test states relations, not amounts: no rate for an unused reserve, the firs
 both slopes when all is lent. The other figures follow from the constants of the app.
 """
 
+import math
+
 import pytest
 from drivers.app_drivers import REFUSED
 from lending_market import RAY, WAD, Market
@@ -32,9 +34,9 @@ def test_rates_follow_two_slopes_and_suppliers_get_the_interest(market):
     assert rates == [0, WAD * 4 // 100, WAD * 79 // 100]
     market.wait(100)
     state, years = market.state, 100 / 52_560
-    assert (state.borrow_index[0] - RAY) / RAY == pytest.approx(0.04 * years, rel=1e-12)
+    assert (state.borrow_index[0] - RAY) / RAY == pytest.approx(math.expm1(0.04 * years), rel=1e-12)
     assert (state.supply_index[0] - RAY) / RAY == pytest.approx(0.04 * 0.8 * years, rel=1e-12)
-    assert market.use("bob", "repay", 2, USD, 2 * 10**9) == {USD: -1_600_121_766}
+    assert market.use("bob", "repay", 2, USD, 2 * 10**9) == {USD: -1_600_121_771}
     assert market.use("alice", "withdraw", 1, USD, 2_000_121_765, *prices(2_000)) == {
         USD: 2_000_121_765
     }
