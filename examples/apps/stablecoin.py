@@ -24,6 +24,7 @@ FAR, HOUR = 4, 6
 
 Collateral = Annotated[U64, grail.AmountOf("btc")]
 RawPrice = Annotated[U64, grail.AmountOf(None)]  # of 10^8 units
+Quote = Annotated[MedianPrice, grail.PriceOf("btc", "own_token")]
 Debt = Annotated[U64, grail.AmountOf("own_token")]
 CollateralChange = Annotated[I64, grail.AmountOf("btc")]
 DebtChange = Annotated[I64, grail.AmountOf("own_token")]
@@ -70,7 +71,7 @@ class Stable(grail.PooledApp):
         loan: Loan,
         collateral: CollateralChange,
         debt: DebtChange,
-        price: MedianPrice,
+        price: Quote,
     ) -> None:
         """Add collateral and debt to your loan. Negative amounts withdraw and repay."""
         tx.require(tx.sender == loan.owner, "this is somebody else's loan")
@@ -105,7 +106,7 @@ class Stable(grail.PooledApp):
         tx.close(loan)
 
     @action
-    def liquidate(self, tx: Call, loan: Loan, most: Debt, price: MedianPrice) -> tuple[U64, U64]:
+    def liquidate(self, tx: Call, loan: Loan, most: Debt, price: Quote) -> tuple[U64, U64]:
         """Repay up to `most` of an unsafe loan, for collateral. Returns both amounts."""
         self._accept(tx, price)
         worth = price.of(loan.holds(self.btc))

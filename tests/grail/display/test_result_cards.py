@@ -59,8 +59,8 @@ def sim():
 @pytest.mark.parametrize(
     ("token", "payment", "rate", "minimum", "change"),
     [
-        ("USD", "25_000 USD", "62,500", "0.398 BTC", "+56.25"),
-        ("zkBTC", "0.5 BTC", "40,000", "19,900.00 USD", "-36.00"),
+        ("USD", "25_000 USD", "62,500.00", "0.398 BTC", "+56.25"),
+        ("zkBTC", "0.5 BTC", "40,000.00", "19,900.00 USD", "-36.00"),
     ],
 )
 def test_a_quote_prices_the_same_token_in_both_directions(

@@ -121,10 +121,8 @@ def test_an_exchanges_rounded_figures_can_be_typed_back(first_sim, thousands, qu
     alice = sim.wallet("alice")
     alice.create_pool("ETH", "1000 ETH", quote, f"{thousands * 10**6} {quote}", name="POOL")
     pool = sim.app("POOL")
-    # A card has the unit of its price in the label, as in "Price of 1 ETH: 2,000.00 USD".
-    card = re.sub(
-        rf"(Price of 1\sETH[| ]+{NUMBER})\s+{quote}", rf"\1 {quote} per ETH", render(pool)
-    )
+    # TOK has no decimals, so only the card's price has a point. Its "per ETH" is in the label.
+    card = re.sub(r"(\.\d+)\s+TOK(?! per)", r"\1 TOK per ETH", render(pool))
     assert parse_all(sim, card)[quote]
     assert parse_all(sim, render(sim.pool("POOL").quote("ETH", "1 ETH")))[quote]
 

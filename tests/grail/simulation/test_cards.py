@@ -58,8 +58,8 @@ def test_an_exchange_shows_its_price_reserves_state_and_actions(sim):
     alice.use(pool.sell("USD", "6_000 USD"))
     text = read_card(pool)
     # 606,000 USD for 10 * 600,000 / 605,982 GOLD
-    assert "Price of 1 GOLD 61,204 USD +2.01 %" in text
-    assert "GOLD reserve 9.9013 GOLD USD reserve 606,000 USD" in text
+    assert "Price of 1 GOLD 61,204.18 USD +2.01 %" in text
+    assert "GOLD reserve 9.9013 GOLD USD reserve 606,000.00 USD" in text
     assert "btc=GOLD, usd=USD, fee_bps=30" in text
     assert "sell(token: Token, amount: U64) Sell one token for the other." in text
     assert str(pool.contract) in text
@@ -70,7 +70,7 @@ def test_the_built_in_pool_has_the_card_of_an_exchange(sim):
     alice, _ = deploy_exchange(sim)
     alice.create_pool("GOLD", "2 GOLD", "USD", "100_000 USD", name="POOL")
     for result in sim.app("POOL"), sim.pool("POOL"):
-        assert "Price of 1 GOLD 50,000 USD" in read_card(result)
+        assert "Price of 1 GOLD 50,000.00 USD" in read_card(result)
         assert "Swap fee 0.30 %" in read_card(result)
 
 
@@ -178,7 +178,7 @@ def test_a_chart_that_takes_too_long_is_omitted(sim, monkeypatch):
     alice.use(pool.sell("USD", "6_000 USD"))
     monkeypatch.setattr(app_card, "CHART_CPU_SECONDS", -1)
     assert read_chart(pool) is None
-    assert "61,204 USD" in read_card(pool)
+    assert "61,204.18 USD" in read_card(pool)
 
 
 def test_a_simulation_lists_apps_tokens_and_the_ends_of_many_wallets(sim):

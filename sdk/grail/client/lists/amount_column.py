@@ -27,6 +27,7 @@ from grail.display.number_formats import (
     DECIMAL_MARKS,
     UNREADABLE,
     has_decimal_comma,
+    read_typed_number,
     split_exact_number,
 )
 from grail.display.user_input import as_given, pasted
@@ -231,13 +232,14 @@ class AmountColumn:
         return parts.values[mark]
 
     def _needs_explicit_mark(self, parts: _AmountCell) -> bool:
-        # Other rows say nothing about a cell with its own unit. It may be copied from a wallet,
-        # and one of 0.8.0 shows a million units as "1,000,000 USD".
+        # Other rows say nothing about a cell with its own unit. It may be copied from a wallet.
         if self._options.decimal_mark or (self._decimal_mark and not parts.has_unit):
             return False
         if self._decimal_mark == ",":
             return parts.is_ambiguous
         number = parts.text.number
+        if number.count(",") > 1 and read_typed_number(number):
+            return False
         if "," in number and "." not in number and self._count_decimals(parts.text):
             return True
         # Without a sign or rounding, `1.234` and `1,234 units` keep the values that 0.9.0 read.

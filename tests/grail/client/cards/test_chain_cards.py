@@ -142,7 +142,7 @@ def test_a_fork_names_its_network(market):
     alice = fork.wallet("alice")
     pool = fork.app("EX")
     assert all("fork of local" in read_card(result) for result in (fork, alice, pool))
-    assert "61,204 USD" in read_card(pool)
+    assert "61,204.18 USD" in read_card(pool)
 
 
 def test_a_display_of_metrics_does_not_contact_the_node(net, monkeypatch):

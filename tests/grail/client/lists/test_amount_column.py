@@ -133,7 +133,7 @@ def test_rounding_reports_the_exact_remainder(sim, capsys):
     ("cells", "options", "remedy"),
     [
         (["1,500", "2"], {}, "decimal_mark="),
-        (["1,000,000 USD"], {}, "decimal_mark="),
+        (["1,000 USD"], {}, "decimal_mark="),
         (["1.500"], {"token": "GOLD", "rounding": "down"}, "decimal_mark="),
         (["1.5", "2,5"], {}, "line 2"),
         (["2,5", "1.5"], {}, "line 2"),
@@ -143,7 +143,7 @@ def test_rounding_reports_the_exact_remainder(sim, capsys):
         (["$5", "€5"], {"columns": ["name", "amount"]}, "name"),
         (["€5"], {"columns": ["name", "amount"]}, "convert"),
         (["0.5", "$6"], {"token": "BTC", "columns": ["name", "amount"]}, "convert"),
-        (["1,000,000 USD", "2.5 USD"], {}, "decimal_mark="),
+        (["1,000 USD", "2.5 USD"], {}, "decimal_mark="),
         (["1,500 sats", "0,5"], {"token": "BTC", "rounding": "down"}, "decimal_mark="),
         (["5"], {"token": "zkBTC"}, '"BTC of zkBTC"'),
         (["EUR 5"], {}, "token"),
@@ -156,6 +156,10 @@ def test_a_doubtful_cell_is_rejected_with_its_remedy(sim, cells, options, remedy
     with pytest.raises(InvalidInput) as error:
         read_cells(sim, cells, **options)
     assert remedy in error.value.hint
+
+
+def test_a_number_with_two_commas_needs_no_decimal_mark(sim):
+    assert read_cells(sim, ["1,000,000 USD", "2.5 USD"]) == [10**12, 2_500_000]
 
 
 def test_a_reading_that_no_row_proves_gets_a_warning(sim):

@@ -42,5 +42,5 @@ def test_a_price_of_bitcoin_is_shown_per_btc(base, decimals):
         desk = olga.deploy(TokenDesk(btc=sim.zkbtc, usd=usd, oracle=olga))
     olga.set_price(desk, "60000 USD per BTC")
 
-    assert "60,000 USD per BTC" in str(desk.metrics())
+    assert "60,000.00 USD per BTC" in str(desk.metrics())
     assert desk.metrics().history().to_frame()[f"price {base}"].iloc[-1] == 60_000

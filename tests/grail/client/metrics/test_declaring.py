@@ -27,6 +27,7 @@ from grail.client.metrics.units import NO_UNIT, PERCENT, MetricUnit, format_numb
 from grail.contract.datatypes.declarations.metrics import collect_metrics
 from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.pipeline.pooled_compiler import describe
+from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
 from grail.simulation import coin_log
 
@@ -362,7 +363,7 @@ def test_a_plot_marks_the_minimum_and_names_its_choices(borrowed):
         history.plot("health")
 
 
-USD = MetricUnit("USD", Fraction(1, 10**6))
+USD = MetricUnit("USD", Fraction(1, 10**6), Denomination("USD", 6))
 
 
 @pytest.mark.parametrize(
@@ -371,18 +372,21 @@ USD = MetricUnit("USD", Fraction(1, 10**6))
         (0.999, NO_UNIT, 1, "0.99"),
         (1.15, NO_UNIT, 1, "1.15"),
         (0.034, PERCENT, None, "3.40"),
-        (68_002_524_000, USD, None, "68,002.52"),
+        (68_002_524_000, USD, None, "68,002.524"),
+        (16_000 * 10**6, USD, None, "16,000.00"),
         (1, USD, None, "0.000001"),
         (10**30 + 1, NO_UNIT, None, f"{10**30 + 1:,}"),
     ],
 )
-def test_numbers_are_rounded_for_people(value, unit, minimum, text):
+def test_ratios_are_rounded_and_amounts_are_exact(value, unit, minimum, text):
     assert format_number(value, unit, minimum) == text
 
 
-@given(st.floats(-1e9, 1e9), st.floats(-1e-3, 1e-3), st.sampled_from([NO_UNIT, PERCENT, USD]))
+@given(st.floats(-1e9, 1e9), st.floats(-1e-3, 1e-3), st.sampled_from([NO_UNIT, PERCENT]))
 def test_rounding_never_crosses_the_minimum_or_reaches_zero(minimum, distance, unit):
     value = minimum + distance
     shown = Fraction(format_number(value, unit, minimum).replace(",", "")) / unit.factor
     assert (shown < Fraction(str(minimum))) == (value < minimum)
     assert bool(shown) == bool(value)
+    shown = Fraction(format_number(value, unit, maximum=minimum).replace(",", "")) / unit.factor
+    assert (shown > Fraction(str(minimum))) == (value > minimum)
