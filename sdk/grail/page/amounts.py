@@ -12,8 +12,16 @@ from grail.display.key_figures import (
     Unit,
     abbreviate_id,
 )
-from grail.page.forms import render_labelled_field
+from grail.page.forms import render_amount_field, render_labelled_field
 from grail.wallet.names import Labels
+
+_BALANCE = tag("span", class_="balance")
+_BALANCE_MAX = Html(" " + tag("button", "Max", type="button", class_="max"))
+_SEARCHED_MAX = Html(
+    tag("span", class_="available")
+    + " "
+    + tag("button", "Max", type="button", class_="max", disabled="")
+)
 
 
 def render_holdings(labels: Labels, holdings: Mapping[str, int]) -> Html:
@@ -37,12 +45,14 @@ def render_unit_field(
     picker: str = "",
     value: str = "",
     is_paid_in: bool = True,
+    max_path: str = "",
 ) -> Html:
     """Render a field in which a bare number counts the unit beside it.
 
     That is the only one of `units`, or the one that the form's `unit_from` names. A `picker`
     for the token replaces the unit's label. Only an amount that `is_paid_in` has the wallet's
-    balance and Max, since these say nothing about what can be withdrawn or borrowed.
+    balance and Max, since these say nothing about what can be withdrawn or borrowed. With the
+    API's `max_path`, `web/max.js` asks the server instead, and shows no Max for a limit.
     """
     control = tag(
         "input",
@@ -52,13 +62,28 @@ def render_unit_field(
         placeholder="0",
         inputmode="decimal",
         aria_label=label,
+        **({"data_max": max_path} if max_path else {}),
     )
-    return render_amount_box(
-        label, control, units, unit_from, picker, has_max=is_paid_in, has_balance=is_paid_in
-    )
+    limits = []
+    if max_path:
+        limits = [_BALANCE, _SEARCHED_MAX]
+    elif is_paid_in:
+        limits = [_BALANCE, _BALANCE_MAX]
+    attributes = {"data_paid_in": ""} if is_paid_in else {}
+    return render_amount_box(label, control, units, unit_from, picker, limits=limits, **attributes)
 
 
-def render_number_field(name: str, label: str, units: Sequence[Unit], value: str) -> Html:
+def render_integer_field(name: str, label: str, value: str, max_path: str) -> Html:
+    """Render a field for a number without a unit. It gets a Max if the call pays that number."""
+    if not max_path:
+        return render_amount_field(name, label, value=value)
+    field = render_amount_field(name, label, value=value, data_max=max_path)
+    return tag("div", field, tag("small", _SEARCHED_MAX), class_="integer-field")
+
+
+def render_number_field(
+    name: str, label: str, units: Sequence[Unit], value: str, max_path: str = ""
+) -> Html:
     """Render a field for a number of unknown meaning. The user must pick or type its unit.
 
     No choice is a safe default: 144 may count blocks, and 100 may be a price in whole tokens.
@@ -67,7 +92,9 @@ def render_number_field(name: str, label: str, units: Sequence[Unit], value: str
     choices += [replace(unit, suffix=unit.suffix or unit.name) for unit in units]
     value = value and f"{value} units"  # so that no choice scales a default
     picker = tag("select", *(unit.render_option() for unit in choices), aria_label="Unit")
-    return render_unit_field(name, label, choices, picker=picker, value=value, is_paid_in=False)
+    return render_unit_field(
+        name, label, choices, picker=picker, value=value, is_paid_in=False, max_path=max_path
+    )
 
 
 def render_amount_box(
@@ -77,12 +104,11 @@ def render_amount_box(
     unit_from: str,
     picker: str,
     *,
-    has_max: bool = False,
-    has_balance: bool = True,
+    limits: Sequence[Html] = (_BALANCE,),
+    **attributes: str,
 ) -> Html:
     """Render the box around an amount's input or output. See `render_unit_field`."""
-    max_button = tag("button", "Max", type="button", class_="max") if has_max else ""
-    balance = tag("small", tag("span", class_="balance"), " ", max_button) if has_balance else ""
+    balance = tag("small", *limits) if limits else ""
     unit_label = picker or tag("span", "" if unit_from else units[0].label, class_="symbol")
     unit = tag("span", tag("span", aria_hidden="true"), unit_label, class_="unit")
     return tag(
@@ -92,4 +118,5 @@ def render_amount_box(
         class_="amount",
         data_units=json.dumps([*map(asdict, units)]),
         data_unit_from=unit_from,
+        **attributes,
     )

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from grail.client.max_amount.search import Effects, find_max
+from grail.client.max_amount.search import find_max
+from grail.client.max_amount.trials import Effects
 from grail.contract.execution.plain.maps import get_map_writes
 from grail.simulation.arguments import WrittenArguments
 from grail.simulation.plans import QuotePlan
@@ -31,5 +32,4 @@ def resolve_max(
         return Effects([*plan.iter_moves()], changes)
 
     largest = find_max(state.app.outline.method(action), request, run_trial)
-    parsed = arguments.parsed.with_max(largest.stored, largest.later_request)
-    return WrittenArguments(insert_number(largest.stored), parsed)
+    return WrittenArguments(insert_number(largest.stored), arguments.parsed.with_max(largest))

@@ -9,10 +9,10 @@ from functools import cached_property
 from typing import Any
 
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.compiled.description import CoinClass, Description
-from grail.contract.datatypes.abi.scalars import APP, TOKEN
+from grail.contract.compiled.description import CoinClass, Description, Method
+from grail.contract.datatypes.abi.scalars import APP, TOKEN, Integer
 from grail.contract.datatypes.abi.types import Leaf, Scalar, join_path
-from grail.contract.language.failed_operation import IN_MAIN_UTXO, FailedOperation
+from grail.contract.language.failed_operation import IN_MAIN_UTXO, MINUS, FailedOperation
 from grail.display.amounts import Denomination, amount
 from grail.errors import Unsatisfied, escaped
 from grail.wallet.amount_formatter import SHARES, AmountFormatter
@@ -21,6 +21,7 @@ from grail.wallet.named_values import TokenName
 _AMOUNT_HINT = "_amount_hint"
 
 _SUBSCRIPT = re.compile(r"\[[^][]*\]")
+_NAME = re.compile(r"[\w.]+")
 _SUM = re.compile(r"[\w. +-]+")
 
 
@@ -39,7 +40,41 @@ class CallAmounts:
     coins: Iterable[tuple[int, Iterable[int]]]
 
     def add_hint(self, error: Unsatisfied, operation: FailedOperation) -> None:
-        """Add the operation to the hint, if it counts a token with decimals."""
+        """Add the amounts that count tokens with decimals to the hint, and how to get the most."""
+        self._add_operation(error, operation)
+        if advice := self._describe_arguments(operation, f"{error} {error.hint}"):
+            error.hint = f"{error.hint}; {advice}" if error.hint else advice
+
+    def _describe_arguments(self, operation: FailedOperation, known_text: str) -> str:
+        """Name the call's declared amounts, unless the failed rule is about something else."""
+        method = self.description.methods.get(self.method_name)
+        if method is None or operation.relation in ("", "other than"):
+            return ""
+        texts = dict(self._iter_declared_arguments(method))
+        left_names = set(_NAME.findall(operation.left.name))
+        right_names = set(_NAME.findall(operation.right.name))
+        numbers = {name for name, type_ in method.types.items() if isinstance(type_, Integer)}
+        if named := numbers & (left_names | right_names):
+            texts = {name: text for name, text in texts.items() if name in named}
+        clauses = [f"{name} is {text}" for name, text in texts.items() if text not in known_text]
+        # On the right of a comparison is a limit, such as `min_out`.
+        is_too_large = operation.relation == MINUS or (
+            operation.relation in ("at most", "less than") and right_names.isdisjoint(texts)
+        )
+        if len(texts) == 1 and is_too_large and method.is_action and method.name != DEPLOY:
+            clauses.append(f'for the largest {min(texts)} that passes, write "max"')
+        return "; ".join(clauses)
+
+    def _iter_declared_arguments(self, method: Method) -> Iterator[tuple[str, str]]:
+        """Yield each public parameter that counts a token with decimals, and its amount."""
+        root, leaves = self._scopes[0]
+        for name, type_ in method.types.items():
+            if isinstance(type_, Integer) and name in leaves and name not in method.private:
+                match self._find_meaning(root, leaves, name):
+                    case (Denomination() as token,) if token.decimals:
+                        yield name, amount(type_.to_python(leaves[name].number or 0), token)
+
+    def _add_operation(self, error: Unsatisfied, operation: FailedOperation) -> None:
         left_tokens = self._collect_tokens(operation.left.name)
         right_tokens = self._collect_tokens(operation.right.name)
         # An undeclared side, such as a constant limit, counts what the other side does.
@@ -82,23 +117,25 @@ class CallAmounts:
 
     def _iter_meanings(self, name: str) -> Iterator[tuple[Denomination | None, ...]]:
         """Yield the token of each number with this name; nothing in the tuple if it is unknown."""
-        formatter = self.formatter
         for root, leaves in self._scopes:
-            if name not in leaves or leaves[name].type in (TOKEN, APP):
-                continue
-            default = SHARES if (root, name) == (DEPLOY, "shares") else ""
-            declared = formatter.declarations.get(join_path(root, name), default)
-            if declared is None:
-                yield (None,)
-                continue
-            paths = join_path(name.rpartition(".")[0], declared), declared
-            scopes = [
-                {declared: self.name_token(leaves[path].number or 0)}
-                for path in paths
-                if path in leaves and leaves[path].type in (TOKEN, APP)
-            ]
-            token = formatter.resolve_token(declared, scopes)
-            yield () if token is None else (token,)
+            if name in leaves and leaves[name].type not in (TOKEN, APP):
+                yield self._find_meaning(root, leaves, name)
+
+    def _find_meaning(
+        self, root: str, leaves: Mapping[str, Leaf], name: str
+    ) -> tuple[Denomination | None, ...]:
+        default = SHARES if (root, name) == (DEPLOY, "shares") else ""
+        declared = self.formatter.declarations.get(join_path(root, name), default)
+        if declared is None:
+            return (None,)
+        paths = join_path(name.rpartition(".")[0], declared), declared
+        scopes = [
+            {declared: self.name_token(leaves[path].number or 0)}
+            for path in paths
+            if path in leaves and leaves[path].type in (TOKEN, APP)
+        ]
+        token = self.formatter.resolve_token(declared, scopes)
+        return () if token is None else (token,)
 
     @cached_property
     def _scopes(self) -> list[tuple[str, dict[str, Leaf]]]:

@@ -96,6 +96,7 @@ function showUnits() {
     fitDigits(field);
     meanings.set(field, meaningOf(unit));
   }
+  document.dispatchEvent(new Event("units")); // max.js refines the fields of actions
 }
 
 document.addEventListener("updated", clearChangedFields); // before wallet.js shows the new units
@@ -108,9 +109,11 @@ document.addEventListener("input", ({ target }) => {
 });
 document.addEventListener("click", (event) => {
   if (!event.target.matches(".max")) return;
-  const field = event.target.closest(".amount").querySelector("input");
-  const unit = unitOf(field);
-  field.value = formatUnits(balanceOf(unit.id), unit.decimals);
+  const field = event.target.closest(".amount, .integer-field").querySelector("input");
+  if (!chooseMax(field)) {
+    const unit = unitOf(field);
+    field.value = formatUnits(balanceOf(unit.id), unit.decimals);
+  }
   field.dispatchEvent(new Event("input", { bubbles: true }));
   field.focus();
 });

@@ -42,8 +42,8 @@ WIDE_PRODUCT_HINT = (
 )
 
 _HINTS = {
-    RefusalKind.UNDERFLOW: "unsigned integer underflow: subtract less; for a signed result in an "
-    "app, write I64(a) - b",
+    RefusalKind.UNDERFLOW: "unsigned integer underflow: the call takes more than there is, so ask "
+    "for less. If the result may be negative, the app's author must convert to I64 first",
     RefusalKind.UNKNOWN_TOKEN: "unsupported token: pass a token that a field of the app names. "
     "Its main UTXO holds no others, even with any_token=True. To hold another token, such an app "
     "needs a guarded coin with a Token field: tx.open(self.Box(token=token), {token: amount})",

@@ -1,6 +1,7 @@
 """Max: the largest amount that a call accepts, as in `market.borrow(account, usd, "max")`.
 
-- `request`: the word "max" among a call's arguments.
-- `search`: finds the number by trial runs. It is pure, and simulations use it too.
+- `request`: the word "max" among a call's arguments, and its number.
+- `search`, `bisection`, `trials`: find the number by trial runs. They are pure, and simulations use
+  them too.
 - `on_chain`: the trial runs on a chain.
 """

@@ -7,8 +7,9 @@ from dataclasses import replace
 
 from grail.client.app_arguments import Arguments
 from grail.client.call_moves import iter_call_moves
-from grail.client.max_amount.request import MaxRequest
-from grail.client.max_amount.search import Effects, MaxAmount, find_max
+from grail.client.max_amount.request import MaxAmount, MaxRequest
+from grail.client.max_amount.search import find_max
+from grail.client.max_amount.trials import Effects
 from grail.display import amount
 from grail.draft.app_call import AppCall, Planned, draft_app_call
 from grail.draft.draft import Purse
@@ -18,7 +19,7 @@ from grail.payments.session import Session
 from grail.wallet.coins import plain
 
 FEE_RESERVE = 10_000
-"""The sats that a call for "max" leaves if it pays sats. Without any, no call could get them back."""
+"""The sats that "max" leaves if its call pays sats, so that a later call can pay its fee."""
 
 
 class MaxSearch:
@@ -47,7 +48,7 @@ class MaxSearch:
         if self._latest is None or self._latest[0] != inputs or call.asked.method.has_requests:
             self._latest = inputs, _search_call(call, self._request, funding)
         largest = self._latest[1]
-        self.arguments = self.arguments.with_max(largest.stored, largest.later_request)
+        self.arguments = self.arguments.with_max(largest)
         return largest
 
 

@@ -1,14 +1,16 @@
-"""Recognizes the word "max" among a call's arguments."""
+"""The word "max" among a call's arguments, and the number that a search finds for it."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.datatypes.abi.types import AbiType
 from grail.errors import InvalidInput
+from grail.wallet.amount_parser import Asset
 
 MAX = "max"
 
@@ -19,6 +21,40 @@ class MaxRequest:
 
     parameter: str
     ceiling: int | None = None
+
+
+class Payment(NamedTuple):
+    """Units of an asset that a call moves, and whether the sender pays them."""
+
+    asset: Asset
+    units: int
+    is_paid_in: bool
+
+
+@dataclass(frozen=True)
+class MaxAmount:
+    """The result of a search.
+
+    - `units`: the argument, and `stored` the same as the app stores it.
+    - `is_all`: whether the app itself limits what moves, so that `units` stands for everything.
+    - `payment`: the payment that equals the amount, apart from fees and rounding, if there is one.
+    """
+
+    parameter: str
+    units: int
+    stored: int
+    is_all: bool
+    payment: Payment | None
+
+    @property
+    def shown_units(self) -> int:
+        """The number that users see: for All, what it moves now."""
+        return self.payment.units if self.is_all and self.payment else self.units
+
+    @property
+    def later_request(self) -> MaxRequest:
+        """The request for sending a preview of this amount: never more, unless it is All."""
+        return MaxRequest(self.parameter, None if self.is_all else self.units)
 
 
 def is_max(type_: AbiType | None, value: object) -> bool:

@@ -55,6 +55,13 @@ def format_comparison(name: str, actual: str, relation: str, limit: str) -> str:
 def attach_operation(error: Unsatisfied, operation: FailedOperation) -> None:
     """Pass the operation on to the wallet, which knows the tokens."""
     vars(error)["_operation"] = operation
+    vars(error)["_difference"] = operation.left.value - operation.right.value
+
+
+def get_difference(error: Exception) -> int | None:
+    """Return the left number of a circuit's failed operation less the right one, if it is known."""
+    difference: int | None = vars(error).get("_difference")
+    return difference
 
 
 def pop_operation(error: Unsatisfied) -> FailedOperation | None:

@@ -27,6 +27,12 @@ CHALLENGE_SECONDS = 900
 SIGN_IN_RATE = 5, 100
 """Requests per second to connect a wallet, of all visitors together, and a burst's size."""
 
+SEARCH_RATE = 1, 30
+"""Searches for Max per second, of all visitors together, and a burst's size."""
+
+VISITOR_SEARCH_RATE = 0.25, 15
+"""The same for each visitor. A search makes all other requests wait."""
+
 MAX_FAUCET_PAYMENTS = 1_000
 """Maximum number of the faucet's payments while one server runs."""
 

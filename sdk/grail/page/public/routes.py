@@ -8,14 +8,14 @@ from dataclasses import dataclass, replace
 from typing import Any, cast
 
 from grail.calls.sync_calls import Portal
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, Unavailable
 from grail.page.api.routes import ROUTES
 from grail.page.api.values import Receipt, open_local_wallet, to_api_receipt
 from grail.page.public.faucet import Faucet
 from grail.page.public.limits import ANONYMOUS, Slots
 from grail.page.public.session import WALLET_NAME
 from grail.payments.session import Session
-from grail.web.api import ApiCall, Endpoint
+from grail.web.api import ApiCall, Endpoint, RateLimit
 
 _READING = {
     "network",
@@ -37,6 +37,7 @@ _WITH_WALLET = {
     "wallets/{wallet}/pending",
     "wallets/{wallet}/progress",
     "outcome",
+    "apps/{app}/max/{action}",
     "apps/{app}/preview/{action}",
     "submit",
     "retry",
@@ -67,7 +68,8 @@ class NotConnected(InvalidInput):
 class VisitorNetwork:
     """What a visitor's views and routes have in place of the author's connection.
 
-    `proofs` is shared by all visitors, and used only in the network's event loop.
+    `proofs` is shared by all visitors, and used only in the network's event loop. So is the last
+    of `search_limits`; the first is the visitor's own.
     """
 
     session: Session
@@ -76,6 +78,15 @@ class VisitorNetwork:
     address: str
     proofs: Slots
     faucet: Faucet | None
+    search_limits: Sequence[RateLimit]
+
+    def charge_search(self) -> None:
+        """Count a search for Max. Raises `Unavailable` over a limit."""
+        if not all(limit.try_acquire() for limit in self.search_limits):
+            raise Unavailable(
+                "the server has reached its limit of searches for the largest amount",
+                hint="type a number, or try again in a few seconds",
+            )
 
 
 def _get_visitor(call: ApiCall) -> VisitorNetwork:
@@ -88,8 +99,8 @@ def _get_visitor(call: ApiCall) -> VisitorNetwork:
 def _require_wallet(endpoint: Endpoint) -> Endpoint:
     @functools.wraps(endpoint.handle)
     async def handle(call: ApiCall, *inputs: object) -> Any:
-        _get_visitor(call)
-        return await endpoint.handle(call, *inputs)
+        visitor = _get_visitor(call)
+        return await endpoint.handle(replace(call, charge_search=visitor.charge_search), *inputs)
 
     return replace(endpoint, handle=handle)
 
@@ -128,6 +139,6 @@ def _select_endpoints(paths: set[str]) -> list[Endpoint]:
 PUBLIC_ROUTES: Sequence[Endpoint] = (
     *_select_endpoints(_READING),
     *map(_require_wallet, _select_endpoints(_WITH_WALLET)),
-    *map(_limit_proofs, _select_endpoints(_PROVING)),
+    *map(_require_wallet, map(_limit_proofs, _select_endpoints(_PROVING))),
     Endpoint("POST", "faucet", use_faucet),
 )

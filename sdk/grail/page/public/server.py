@@ -22,6 +22,7 @@ from grail.page.public.views import PUBLIC_VIEWS
 from grail.page.public.visitors import Visitor
 from grail.storage.store import DiskStore
 from grail.web.access_checks import normalize_origins
+from grail.web.api import RateLimit
 from grail.web.listener import LOOPBACK, bind_sockets, start_server
 from grail.web.site import Network
 from grail.web.site_app import Open, SiteApp
@@ -102,6 +103,7 @@ class _VisitorSites:
         session = self._author.session
         self._faucet_script = session.faucet().script if session.mines else None
         self._proofs = limits.Slots(limits.PROOFS)
+        self._searches = RateLimit(*limits.SEARCH_RATE)
         self._sharer = AppSharer(session.store, session.network)
 
     def open_visitor(self, address: str) -> Visitor:
@@ -111,8 +113,9 @@ class _VisitorSites:
         if self._faucet_script is not None:
             session.labels.owners[self._faucet_script] = "faucet"
             session.trusted_scripts = frozenset({self._faucet_script})  # it pays without a block
+        search_limits = RateLimit(*limits.VISITOR_SEARCH_RATE), self._searches
         network = VisitorNetwork(
-            session, author.portal, author.name, address, self._proofs, self._faucet
+            session, author.portal, author.name, address, self._proofs, self._faucet, search_limits
         )
 
         def get_network() -> Network:

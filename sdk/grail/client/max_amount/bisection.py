@@ -1,0 +1,102 @@
+"""Chooses the amounts to try, until the largest accepted one is known.
+
+An app may have a minimum and gaps, so this can miss a narrow range. It never returns an amount that
+a trial has not accepted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from grail.client.max_amount.trials import Trials
+
+MAX_GAP_TRIALS = 64
+"""Maximum number of trials that look for an accepted amount between two rejected ones."""
+
+MAX_GAP_FACTOR = 10
+"""Such an amount is sought only up to this multiple of the largest accepted one."""
+
+MAX_ESTIMATES = 16
+"""Maximum number of trials that follow an estimate, which fails if a rule is far from linear."""
+
+
+def find_largest(trials: Trials, top: int) -> int:
+    """Return the largest accepted amount up to `top`, or 0."""
+    _descend(trials, top)
+    gap_trials = 0
+    estimates = 0
+    margin = 1
+    while interval := _find_open_interval(trials):
+        low, high = interval
+        if low in trials.rejected and (gap_trials := gap_trials + 1) > MAX_GAP_TRIALS:
+            break
+        estimate = _estimate_limit(trials, high) if estimates < MAX_ESTIMATES else None
+        if estimate is None or high - low <= margin:
+            amount = _pick_round_number(low, high)
+        else:
+            estimates += 1
+            amount = min(max(estimate, low + margin), high - margin)
+            # The app's rounding has misled the estimate, so look further from it each time.
+            margin = 1 if amount == estimate else 4 * margin
+        trials.run(amount)
+    return max(trials.accepted, default=0)
+
+
+def _descend(trials: Trials, amount: int) -> None:
+    """Try ever smaller amounts until one is accepted. Small ones may be below a minimum."""
+    estimates = 0
+    while not trials.run(amount) and amount > 1:
+        estimate = _estimate_limit(trials, amount) if estimates < MAX_ESTIMATES else None
+        if estimate is None or estimate >= amount:
+            amount = next(iter_powers_below(amount))
+        else:
+            estimates += 1
+            amount = max(1, estimate)
+
+
+def iter_powers_below(amount: int) -> Iterator[int]:
+    """Yield powers of ten, the largest first. Unlike powers of two, they are whole lots."""
+    if amount > 1:
+        yield from (10**exponent for exponent in reversed(range(len(str(amount - 1)))))
+
+
+def _find_open_interval(trials: Trials) -> tuple[int, int] | None:
+    """Return the lowest two neighbouring trials between which a larger amount may be accepted.
+
+    Between two rejections, that takes different rules: a minimum and a maximum, or the rules "leave
+    no dust" and "take no more than you have".
+    """
+    best = max(trials.accepted, default=0)
+    rejected = trials.rejected
+    amounts = sorted(n for n in (*trials.accepted, *rejected) if n >= best)
+    for low, high in pairwise(amounts):
+        if best and low > best * MAX_GAP_FACTOR:
+            break
+        if high - low > 1 and (low == best or rejected[low].rule != rejected[high].rule):
+            return low, high
+    return None
+
+
+def _estimate_limit(trials: Trials, amount: int) -> int | None:
+    """Return where the rule that rejects an amount begins to hold, by the secant method.
+
+    One run of a large circuit takes tens of milliseconds, and a bisection needs about forty.
+    """
+    _, rule, excess = trials.rejected[amount]
+    larger = (n for n, other in trials.rejected.items() if n > amount and other.rule == rule)
+    far_amount = max(larger, default=amount)
+    far_excess = trials.rejected[far_amount].excess
+    if excess is None or far_excess is None or excess == far_excess:
+        return None
+    return amount + (-excess * (far_amount - amount)) // (far_excess - excess)
+
+
+def _pick_round_number(low: int, high: int) -> int:
+    """Return the middle one of the roundest numbers strictly between two others."""
+    if high > 100 * low:
+        return int(10 ** ((len(str(low)) + len(str(high)) - 1) // 2))
+    step = 10 ** len(str(high))
+    while (first := low // step + 1) > (last := (high - 1) // step):
+        step //= 10
+    return int((first + last) // 2 * step)

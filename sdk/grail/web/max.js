@@ -1,0 +1,138 @@
+// Max in an action's form: the largest amount that the server finds for a field.
+// grail/page/amounts.py makes the fields; `data-max` has the API's path.
+//
+// After a press of Max, the field shows a number and the form sends the word "max". The preview
+// updates that number, and the server sends no more than the preview has shown, unless it is All.
+"use strict";
+
+const SEARCH_DELAY_MS = 250;
+const SEARCH_RETRY_MS = 5000;
+
+// Each field's latest search: its `inputs`, and the API's `max` or its `error`.
+const searches = new WeakMap();
+
+// The field of each form that is at its Max, with the `inputs` and the `text` that it was set for.
+const maxChoices = new WeakMap();
+
+const searchQueue = { timer: null, isRunning: false, isStale: false };
+
+// All that a field's Max depends on, apart from the chain. It is null while the form is incomplete.
+function searchInputs(field) {
+  const others = [...field.form.elements].filter((each) => each !== field && each.matches("input, select, textarea") && !("percent" in each.dataset));
+  if (!chosenWallet() || others.some((each) => each.willValidate && !each.validity.valid)) return null;
+  const values = others.map((each) => (each.selectedOptions ? selectionOf(each) : [each.value, each.checked]));
+  return JSON.stringify([chosenWallet(), values]);
+}
+
+// The search that fits the form as it is now, if it has ended.
+function currentSearch(field) {
+  const search = searches.get(field);
+  return search?.inputs === searchInputs(field) ? search : undefined;
+}
+
+// After any edit of the form, the field's number counts as typed.
+function fieldAtMax(form) {
+  const choice = maxChoices.get(form);
+  if (choice?.field.isConnected && choice.field.value === choice.text && choice.inputs === searchInputs(choice.field)) return choice.field;
+  maxChoices.delete(form);
+  return null;
+}
+
+function knownUnit(field) {
+  const box = field.closest(".amount");
+  return box && !box.querySelector("select:not([name])") ? unitOf(field) : undefined;
+}
+
+function formatMax(field, max) {
+  const unit = knownUnit(field);
+  return unit ? formatUnits(max.amount, unit.decimals) : max.text;
+}
+
+function fillMax(field, max) {
+  field.value = formatMax(field, max);
+  maxChoices.set(field.form, { field, inputs: searchInputs(field), text: field.value });
+}
+
+// Returns false if the field has no searched Max. Its button then stands for the wallet's balance.
+function chooseMax(field) {
+  const max = field.dataset.max && currentSearch(field)?.max;
+  if (max) fillMax(field, max);
+  return Boolean(max);
+}
+
+// A preview has a newer number than the field's own search.
+function followPreview(form, { max }) {
+  const field = fieldAtMax(form);
+  if (!field || !max) return;
+  searches.set(field, { inputs: searchInputs(field), max });
+  fillMax(field, max);
+  showUnits();
+}
+
+function showMax(field) {
+  const box = field.closest(".amount, .integer-field");
+  const { max, error } = currentSearch(field) ?? {};
+  const isOffered = Boolean(max?.payment);
+  const isPaidIn = "paidIn" in box.dataset || max?.payment === "in" || error === "InsufficientFunds";
+  const unit = knownUnit(field);
+  const balance = isPaidIn && unit?.name ? balanceOf(unit.id) : null;
+  if (balance === null) box.querySelector(".balance")?.replaceChildren();
+  const isBalance = isOffered && !max.is_all && balance === BigInt(max.amount);
+  box.querySelector(".available").textContent = isOffered && !isBalance ? `Available ${formatMax(field, max)}` : "";
+  const button = box.querySelector(".max");
+  button.textContent = max?.is_all ? "All" : "Max";
+  button.ariaPressed = String(fieldAtMax(field.form) === field);
+  // Until the other fields are filled in, only the wallet's balance is known.
+  if (searchInputs(field) !== null || balance === null) button.disabled = !isOffered;
+}
+
+async function searchMax(field) {
+  const { form } = field;
+  const inputs = searchInputs(field);
+  let search;
+  try {
+    search = { inputs, max: await callOnce(field.dataset.max, fieldsOf(form, field)) };
+  } catch (problem) {
+    if (["Unavailable", "TooManyRequests"].includes(problem.error)) return scheduleSearches(SEARCH_RETRY_MS);
+    search = { inputs, error: problem.error };
+  }
+  searches.set(field, search);
+  // While a preview is shown or sent, the field keeps that number.
+  const isSettled = form.ariaBusy || form.querySelector("[data-confirm]");
+  if (search.max && !isSettled && fieldAtMax(form) === field && currentSearch(field)) fillMax(field, search.max);
+  showUnits();
+}
+
+// Searches one field at a time, and only in the forms that the user sees.
+async function runSearches() {
+  if (searchQueue.isRunning) return scheduleSearches();
+  searchQueue.isRunning = true;
+  const { isStale } = searchQueue;
+  searchQueue.isStale = false;
+  for (const field of document.querySelectorAll("input[data-max]")) {
+    if (!field.checkVisibility() || document.hidden) {
+      if (isStale) searches.delete(field);
+    } else if (searchInputs(field) !== null && (isStale || !currentSearch(field))) await searchMax(field);
+  }
+  searchQueue.isRunning = false;
+}
+
+function scheduleSearches(delay = SEARCH_DELAY_MS) {
+  searchQueue.isStale ||= delay === SEARCH_RETRY_MS;
+  clearTimeout(searchQueue.timer);
+  searchQueue.timer = setTimeout(runSearches, delay);
+}
+
+document.addEventListener("units", () => document.querySelectorAll("input[data-max]").forEach(showMax));
+for (const name of ["input", "change", "toggle", "visibilitychange"]) {
+  document.addEventListener(name, () => scheduleSearches(), { capture: true });
+}
+document.addEventListener("change", showUnits);
+for (const name of ["updated", "acted"]) {
+  document.addEventListener(name, () => {
+    searchQueue.isStale = true;
+    scheduleSearches();
+  });
+}
+showUnits();
+scheduleSearches(0);
