@@ -106,6 +106,16 @@ def test_the_banks_health_factor_is_below_1_exactly_if_it_allows_a_liquidation(s
     alice.use(bank.liquidate(1))
 
 
+@pytest.mark.parametrize(("price", "loss"), [(1_700, 0), (1_000, 450_001)])
+def test_the_banks_bad_debt_is_what_a_liquidation_costs_its_suppliers(sim, price, loss):
+    bank, alice, bob = open_bank(sim)
+    bob.use(bank.borrow(1_400_000, 1_000))
+    sim.wallet("olga").set_price(bank, f"{price} USD per ETH")
+    bad_debt, owed = bank.bad_debt(1), bank.owed(1)
+    assert bad_debt == pytest.approx(loss, abs=2)
+    assert alice.use(bank.liquidate(1)).gets["USD"] == bad_debt - owed
+
+
 @pytest.mark.parametrize("percent", [40, 90])
 def test_the_banks_rates_are_what_a_year_costs_and_earns(sim, percent):
     bank, alice, bob = open_bank(sim)
