@@ -13,7 +13,7 @@ from grail.contract.compiled.description import CoinClass, Description, Method
 from grail.contract.datatypes.abi.scalars import APP, TOKEN, Integer
 from grail.contract.datatypes.abi.types import Leaf, Scalar, join_path
 from grail.contract.language.failed_operation import IN_MAIN_UTXO, MINUS, FailedOperation
-from grail.display.amounts import Denomination, amount
+from grail.display.amounts import Denomination, PriceScale, amount
 from grail.errors import Unsatisfied, escaped
 from grail.wallet.amount_formatter import SHARES, AmountFormatter
 from grail.wallet.named_values import TokenName
@@ -75,6 +75,10 @@ class CallAmounts:
                         yield name, amount(type_.to_python(leaves[name].number or 0), token)
 
     def _add_operation(self, error: Unsatisfied, operation: FailedOperation) -> None:
+        if text := self._describe_prices(operation):
+            vars(error)[_AMOUNT_HINT] = text
+            error.hint = f"{error.hint}; {text}" if error.hint else text
+            return
         left_tokens = self._collect_tokens(operation.left.name)
         right_tokens = self._collect_tokens(operation.right.name)
         # An undeclared side, such as a constant limit, counts what the other side does.
@@ -87,6 +91,24 @@ class CallAmounts:
                 if text not in str(error):
                     vars(error)[_AMOUNT_HINT] = text
                     error.hint = f"{error.hint}; {text}" if error.hint else text
+
+    def _describe_prices(self, operation: FailedOperation) -> str:
+        """Return the operation in prices, if its sides declare one `PriceOf` and no amount."""
+        sides = operation.left, operation.right
+        if any(self._collect_tokens(side.name) for side in sides):
+            return ""
+        match [*{scale for side in sides for scale in self._iter_price_scales(side.name)}]:
+            case [PriceScale() as scale]:
+                return escaped(operation.describe(*(scale.format_price(s.value) for s in sides)))
+        return ""
+
+    def _iter_price_scales(self, name: str) -> Iterator[PriceScale | None]:
+        """Yield the scale of each number with this name; None for one that is no price."""
+        name = _SUBSCRIPT.sub("", name)
+        paths = [join_path(root, name) for root, leaves in self._scopes if name in leaves]
+        if name.endswith(".value"):  # of a signed price
+            paths.append(join_path(self.method_name, name.removesuffix(".value")))
+        return map(self.formatter.find_price_scale, paths)
 
     def correct_token(self, name: str, inferred: Denomination) -> Denomination | None:
         """Return the token that a message names: the inferred one, unless another is declared."""
