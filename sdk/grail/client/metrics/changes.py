@@ -27,14 +27,15 @@ class MetricChange:
     def text(self) -> str:
         """Such as `1.68 → 1.47` or `100 → 150 USD`."""
         after = self.after
-        text = f"{after.text} ({after.problem})" if after.problem else after.flagged_text
+        note = after.problem or (after.long_flag if after.is_near_limit else after.flag)
+        text = f"{after.text} ({note})" if note else after.text
         return text if self.before is None else f"{self.before.digits} → {text}"
 
     @property
     def is_visible(self) -> bool:
         """Whether a reader would see a difference. A new coin's zeros say nothing."""
         if self.before is None:
-            return bool(self.after.value) or self.after.is_low
+            return bool(self.after.value) or self.after.is_beyond_limit
         return self.before.digits != self.after.digits
 
 
@@ -90,6 +91,15 @@ def get_changes_state(result: object) -> dict[str, object]:
 def list_metric_changes(result: object) -> list[MetricChange]:
     """Return the changes of a receipt or a preview; none for an app without `@metric`."""
     return list(vars(result).get(ATTRIBUTE, ()))
+
+
+def list_limit_warnings(preview: object) -> list[str]:
+    """Return a sentence for each metric that a preview leaves near a limit, or beyond one."""
+    warnings = []
+    for value in (change.after for change in list_metric_changes(preview) if change.after.flag):
+        subject = " of ".join(filter(None, (value.label, value.coin)))
+        warnings.append(f"The {subject} would be {value.text}, {value.long_flag}.")
+    return warnings
 
 
 def format_metric_rows(result: object) -> list[tuple[str, str]]:

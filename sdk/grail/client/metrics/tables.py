@@ -79,14 +79,16 @@ def _format_title(value: MetricValue) -> str:
 
 def render_value(value: MetricValue) -> NumberHtml:
     """Render a number with its unit. A dash has its reason as a tooltip, and a flag is a word."""
-    return NumberHtml(join(_render_number(value), card.badge(value.flag, "bad"), separator=" "))
+    return NumberHtml(
+        join(_render_number(value), card.badge(value.flag, value.tone), separator=" ")
+    )
 
 
 def _render_cell(value: MetricValue) -> NumberHtml:
     """Put the flag first, so that the digits of a column line up."""
     separator = join(tag("span", ":", class_="plain"), " ")
     return NumberHtml(
-        join(card.badge(value.flag, "bad"), _render_number(value), separator=separator)
+        join(card.badge(value.flag, value.tone), _render_number(value), separator=separator)
     )
 
 

@@ -11,6 +11,7 @@ from functools import cached_property
 from numbers import Integral, Real
 from typing import Any
 
+from grail.client.metrics.limits import Margin, measure_margin
 from grail.client.metrics.units import NO_UNIT, MetricUnit, format_number
 from grail.errors import GrailError, InvalidInput
 
@@ -40,6 +41,7 @@ class MetricValue:
     is_stored: bool = False
     minimum: float | None = None
     about: str = ""
+    maximum: float | None = None
 
     @cached_property
     def _outcome(self) -> tuple[Value, str]:
@@ -101,11 +103,45 @@ class MetricValue:
         return self.value if self.number is None else self.number
 
     @property
+    def has_limit(self) -> bool:
+        """Whether the metric declares a minimum or a maximum."""
+        return self.minimum is not None or self.maximum is not None
+
+    @cached_property
+    def margin(self) -> Margin | None:
+        """The room to its nearer limit. None without a limit, and then the metric does not run."""
+        if not self.has_limit or self._numeric_value is None:
+            return None
+        return measure_margin(self._numeric_value, self.minimum, self.maximum)
+
+    @property
+    def is_beyond_limit(self) -> bool:
+        """Whether the value is below its minimum or above its maximum."""
+        return self.margin is not None and self.margin.is_crossed
+
+    @property
     def is_low(self) -> bool:
         """Whether the value is below the declared minimum."""
-        if self.minimum is None or self._numeric_value is None:
-            return False
-        return self._numeric_value < self.minimum
+        return self.margin is not None and self.margin.is_crossed and not self.margin.is_maximum
+
+    @property
+    def is_high(self) -> bool:
+        """Whether the value is above the declared maximum."""
+        return self.is_beyond_limit and not self.is_low
+
+    @property
+    def is_near_limit(self) -> bool:
+        """Whether the value is still safe, but within a tenth of a limit."""
+        return self.margin is not None and self.margin.is_near
+
+    @property
+    def tone(self) -> str:
+        """The class of its colour: "bad" beyond a limit, "warn" near one, "good", or else ""."""
+        if self.margin is None:
+            return ""
+        if self.margin.is_crossed:
+            return "bad"
+        return "warn" if self.margin.is_near else "good"
 
     @property
     def digits(self) -> str:
@@ -121,20 +157,35 @@ class MetricValue:
         """The rounded number with its unit."""
         return self.digits if self.number is None else f"{self.digits} {self.unit}".rstrip()
 
+    def _format_limit(self, limit: float) -> str:
+        return f"{format_number(limit, self.scale, limit)} {self.unit}".rstrip()
+
     @property
     def flag(self) -> str:
-        """A text such as `below 1` if `is_low`, or else ""."""
-        if self.minimum is None or not self.is_low:
+        """A text such as `below 1`, `above 80.00 %` or `near 1`; or "" for a safe value."""
+        margin = self.margin
+        if margin is None or not (margin.is_crossed or margin.is_near):
             return ""
-        return f"below {format_number(self.minimum, self.scale, self.minimum)} {self.unit}".rstrip()
+        side = "above" if margin.is_maximum else "below"
+        return f"{'near' if margin.is_near else side} {self._format_limit(margin.limit)}"
+
+    @property
+    def long_flag(self) -> str:
+        """As `flag`, for a sentence: `near its minimum of 1`."""
+        if self.margin is None or not self.flag:
+            return ""
+        word, _, limit = self.flag.partition(" ")
+        return f"{word} its {'maximum' if self.margin.is_maximum else 'minimum'} of {limit}"
 
     @property
     def flagged_text(self) -> str:
         """`text`, followed by `flag` in parentheses."""
-        return f"{self.text} ({self.flag})" if self.is_low else self.text
+        return f"{self.text} ({self.flag})" if self.flag else self.text
 
 
-def to_value(name: str, result: object, minimum: float | None = None) -> Value:
+def to_value(
+    name: str, result: object, minimum: float | None = None, maximum: float | None = None
+) -> Value:
     """Convert what a metric has returned. Raises `InvalidInput` for a list and the like."""
     if result is None or isinstance(result, bool):
         return result
@@ -152,4 +203,6 @@ def to_value(name: str, result: object, minimum: float | None = None) -> Value:
         return int(result)
     if number == minimum and result < Decimal(str(minimum)) and not isinstance(result, float):
         return math.nextafter(number, -math.inf)  # rounding must not lift it to the minimum
+    if number == maximum and result > Decimal(str(maximum)) and not isinstance(result, float):
+        return math.nextafter(number, math.inf)
     return None if math.isnan(number) else number

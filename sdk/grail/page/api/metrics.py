@@ -26,7 +26,8 @@ class Metric(Struct):
 
     `value` is what the metric returns, so an amount is in the smallest units. `number` counts
     `unit`, and is null unless the value is a finite number. `text` is rounded for people.
-    An unknown `value` is null, and `problem` says why. `is_low` means below its declared minimum.
+    An unknown `value` is null, and `problem` says why. `is_low` means below its declared minimum,
+    `is_high` above its maximum, and `is_near_limit` still safe but within a tenth of either.
     """
 
     name: str
@@ -41,6 +42,8 @@ class Metric(Struct):
     is_low: bool
     is_personal: bool
     is_price: bool
+    is_high: bool
+    is_near_limit: bool
 
 
 class Metrics(Struct):
@@ -81,6 +84,8 @@ def _to_api_metric(metric: MetricValue) -> Metric:
         is_low=metric.is_low,
         is_personal=metric.is_personal,
         is_price=metric.is_price,
+        is_high=metric.is_high,
+        is_near_limit=metric.is_near_limit,
     )
 
 
