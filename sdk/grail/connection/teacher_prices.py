@@ -22,7 +22,9 @@ async def fetch_teacher_apps(session: Session) -> TeacherApps:
     """
     for _ in range(MAX_ATTEMPTS):
         try:
-            apps = await anyio.to_thread.run_sync(_request_apps, session.file)
+            apps = await anyio.to_thread.run_sync(
+                _request_apps, session.file, abandon_on_cancel=True
+            )
         except (DecodeError, msgspec.ValidationError):  # the teacher has a version without prices
             return TeacherApps()
         except GrailError as exc:

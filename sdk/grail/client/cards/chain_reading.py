@@ -60,6 +60,8 @@ def read_chain(
     """
 
     def read(problem: str) -> T:
+        if problem and session.teacher_apps.prices:
+            problem += " The teacher's prices may be old."
         if problem and session.ledger.has_stale_mempool:
             problem += " Recent payments may be counted twice."
         return read_memory(Freshness(session.file.name, session.ledger.height, problem))
@@ -97,6 +99,7 @@ async def _catch_up(session: Session) -> str:
                 await session.follow_chain()
             if session.exchange_names is not None:
                 server = "The teacher's machine"
+                await session.follow_teacher_apps()
                 await anyio.to_thread.run_sync(session.labels.fetch_class, abandon_on_cancel=True)
             session.labels.read()
             session.labels.read_class()
