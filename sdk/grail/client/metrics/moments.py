@@ -55,6 +55,8 @@ class Moment:
     - `coins`: the guarded coins that its reader has asked for.
     - `maps`, `context`: None if they are unknown, as in the past.
     - `shares`: the balances of the app's own token that are known, by owner.
+    - `action_block`: in the past, the block that has the last action. It comes after `height`,
+      which is the newest block that the action saw.
     """
 
     height: int
@@ -66,8 +68,14 @@ class Moment:
     context: CallContext | None = None
     shares: Mapping[int, int] = field(default_factory=dict)
     txid: Txid | None = None
+    action_block: int = 0
     visible: Any = field(default=None, init=False, repr=False)
     """The runner's cache of the state after `before`."""
+
+    @property
+    def block(self) -> int:
+        """The block that displays name, as `app.history()` does."""
+        return max(self.height, self.action_block)
 
     @property
     def state_key(self) -> tuple[object, ...] | None:
