@@ -53,7 +53,7 @@ def render_history(rows: Sequence[HistoryRow], omitted: int, units_note: str) ->
         name = abbreviate_id(token.name if token.decimals else token.symbol)
         # Two ids can have the same abbreviation.
         name = token.name if f"{name} held" in columns else name
-        columns[f"{name} held"] = [_format_holding(row.after, token) for row in rows]
+        columns[f"{name} held"] = _format_holdings(rows, token)
     changes = list(map(_render_changes, rows))
     has_room = sum(map(any, columns.values())) < MAX_COLUMNS
     if has_room:
@@ -104,10 +104,15 @@ def _render_payments(gets: Gets, sign: int, tokens: Denominations) -> NumberHtml
     return NumberHtml(join(*lines, separator=" "))
 
 
-def _format_holding(state: CoinView, token: Denomination) -> NumberText:
-    """Format with all decimals, so that the points of a column line up."""
-    integer, point, fraction = token.format_number(state.holds.get(token.name, 0)).partition(".")
-    return NumberText(integer + point + fraction.ljust(token.decimals, "0"))
+def _format_holdings(rows: Sequence[HistoryRow], token: Denomination) -> list[Cell]:
+    """Format all with as many decimals as the longest needs, so that the points line up."""
+    texts = (token.format_number(row.after.holds.get(token.name, 0)) for row in rows)
+    parts = [text.partition(".") for text in texts]
+    decimals = max(len(fraction) for _, _, fraction in parts)
+    return [
+        NumberText(f"{integer}.{fraction.ljust(decimals, '0')}" if decimals else integer)
+        for integer, _, fraction in parts
+    ]
 
 
 def _diff_fields(row: HistoryRow) -> dict[str, str]:

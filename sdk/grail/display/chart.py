@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
@@ -70,19 +70,20 @@ def render_history_chart(
     caption: str,
     points: Sequence[ChartPoint],
     now: Number | None,
-    minimum: Number | None = None,
+    limits: Mapping[str, Number] | None = None,
 ) -> Html:
     """Render a number as evenly spaced steps, one for each action.
 
     `now` is the value of its key figure, if it has one. Time or another app may have changed it
-    since the last action, and it then gets a step of its own. A `minimum` is drawn as a line.
+    since the last action, and it then gets a step of its own. `limits` are labelled lines.
     """
     times = ["unconfirmed" if height is None else f"block {height:,}" for height, _ in points]
     if now is not None and now != points[-1][1]:
         points = [*points, (None, now)]
         times.append("now")
     numbers = [number for _, number in points]
-    axis = Axis.from_values(numbers if minimum is None else [*numbers, minimum])
+    limits = limits or {}
+    axis = Axis.from_values([*numbers, *limits.values()])
     width = 100 / len(points)
     line = f"M0 {100 - axis.to_percent(numbers[0]):.1f}"
     parts = []
@@ -91,10 +92,10 @@ def render_history_chart(
         tooltip = tag("title", f"{when}: {format_figure(number)}")
         area = {"x": f"{index * width:.2f}%", "width": f"{width:.2f}%", "height": "100%"}
         parts.append(tag("rect", tooltip, class_="hover", **area))
-    if minimum is not None:
-        y = f"{100 - axis.to_percent(minimum):.1f}%"
-        label = tag("text", f"Minimum {format_figure(minimum)}", y=y, dx=8, dy=-7)
-        parts.append(tag("g", tag("line", x2="100%", y1=y, y2=y), label, class_="minimum"))
+    for title, limit in limits.items():
+        y = f"{100 - axis.to_percent(limit):.1f}%"
+        label = tag("text", f"{title} {format_figure(limit)}", y=y, dx=8, dy=-7)
+        parts.append(tag("g", tag("line", x2="100%", y1=y, y2=y), label, class_="limit"))
     labels = dict[int, tuple[float, str]]()
     for index in range(0, len(points), math.ceil(len(points) / BLOCK_LABELS)):
         if (height := points[index][0]) is not None and index * width < 88:  # "now" needs room

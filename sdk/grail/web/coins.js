@@ -10,11 +10,18 @@ function selectionOf(field) {
   return JSON.stringify([...field.selectedOptions].map(identity));
 }
 
+// An action that takes anybody's coin, such as a liquidation, may be meant for one that is beyond its limit.
+function mayMeanOthers(field, ownCoin) {
+  const takesAnyCoin = field.dataset.openForms.split(" ").includes(field.form.getAttribute("id"));
+  return takesAnyCoin && !ownCoin.matches("[data-beyond-limit]") && field.querySelector("[data-beyond-limit]") !== null;
+}
+
 function selectOwnCoin(field) {
   const ownCoins = [...field.options].filter((option) => option.dataset.wallets?.split(" ").includes(chosenWallet()));
   // Of two fields for one kind of coin, such as a source and a target, the form cannot tell which is the user's.
   const siblings = [...field.form.elements].filter((each) => each.dataset.coins === field.dataset.coins);
-  field.value = ownCoins.length === 1 && siblings.length === 1 && !field.multiple ? ownCoins[0].value : "";
+  const isObvious = ownCoins.length === 1 && siblings.length === 1 && !field.multiple && !mayMeanOthers(field, ownCoins[0]);
+  field.value = isObvious ? ownCoins[0].value : "";
 }
 
 function showCoins() {

@@ -121,6 +121,7 @@ class ChainSource(MetricSource):
             undo.update({get_coin_key(coin): coin for coin in taken})
             height = self._find_call_height(tx)
             moment = Moment(height, self._find_action(tx), main_utxo, coins, txid=outpoint.txid)
+            moment.action_block = session.ledger.confirmed_at(tx.txid) or 0
             yield PastAction(len(outpoints) - age, moment, undo)
 
     def _find_call_height(self, tx: Tx) -> int:

@@ -4,17 +4,25 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from typing import Any
 
-from grail.client.metrics.moments import Moment
-from grail.client.metrics.values import DASH, MetricValue
+from grail.client.metrics.extremes import find_extremes
+from grail.client.metrics.steps import Timeline
+from grail.client.metrics.tables import MAX_OWN_COINS, group_by_coin, rank_by_margin
+from grail.client.metrics.values import MetricValue
 from grail.display import Cell, Table
 from grail.display.frames import columns_to_frame, list_numeric_columns, plot_columns
+from grail.display.progress import showing
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.markup import NumberText
+from grail.markup.long_tables import MAX_ROWS
 
 MAX_DEFAULT_PANELS = 6
+
+MAX_NOTES = 3
+"""Number of reasons for unknown values that a display gives."""
 
 
 class MetricHistory(Table):
@@ -23,24 +31,54 @@ class MetricHistory(Table):
     Each past state has the prices of its own time. An unknown value is a gap.
     """
 
-    def __init__(self, title: str, steps: Sequence[tuple[Moment, Sequence[MetricValue]]]) -> None:
+    _may_omit_rows = False  # `_summary` chooses them
+
+    def __init__(self, title: str, timeline: Timeline) -> None:
+        moments = [step.moment for step in timeline.steps]
         self._heading = title
-        self._heights = [moment.height for moment, _ in steps]
-        self._events = [moment.event for moment, _ in steps]
-        self._steps = [
-            {name_column(value.key, "height", "event"): value for value in values}
-            for _, values in steps
-        ]
-        self._latest = {key: value for step in self._steps for key, value in step.items()}
+        self._heights = [moment.height for moment in moments]
+        self._blocks = [moment.block for moment in moments]
+        self._events = [moment.event for moment in moments]
+        self._steps: Sequence[Mapping[str, MetricValue]] = timeline.steps
+        self._latest = {
+            name_column(key, "height", "event"): value for key, value in timeline.samples.items()
+        }
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: value for name, value in vars(self).items() if name != "_summary"}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        """0.11.0 stored no blocks, and its steps had the names of columns as keys."""
+        steps = [{value.key: value for value in step.values()} for step in state["_steps"]]
+        vars(self).update({"_blocks": state["_heights"]}, **state | {"_steps": steps})
 
     def __len__(self) -> int:
         return len(self._steps)
 
+    def _read_columns(self, columns: Sequence[str]) -> dict[str, list[MetricValue | None]]:
+        """Run these metrics at each step. A step that lacks a metric's coin has None."""
+        by_coin: dict[str, list[str]] = {}
+        for column in columns:
+            by_coin.setdefault(self._latest[column].coin, []).append(column)
+        values: dict[str, list[MetricValue | None]] = {column: [] for column in columns}
+        with showing("history", len(by_coin), shown=True) as begin:
+            for coin, group in by_coin.items():
+                begin(coin or "the app")
+                for column in group:
+                    key = self._latest[column].key
+                    values[column] = [step.get(key) for step in self._steps]
+                    for value in filter(None, values[column]):
+                        _ = value.value  # while the progress is shown
+        return values
+
     def to_frame(self, *names: str) -> Any:
-        """A pandas DataFrame of these metrics, or of all, in whole tokens and in percent."""
+        """A pandas DataFrame of these metrics, or of all, in whole tokens and in percent.
+
+        An action's `height` is the block that it saw. `app.history()` has the block that it is in.
+        """
         columns: dict[str, list[Any]] = {"height": self._heights, "event": self._events}
-        for key in select_keys(self._latest, names):
-            columns[key] = [step[key].cell if key in step else math.nan for step in self._steps]
+        for key, values in self._read_columns(select_keys(self._latest, names)).items():
+            columns[key] = [value.cell if value else math.nan for value in values]
         return columns_to_frame(columns, labels=["height"])
 
     def plot(self, *names: str, **style: Any) -> Any:
@@ -59,27 +97,70 @@ class MetricHistory(Table):
         for panel, key in zip(getattr(axes, "flat", ()), keys, strict=False):
             value = self._latest[key]
             panel.set_ylabel(style.get("ylabel", value.unit))
-            if value.minimum is not None:
-                level = float(value.minimum * value.scale.factor)
+            for limit in value.limits:
+                level = float(limit * value.scale.factor)
                 panel.axhline(level, color="tab:red", linestyle="--", linewidth=1)
         return axes
 
+    def _select_columns(self) -> tuple[list[str], int]:
+        """Return the metrics to show, the position first, and the number of omitted coins."""
+        now = self._steps[-1]
+        groups = group_by_coin(self._latest.values())
+        groups.pop("", None)
+
+        def rank(coin: str) -> tuple[Any, ...]:
+            present = [now[value.key] for value in groups[coin] if value.key in now]
+            return not groups[coin][0].is_personal, not present, rank_by_margin(present)
+
+        places = {coin: place for place, coin in enumerate(sorted(groups, key=rank))}
+        shown = {
+            column: value
+            for column, value in self._latest.items()
+            if places.get(value.coin, 0) < (MAX_ROWS if value.has_limit else MAX_OWN_COINS)
+        }
+
+        def order(column: str) -> tuple[bool, bool, int, bool]:
+            value = shown[column]
+            is_later = not value.coin if value.is_personal else bool(value.coin)
+            return not value.is_personal, is_later, places.get(value.coin, 0), not value.has_limit
+
+        omitted = groups.keys() - {value.coin for value in shown.values()}
+        return sorted(shown, key=order), len(omitted)
+
+    @cached_property
+    def _summary(self) -> tuple[list[Sequence[Cell]], list[str]]:
+        """The rows, and the notes on what they leave out."""
+        columns, omitted_coins = self._select_columns()
+        rows: list[Sequence[Cell]] = []
+        problems: list[str] = []
+        for column, values in self._read_columns(columns).items():
+            is_zero = all(value.number == 0 for value in values if value)
+            if is_zero and not self._latest[column].has_limit:
+                continue
+            lowest, highest, start, reasons = find_extremes(values)
+            now = values[-1].flagged_text if values[-1] else "closed"
+            since = f"{self._events[start]} at {self._blocks[start]:,}" if start else ""
+            rows.append((column, *map(NumberText, (lowest, highest, now)), since))
+            problems += reasons
+        notes = [f"unknown at some steps: {text}" for text in dict.fromkeys(problems)]
+        omitted = {
+            "metrics that were always 0": len(columns) - len(rows),
+            "other coins": omitted_coins,
+        }
+        also = [f"omitted here: {what} ({count:,})" for what, count in omitted.items() if count]
+        return rows, ["to_frame() and plot() have each step", *also, *notes[:MAX_NOTES]]
+
     def _title(self) -> str:
-        blocks = f"blocks {self._heights[0]:,} to {self._heights[-1]:,}"
-        return f"{self._heading}, {blocks}\nto_frame() and plot() have each step"
+        blocks = f"blocks {self._blocks[0]:,} to {max(self._blocks):,}"
+        return "\n".join([f"{self._heading}, {blocks}", *self._summary[1]])
 
     def _head(self) -> Sequence[str]:
-        return "metric", "lowest", "highest", "now"
+        has_starts = any(row[-1] for row in self._summary[0])
+        return "metric", "lowest", "highest", "now", *(["known since"] if has_starts else [])
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows = []
-        for key in self._latest:
-            values = (step[key] for step in self._steps if key in step)
-            known = sorted((v for v in values if v.number is not None), key=lambda v: v.number or 0)
-            extremes = (known[0].text, known[-1].text) if known else (DASH, DASH)
-            now = self._steps[-1][key].flagged_text if key in self._steps[-1] else "closed"
-            rows.append((key, *map(NumberText, (*extremes, now))))
-        return rows
+        width = len(self._head())
+        return [row[:width] for row in self._summary[0]]
 
 
 def select_keys(columns: Mapping[str, MetricValue], names: Sequence[str]) -> list[str]:

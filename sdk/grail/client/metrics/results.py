@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from typing import Any, Protocol, TypeVar
@@ -17,7 +18,6 @@ from grail.display.frames import columns_to_frame, frame
 from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
 from grail.markup import Html, NumberText, card
-from grail.markup.long_tables import select_ends
 from grail.wallet.named_values import label_owner
 
 T = TypeVar("T")
@@ -97,9 +97,9 @@ class Metrics(Table, Mapping[str, Any]):
             raise InvalidInput(f"history: got most={limit:,}, expected 1 or more")
 
         def read_history(source: MetricSource) -> MetricHistory:
-            steps = source.list_history(self._owner, limit)
-            source.detach(steps[-1][1])
-            return MetricHistory(self._format_heading(), steps)
+            timeline = source.list_history(self._owner, min(limit, sys.maxsize))
+            source.detach(timeline.steps[-1].values())
+            return MetricHistory(self._format_heading(), timeline)
 
         return self._read_source(read_history)
 
@@ -152,7 +152,7 @@ class Metrics(Table, Mapping[str, Any]):
             )
         except GrailError:  # the network is closed
             return ()
-        now = (value for _, values in steps[-1:] for value in values)
+        now = (value for step in steps[-1:] for value in step.values())
         return steps if all(self.get(value.key) == value.value for value in now) else ()
 
     def _render_card(self) -> Iterable[Html]:
@@ -165,7 +165,7 @@ class Metrics(Table, Mapping[str, Any]):
 
 
 class PositionMetrics(Table):
-    """The metrics of each coin. Displays begin with the lowest, if a metric has a minimum."""
+    """The metrics of each coin. Displays begin with the worst, if a metric has a limit."""
 
     def __init__(self, source: MetricSource) -> None:
         self._app_name = source.name
@@ -192,9 +192,10 @@ class PositionMetrics(Table):
 
     def __repr__(self) -> str:
         # The omitted coins run only the metrics that sort them.
-        ends = copy(self)
-        ends._positions, omitted = select_ends(tables.sort_low_first(self._positions))  # noqa: SLF001 -- the same class
-        return ends._format_text(ends._rows(), omitted)  # noqa: SLF001 -- the same class
+        part = copy(self)
+        part._positions, omitted = tables.select_worst(self._positions)  # noqa: SLF001 -- the same class
+        gap = f"\n... {tables.describe_omitted(omitted)}: `.to_frame()` has all" if omitted else ""
+        return f"{part}{gap}"
 
     def _iter_shown(self) -> Iterator[MetricValue]:
         return (value for row in self._positions for value in tables.select_columns(row))
@@ -208,12 +209,12 @@ class PositionMetrics(Table):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         columns = self._head()[2:]
-        return [_format_row(row, columns) for row in tables.sort_low_first(self._positions)]
+        return [_format_row(row, columns) for row in tables.sort_worst_first(self._positions)]
 
     def _render_card(self) -> Iterable[Html]:
-        low_count = tables.count_low(self._positions)
-        flag = card.badge(f"{low_count:,} below a minimum" if low_count else "", "bad")
-        yield card.heading(f"Positions of {self._app_name}", card.badge(f"{len(self):,}"), flag)
+        counts = tables.count_flagged(self._positions).items()
+        flags = (card.badge(f"{count:,} {words}", tone) for (words, tone), count in counts)
+        yield card.heading(f"Positions of {self._app_name}", card.badge(f"{len(self):,}"), *flags)
         yield card.pad(tables.render_positions(self._positions))
         if self._note:
             yield card.notice("", self._note)

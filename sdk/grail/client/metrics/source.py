@@ -16,6 +16,7 @@ from grail.client.metrics.evaluator import Evaluator
 from grail.client.metrics.holdings import iter_coin_holdings, iter_own_entries
 from grail.client.metrics.moments import CoinKey, Moment, PastAction, get_coin_key, iter_with_prices
 from grail.client.metrics.specs import Subject, list_declared_metrics
+from grail.client.metrics.steps import Timeline, build_timeline
 from grail.client.metrics.values import MetricValue
 from grail.contract.execution.plain.coins import Coin
 from grail.errors import GrailError
@@ -131,17 +132,14 @@ class MetricSource(ABC):
                 rows.append(PositionRow(values[0].coin, name, values))
         return rows
 
-    def list_history(self, owner: int, limit: int) -> list[tuple[Moment, list[MetricValue]]]:
+    def list_history(self, owner: int, limit: int) -> Timeline:
         """Return the newest moments with their metrics, the oldest first. The last one is now."""
         return self._list_steps(self._read_moment_for(owner), owner, limit)
 
-    def _list_steps(
-        self, now: Moment, owner: int, limit: int
-    ) -> list[tuple[Moment, list[MetricValue]]]:
+    def _list_steps(self, now: Moment, owner: int, limit: int) -> Timeline:
         changes = self.reader.prices.list_changes()
         past = islice(iter_with_prices(self._iter_past_states(now, owner), changes), limit - 1)
-        moments = reversed([now, *past])
-        return [(moment, self.evaluator.list_values(moment, owner)) for moment in moments]
+        return build_timeline(self.evaluator, [now, *past][::-1], owner)
 
     def list_recent_steps(self, owner: int = 0, *, with_coins: bool = False) -> Steps:
         """Return the history for a card's chart, or nothing if the past is unknown.
@@ -152,7 +150,7 @@ class MetricSource(ABC):
             return ()
         try:
             now = self._read_moment_for(owner, with_coins=with_coins)
-            return self._list_steps(now, owner, MAX_CHART_STEPS)
+            return self._list_steps(now, owner, MAX_CHART_STEPS).steps
         except GrailError:  # the prices cannot be read, which the card's dashes explain
             return ()
 

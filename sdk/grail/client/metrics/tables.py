@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from fractions import Fraction
 
 from grail.client.metrics.charts import Steps, render_chart
 from grail.client.metrics.source import PositionRow
 from grail.client.metrics.values import MetricValue
 from grail.display.key_figures import abbreviate_id, format_label
 from grail.markup import Html, NumberHtml, card, join, tag
-from grail.markup.long_tables import FIRST_ROWS, select_ends
+from grail.markup.long_tables import MAX_ROWS
 
 MAX_OWN_COINS = 3
 """A position with more coins is a table."""
+
+WORST_ROWS = 8
+"""Number of coins that a long table shows."""
 
 
 def list_problems(values: Iterable[MetricValue]) -> list[str]:
@@ -37,7 +42,7 @@ def render_values(
     public = group_by_coin(value for value in values if not value.is_personal)
     shared = public.pop("", [])
     # One of its coins has the number that matters most, such as a health factor.
-    groups = sorted(own.items(), key=lambda group: not group[0])
+    groups = sorted(own.items(), key=lambda group: (not group[0], rank_by_margin(group[1])))
     if len(own) > MAX_OWN_COINS:
         rows = [PositionRow(coin, "", group) for coin, group in groups if coin]
         yield card.section(f"Position of {wallet}", render_positions(rows), is_open=True)
@@ -105,34 +110,58 @@ def select_columns(row: PositionRow) -> Sequence[MetricValue]:
     return [value for value in row.values if not value.token] or row.values
 
 
-def sort_low_first(rows: Iterable[PositionRow]) -> list[PositionRow]:
-    """Sort coins by how far they are above their minimum. Those without one keep their order."""
-    return sorted(rows, key=lambda row: min(map(_measure_margin, row.values), default=math.inf))
+def find_worst(values: Iterable[MetricValue]) -> MetricValue | None:
+    """Return the value that is worst off against its limit. Those without a limit do not run."""
+    shares = {value: value.margin.share for value in values if value.margin}
+    return min(shares, key=shares.__getitem__, default=None)
 
 
-def count_low(rows: Iterable[PositionRow]) -> int:
-    """Return the number of coins that have a metric below its minimum."""
-    return sum(any(value.is_low for value in row.values) for row in rows)
+def rank_by_margin(values: Iterable[MetricValue]) -> tuple[Fraction | float, ...]:
+    """Return a key that sorts the worst coin first, and those without a known margin last."""
+    worst = find_worst(values)
+    return worst.margin[:2] if worst and worst.margin else (math.inf, math.inf)
 
 
-def _measure_margin(value: MetricValue) -> float:
-    if value.minimum is None or not isinstance(value.value, int | float):
-        return math.inf
-    return value.value - value.minimum
+def sort_worst_first(rows: Iterable[PositionRow]) -> list[PositionRow]:
+    """Sort coins by how far they are from their limits. Those without one keep their order."""
+    return sorted(rows, key=lambda row: rank_by_margin(row.values))
+
+
+def select_worst(rows: Sequence[PositionRow]) -> tuple[list[PositionRow], list[PositionRow]]:
+    """Return the rows that a display shows, the worst first, and those that it omits."""
+    rows = sort_worst_first(rows)
+    count = len(rows) if len(rows) <= MAX_ROWS else WORST_ROWS
+    return rows[:count], rows[count:]
+
+
+def count_flagged(rows: Iterable[PositionRow]) -> Counter[tuple[str, str]]:
+    """Count coins by the flag of their worst metric, such as ("below a minimum", "bad")."""
+    counts = Counter[tuple[str, str]]()
+    for row in sort_worst_first(rows):
+        if (worst := find_worst(row.values)) and worst.flag:
+            crossed = "below a minimum" if worst.is_low else "above a maximum"
+            counts["near a limit" if worst.is_near_limit else crossed, worst.tone] += 1
+    return counts
+
+
+def describe_omitted(rows: Sequence[PositionRow]) -> str:
+    """Return a text such as `22 more rows, 7 of them below a minimum`."""
+    flags = (f"{count:,} of them {words}" for (words, _), count in count_flagged(rows).items())
+    return ", ".join([f"{len(rows):,} more rows", *flags])
 
 
 def render_positions(rows: Sequence[PositionRow]) -> Html:
-    """Render a row for each coin, those below a minimum first. A long table shows its ends."""
-    rows = sort_low_first(rows)
-    shown, omitted = select_ends(rows)
+    """Render a row for each coin, the worst first. A long table shows only those."""
+    shown, omitted = select_worst(rows)
     cells = [{_format_title(value): value for value in select_columns(row)} for row in shown]
     titles = list(dict.fromkeys(title for values in cells for title in values))
     lines = [
         [row.coin, row.owner, *(_render_cell(values[t]) if t in values else "" for t in titles)]
         for row, values in zip(shown, cells, strict=True)
     ]
-    low_count = count_low(rows[FIRST_ROWS : FIRST_ROWS + omitted])
-    low = f", {low_count:,} of them below a minimum" if low_count else ""
-    gap = card.prose(f"{omitted:,} more rows{low}: `app.metrics().positions.to_frame()` has all")
-    table = card.table(["Coin", "Owner", *titles], lines, gap if omitted else "")
-    return join(table, _render_problems(value for values in cells for value in values.values()))
+    gap = card.prose(f"{describe_omitted(omitted)}: `app.metrics().positions.to_frame()` has all")
+    return join(
+        card.table(["Coin", "Owner", *titles], lines),
+        tag("div", tag("small", gap)) if omitted else "",
+        _render_problems(value for values in cells for value in values.values()),
+    )

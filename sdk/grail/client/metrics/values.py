@@ -55,7 +55,9 @@ class MetricValue:
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the result, and not the app."""
-        return {**vars(self), "_outcome": self._outcome, "compute": None}
+        state = {**vars(self), "_outcome": self._outcome, "compute": None}
+        state.pop("margin", None)
+        return state
 
     @property
     def key(self) -> str:
@@ -103,9 +105,14 @@ class MetricValue:
         return self.value if self.number is None else self.number
 
     @property
+    def limits(self) -> list[float]:
+        """The minimum and the maximum, as far as they are declared."""
+        return [limit for limit in (self.minimum, self.maximum) if limit is not None]
+
+    @property
     def has_limit(self) -> bool:
         """Whether the metric declares a minimum or a maximum."""
-        return self.minimum is not None or self.maximum is not None
+        return bool(self.limits)
 
     @cached_property
     def margin(self) -> Margin | None:

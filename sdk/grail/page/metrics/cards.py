@@ -5,7 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from grail.client.metrics.source import PositionRow
-from grail.client.metrics.tables import group_by_coin, list_problems, select_columns, sort_low_first
+from grail.client.metrics.tables import (
+    group_by_coin,
+    list_problems,
+    rank_by_margin,
+    select_columns,
+    sort_worst_first,
+)
 from grail.client.metrics.values import MetricValue
 from grail.display import Html, tag
 from grail.display.key_figures import abbreviate_id, format_label
@@ -22,22 +28,20 @@ MAX_OWN_VALUES = 12
 MAX_PROBLEMS = 3
 """Number of reasons below a group of values. Each dash also has its own as a tooltip."""
 
-METER_RANGE = 3
-"""A meter ends at this multiple of the minimum."""
+MINIMUM_METER_RANGE = 3
+MAXIMUM_METER_RANGE = 1.25
+"""A meter ends at this multiple of its limit."""
 
 
 def render_value(value: MetricValue) -> Html:
-    """Render a number with its unit. A low value is marked by words as well as by colour."""
+    """Render a number with its unit. A risky value is marked by words as well as by colour."""
     if value.problem:
         return tag("span", value.digits, class_="soft", title=value.problem)
     if value.number is None:
         return tag("span", format_inline(value.digits))
-    css_class = ""
-    if value.minimum is not None:
-        css_class = "bad" if value.is_low else "good"
     unit = tag("small", abbreviate_id(value.unit)) if value.unit else ""
-    flag = tag("small", value.flag, class_="bad") if value.is_low else ""
-    return join(tag("span", value.digits, class_=css_class), unit, flag, separator=" ")
+    flag = tag("small", value.flag, class_=value.tone) if value.flag else ""
+    return join(tag("span", value.digits, class_=value.tone), unit, flag, separator=" ")
 
 
 def render_problems(values: Iterable[MetricValue]) -> Html:
@@ -47,17 +51,22 @@ def render_problems(values: Iterable[MetricValue]) -> Html:
 
 
 def _render_meter(value: MetricValue) -> str:
-    if value.minimum is None or value.minimum <= 0 or value.number is None:
+    """Render a bar from 0, which is red beyond the nearer limit."""
+    margin = value.margin
+    if margin is None or margin.limit <= 0 or value.number is None:
         return ""
-    minimum = float(value.minimum * value.scale.factor)
-    share = max(0, min(value.number / minimum / METER_RANGE, 1))
-    border = 100 / METER_RANGE
+    limit = float(margin.limit * value.scale.factor)
+    span = MAXIMUM_METER_RANGE if margin.is_maximum else MINIMUM_METER_RANGE
+    share = max(0, min(value.number / limit / span, 1))
+    border = 100 / span
+    left, right = ("good", "bad") if margin.is_maximum else ("bad", "good")
+    bar = {"y": 3, "height": 6, "rx": 3}
     return tag(
         "svg",
-        tag("rect", width=f"{border - 1:.0f}%", y=3, height=6, rx=3),
-        tag("rect", x=f"{border + 1:.0f}%", width=f"{99 - border:.0f}%", y=3, height=6, rx=3),
+        tag("rect", width=f"{border - 1:.0f}%", class_=left, **bar),
+        tag("rect", x=f"{border + 1:.0f}%", width=f"{99 - border:.0f}%", class_=right, **bar),
         tag("circle", cx=f"{share:.1%}", cy=6, r=6),
-        tag("text", f"{minimum:g}", x=f"{border:.0f}%", y=23),
+        tag("text", f"{limit:g}", x=f"{border:.0f}%", y=23),
         class_="meter",
         aria_hidden="true",
     )
@@ -82,15 +91,15 @@ def render_figure_list(figures: Sequence[Html]) -> str:
     return tag("dl", *figures, class_="figures") if figures else ""
 
 
-def group_low_first(values: Sequence[MetricValue]) -> list[list[MetricValue]]:
-    """Group a position by coin. Coins below a minimum come first, and other values last."""
+def group_worst_first(values: Sequence[MetricValue]) -> list[list[MetricValue]]:
+    """Group a position by coin. The worst coins come first, and other values last."""
     groups = group_by_coin(values).values()
-    return sorted(groups, key=lambda group: (not any(v.is_low for v in group), not group[0].coin))
+    return sorted(groups, key=lambda group: (rank_by_margin(group), not group[0].coin))
 
 
 def render_position(wallet: str, values: Sequence[MetricValue]) -> Html:
     """Render a wallet's own values, with a part for each of its coins."""
-    groups = group_low_first(values)
+    groups = group_worst_first(values)
     coins = [group[0].coin for group in groups if group[0].coin]
     shown_coins = {"", *coins[:MAX_OWN_COINS]}
     parts = [_render_group(wallet, group) for group in groups if group[0].coin in shown_coins]
@@ -123,7 +132,7 @@ def _render_token_lists(values: Sequence[MetricValue]) -> str:
         items = [
             _render_token_item(value)
             for value in values
-            if value.name == name and (value.number != 0 or value.is_low)
+            if value.name == name and (value.number != 0 or value.is_beyond_limit)
         ]
         items = items or [tag("dd", "None", class_="soft")]
         lists.append(tag("div", tag("dt", format_label(name)), *items, data_metric=name))
@@ -157,9 +166,9 @@ def group_by_kind(positions: Iterable[PositionRow]) -> dict[str, list[PositionRo
 
 
 def render_coin_table(kind: str, positions: Sequence[PositionRow], limit: int) -> Html:
-    """Render coins of one kind: those below a minimum first, and otherwise the newest."""
+    """Render coins of one kind: the worst first, and otherwise the newest."""
     rows = []
-    for position in sort_low_first(reversed(positions))[:limit]:
+    for position in sort_worst_first(reversed(positions))[:limit]:
         owner = position.owner and tag("small", f"of {format_inline(position.owner)}")
         rows.append((join(position.coin, owner, separator=" "), select_columns(position)))
     count = f"These are {len(rows):,} of {len(positions):,}."

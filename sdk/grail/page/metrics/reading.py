@@ -14,7 +14,7 @@ from grail.errors import GrailError
 from grail.types import Txid
 from grail.wallet.payee import wallet_names
 
-History = Sequence[tuple[int | None, Sequence[MetricValue]]]
+History = Sequence[tuple[int | None, Mapping[str, MetricValue]]]
 """Heights with their values, the oldest first. An unconfirmed action has no height."""
 
 
@@ -64,8 +64,8 @@ def read_view_metrics(
             # As in the activity's rows, an action counts in the block that confirmed it.
             confirmed_at = app.session.ledger.confirmed_at
             metrics.history = [
-                (moment.height if moment.txid is None else confirmed_at(moment.txid), values)
-                for moment, values in source.list_history(owner, max_steps)
+                (confirmed_at(step.moment.txid) if step.moment.txid else step.moment.block, step)
+                for step in source.list_history(owner, max_steps).steps
             ]
     except GrailError as error:
         metrics.notes.append(f"Some metrics are unknown: {error}")
