@@ -1,5 +1,7 @@
 """A student borrows at the teacher's standing price, through `grail devnet share`."""
 
+import threading
+
 import httpx
 import pytest
 from drivers import shell
@@ -7,6 +9,7 @@ from drivers.shared_devnet import shared
 from sample_apps.pawnshop import open_pawnshop
 
 import grail
+from grail.client.cards import chain_reading
 from grail.client.prices.records import make_file_name
 from grail.connection import teacher_prices
 from grail.errors import DecodeError, InvalidInput, Unavailable, Unsatisfied
@@ -69,6 +72,19 @@ def test_a_student_without_the_class_borrows_at_the_present_price(student, shop,
     wallet.use(shop.borrow("5 USD@teacher", 1))
     student.mine()
     assert shop.state.last == 1_000
+
+
+def test_a_students_card_has_the_present_price_or_says_that_it_may_be_old(
+    shop, set_price, monkeypatch
+):
+    monkeypatch.setattr(chain_reading, "TIMEOUT", 30)  # a busy machine must not time out
+    set_price(1234)
+    assert "1,234" in shop._repr_html_()
+    release = threading.Event()
+    monkeypatch.setattr(teacher_prices, "_request_apps", lambda _: release.wait(30))
+    monkeypatch.setattr(chain_reading, "TIMEOUT", 0.2)
+    assert "prices may be old" in shop._repr_html_()
+    release.set()
 
 
 def test_a_student_chooses_neither_a_price_nor_its_height(teacher, student, shop):

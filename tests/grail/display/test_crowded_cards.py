@@ -53,7 +53,7 @@ def test_a_wide_history_has_its_changes_below_the_payments(alice, shop):
 def test_omitted_positions_below_a_minimum_are_counted(alice, shop):
     for size in range(1, 31):
         alice.use(shop.pawn(size))
-    assert "22 more rows, 7 of them below a minimum" in read_card(shop)
+    assert "22 more rows, 2 of them below a minimum" in read_card(shop)
 
 
 def test_a_hash_does_not_fill_a_preview(shop):

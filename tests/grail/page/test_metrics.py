@@ -1,6 +1,7 @@
 """Metrics and standing prices in the web UI and its API."""
 
 import math
+import re
 from typing import Annotated
 
 import pytest
@@ -124,6 +125,24 @@ def test_preview_receipt_and_activity_show_the_same_change(served):
     assert "Health factor: from 2 to 0.72" in html
 
 
+def add_worse_loan(served):
+    shop, alice = served.net.app("SHOP"), served.net.wallet("alice")
+    served.net.wallet("bob").transfer("GOLD", "1 GOLD", alice)
+    alice.use(shop.pledge("1 GOLD"))
+    alice.use(shop.borrow(2, "1900 USD"))
+
+
+def test_a_choice_of_coins_has_the_worst_first_and_a_near_limit_is_amber(served):
+    add_worse_loan(served)
+    html = read_view(served, wallet="alice")
+    worst, other, *_ = re.findall(r"<option[^>]*>(Loan [^<]*)", html)
+    assert worst.startswith("Loan 2 of alice: health factor 1.05 (near 1)")
+    assert other.startswith("Loan 1 of bob: health factor 2.00")
+    assert '<span class="warn">1.05</span>' in html
+    health = read_metrics(served, wallet="alice")["health_factor"]
+    assert (health["is_near_limit"], health["is_low"], health["is_high"]) == (True, False, False)
+
+
 def test_the_first_price_can_be_set_in_the_view(served):
     served.net.session.store.remove(find_price_file(served))
     html = read_view(served, wallet="bob")
@@ -191,3 +210,20 @@ def test_a_moved_price_withdraws_the_preview_and_updates_the_position(served, ta
 
     tab.get_by_label("Acting as").select_option("alice")
     expect(health).to_have_count(0)
+
+
+@pytest.mark.ext
+def test_a_phone_shows_the_position_first_and_no_own_coin_hides_a_failed_one(served, tab):
+    add_worse_loan(served)
+    tab.set_viewport_size({"width": 390, "height": 800})
+    tab.goto(served.url + "apps/SHOP")
+    tab.get_by_label("Acting as").select_option("bob")
+    position = tab.locator(".position")
+    expect(position).to_contain_text("2.00")
+    assert position.bounding_box()["y"] < tab.locator("#side").bounding_box()["y"]
+    loan = open_form(tab, "use-borrow").get_by_label("loan")  # it never reads its sender
+    expect(loan).to_have_value("1")
+    served.post("apps/SHOP/price", wallet="olga", price="1500 USD per GOLD")
+    expect(loan).to_have_value("")
+    tab.get_by_label("Acting as").select_option("alice")
+    expect(loan).to_have_value("2")

@@ -154,6 +154,8 @@ class MetricValue:
     def digits(self) -> str:
         """The rounded number without its unit, or a dash."""
         if (value := self._numeric_value) is not None:
+            if self.margin is not None and self.margin.is_maximum:
+                return format_number(value, self.scale, maximum=self.maximum)
             return format_number(value, self.scale, self.minimum)
         if isinstance(self.value, bool):
             return "yes" if self.value else "no"

@@ -99,7 +99,7 @@ def test_previews_and_receipts_keep_the_change_of_their_own_time(scene):
     for result in (preview, receipt, pickle.loads(pickle.dumps(receipt))):
         assert format_metric_rows(result) == [
             ("Loan 1: health factor", "2.00 → 1.25"),
-            ("Loan 1: owed", "1,000 → 1,600 USD"),
+            ("Loan 1: owed", "1,000.00 → 1,600.00 USD"),
         ]
         assert "2.00 → 1.25" in str(result)
         assert "1.25" in result._repr_html_()
@@ -107,7 +107,7 @@ def test_previews_and_receipts_keep_the_change_of_their_own_time(scene):
 
 def test_a_call_that_changes_no_position_shows_the_apps_metrics(scene):
     preview = scene.shop.preview(scene.bob, scene.shop.redeem(1))
-    assert format_metric_rows(preview) == [("cash USD", "9,000 → 10,000 USD")]
+    assert format_metric_rows(preview) == [("cash USD", "9,000.00 → 10,000.00 USD")]
 
 
 def test_changes_follow_maps_and_shares_also_in_steps(scene):
@@ -119,10 +119,13 @@ def test_changes_follow_maps_and_shares_also_in_steps(scene):
         block_preview = block.preview()
     bob.use(club.join("5 USD"))
     for result in (preview, receipt):
-        assert format_metric_rows(result) == [("part", "0.00 → 25.00 %"), ("stake", "0 → 10 USD")]
+        assert format_metric_rows(result) == [
+            ("part", "0.00 → 25.00 %"),
+            ("stake", "0.00 → 10.00 USD"),
+        ]
     for result in (block_preview, block.receipt):
         assert "25.00 → 50.00 %" in str(result)
-        assert "10 → 30 USD" in str(result)
+        assert "10.00 → 30.00 USD" in str(result)
 
 
 def test_a_position_has_only_its_wallets_entries_and_a_metric_reads_another_app(scene):
@@ -192,7 +195,7 @@ def test_without_the_class_views_keep_their_units_and_metrics_are_named(scene, m
     shop = scene.net.app("SHOP")
     metrics = shop.metrics(scene.bob)
     assert HEALTH not in metrics
-    assert "1,000 USD" in str(metrics)
+    assert "1,000.00 USD" in str(metrics)
     assert "health_factor" in str(metrics)
     with pytest.raises(InvalidInput) as caught:
         shop.health_factor(1)

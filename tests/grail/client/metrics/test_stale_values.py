@@ -3,6 +3,7 @@
 from typing import Annotated
 
 import pytest
+from sample_apps.metric_apps import open_pawnshop
 
 import grail
 from grail import U64, OracleKey, Price, PriceOf, Token, action
@@ -80,3 +81,27 @@ def test_an_action_that_replaces_a_removed_one_has_its_own_price():
         net.mine(10)
         olga.use(lender.update())
         assert list(list_updates(lender)) == [lender.state.limit] == [40]
+
+
+def test_a_loop_of_calls_sees_each_change():
+    sim = grail.simulate(automine=False)
+    shop, _, bob, olga = open_pawnshop(sim)
+    olga.set_price(shop, "2000 USD per GOLD")
+    bob.use(shop.borrow(1, "1000 USD"))
+    health_factor, blocks = shop.health_factor, shop.blocks
+    age = blocks()
+    assert health_factor(1) == 2
+    with sim.undo():
+        olga.set_price(shop, "4000 USD per GOLD")
+        assert health_factor(1) == 4
+        assert sim.copy().app("SHOP").health_factor(1) == 4
+        bob.use(shop.borrow(1, "1000 USD"))
+        assert health_factor(1) == 2
+        sim.set(shop.positions[0], debt=500 * 10**6)
+        assert health_factor(1) == 8
+        sim.mine(3)
+        assert blocks() == age + 3
+        sim.set(shop, oracle=bob)
+        with pytest.raises(InvalidInput):
+            health_factor(1)
+    assert (health_factor(1), blocks()) == (2, age)
