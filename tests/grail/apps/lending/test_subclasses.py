@@ -5,6 +5,7 @@ import pytest
 import grail
 from grail import U64, Call, MedianPrice, action
 from grail.apps.lending.bank import Bank
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 
 
@@ -34,6 +35,11 @@ def test_a_subclass_may_count_an_inherited_field_in_the_other_token(deploy):
         bank = deploy(SmallestDebt, "100 USD")
     assert bank.state.least == 100 * 10**6
     assert deploy(SmallestDebt, "1 ETH").state.least == 10**9
+
+
+def test_the_subclass_has_the_id_that_0_10_0_gave_it():
+    vk = describe(SmallestDebt).compiled.vk
+    assert vk.hex() == "735b5ad2d995dc1bed98f0d61036505fde12ffbb5c8088fa87ec155e607a20e6"
 
 
 @pytest.mark.parametrize(("app", "least"), [(Bank, "100 USD"), (SmallestDebt, "100 EUR")])
