@@ -1,5 +1,6 @@
 """A rejection gives declared amounts in whole tokens, in a simulation as on a chain."""
 
+import re
 from dataclasses import dataclass
 from typing import Annotated
 
@@ -141,7 +142,6 @@ def test_both_numbers_are_given_once_in_whole_tokens(reject, call, amounts):
     "call",
     [
         ("count", 9, 9),
-        ("count", "9 USD", 1),
         ("rent", 9),
         ("redeem", "600 SALE"),
         ("redeem_undeclared", 200_000_000),
@@ -150,6 +150,15 @@ def test_both_numbers_are_given_once_in_whole_tokens(reject, call, amounts):
 def test_no_other_number_is_called_dollars(reject, call):
     error = reject(*call)
     assert "USD" not in f"{error} {error.hint}"
+
+
+def test_a_rule_about_computed_numbers_names_only_the_argument_in_dollars(reject):
+    error = reject("count", "9 USD", 1)
+    assert re.findall(r"[\d.]+ USD", f"{error} {error.hint}") == ["9.00 USD"]
+
+
+def test_a_caller_is_not_told_to_rewrite_the_app(reject):
+    assert "I64(" not in reject("subtract", 150_000_000).hint
 
 
 def test_the_message_keeps_its_units(reject):

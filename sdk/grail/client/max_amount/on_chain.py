@@ -70,10 +70,11 @@ def _check_fee_reserve(planned: Planned, funding: Purse) -> None:
     spent = {spend.coin.outpoint for spend in built.spends}
     unspent = (coin for coin in (*funding.coins, *funding.waiting) if coin.outpoint not in spent)
     assert built.spell is not None
+    with_charms = {index for index, charms in enumerate(built.spell.outs) if charms}
     change = (
         output.sats
-        for output, charms in zip(built.tx.outputs, built.spell.outs, strict=False)
-        if output.script == funding.keep_at and not charms
+        for index, output in enumerate(built.tx.outputs)
+        if output.script == funding.keep_at and index not in with_charms
     )
     remaining = sum(coin.sats for coin in plain(unspent)) + sum(change)
     if remaining < (reserve := max(FEE_RESERVE, 2 * built.fee)):

@@ -57,8 +57,9 @@ def _scales_a_move(trials: Trials, amount: int) -> bool:
     if not trials.run(amount):
         return False
     moves = trials.get_moves(amount)
-    if amount == 1:  # no smaller amount can tell
-        return any(abs(units) == 1 for units in moves.values())
+    if amount == 1:  # the last unit of a debt
+        nothing = trials.run(0)
+        return 1 in map(abs, moves.values()) and (nothing is None or nothing.moves != moves)
     if not (smaller := _find_smaller(trials, amount)):
         return False
     for key, units in moves.items():

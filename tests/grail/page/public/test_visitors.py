@@ -134,6 +134,22 @@ def test_a_visitor_borrows_at_the_authors_present_price(net, new_visitor):
     assert visitor.read_holdings()["USD"] == 180_000
 
 
+def test_a_visitor_borrows_the_max_and_has_a_limit_of_searches(net, new_visitor, monkeypatch):
+    monkeypatch.setattr(limits, "VISITOR_SEARCH_RATE", (0, 1))
+    visitor = new_visitor()
+    net.wallet("alice").transfer("GOLD", "1 GOLD", visitor.address)
+    borrow = {"arguments": {**BORROW["arguments"], "amount": "max"}}
+    preview = visitor.post("apps/LOANS/preview/borrow", wallet="my-wallet", **borrow)
+    for route in ("max", "preview", "use"):
+        visitor.post(f"apps/LOANS/{route}/borrow", 503, wallet="my-wallet", **borrow)
+    too_much = {**BORROW["arguments"], "amount": "99_000 USD"}
+    assert "max" not in visitor.post(
+        "apps/LOANS/preview/borrow", 409, wallet="my-wallet", arguments=too_much
+    )
+    visitor.submit(visitor.prepare("apps/LOANS/use/borrow", preview=preview["id"], **borrow))
+    assert visitor.read_holdings()["USD"] == 100_000 + int(preview["max"]["amount"])
+
+
 def test_a_visitor_sees_a_token_that_the_author_issues_later(net, new_visitor):
     visitor = new_visitor()
     net.wallet("alice").issue("5 LATE", "LATE", decimals=3)

@@ -1,0 +1,109 @@
+"""Max and All in the web UI and its API."""
+
+import pytest
+from browsers.tabs import expect, open_form
+from sample_apps.max_apps import deploy_credit
+from scenarios.page_world import Served
+
+import grail
+
+
+@pytest.fixture(scope="module")
+def world():
+    with grail.local(1, 1, proofs=False, automine=True) as net, Served(net) as served:
+        deploy_credit(net)
+        yield served
+
+
+@pytest.fixture
+def served(world):
+    with world.net.undo():
+        yield world
+
+
+def post(served, path, status=200, options=None, **arguments):
+    body = {"wallet": "bob", "arguments": arguments, "require_units": True, **(options or {})}
+    return served.post(f"apps/CREDIT/{path}", status, **body)
+
+
+def set_ceiling(served, ceiling):
+    served.net.wallet("alice").use(served.net.app("CREDIT").set_ceiling(ceiling))
+
+
+def test_the_api_says_what_max_stands_for(served):
+    assert post(served, "max/borrow", amount="max") == {
+        "parameter": "amount",
+        "amount": "12345",
+        "text": "123.45 USD",
+        "is_all": False,
+        "payment": "out",
+    }
+    assert post(served, "max/supply", amount="max")["payment"] == "in"
+    assert post(served, "max/buy", count="max", max_in="7 USD")["payment"] is None
+    post(served, "max/buy", 400, count="3 units", max_in="max")
+    post(served, "max/borrow", 400, amount="1 USD")
+
+
+def test_a_call_sends_no_more_than_its_preview_and_pays_once(served):
+    preview = post(served, "preview/borrow", amount="max")
+    assert preview["max"]["amount"] == preview["gets"]["USD"] == "12345"
+    set_ceiling(served, "500 USD")
+    options = {"preview": preview["id"], "key": "loan"}
+    post(served, "use/borrow", options=options, amount="max")
+    assert post(served, "use/borrow", options=options, amount="max")["earlier"]
+    assert served.units("bob", "USD") == 7_777 + 12_345
+
+
+def test_a_rejected_preview_names_the_amount_that_would_pass(served):
+    assert post(served, "preview/borrow", 409, amount="200 USD")["max"]["text"] == "123.45 USD"
+    assert post(served, "preview/supply", 400, amount="200 USD")["max"]["text"] == "77.77 USD"
+    assert "max" not in post(served, "preview/sell", 409, sats="5000 sats", min_out="9 USD")
+
+
+@pytest.mark.ext
+def test_a_borrower_takes_the_max_and_repays_all(served, tab):
+    def send(form):
+        form.get_by_role("button", name="Send as bob").click()
+        expect(form.locator("output.done")).to_be_visible()
+
+    tab.goto(served.url + "apps/CREDIT")
+    tab.get_by_label("Acting as").select_option("bob")
+    borrow = open_form(tab, "use-borrow")
+    field = borrow.get_by_label("amount")
+    field.fill("200")
+    borrow.get_by_role("button", name="Preview").click()
+    expect(borrow.locator("output p").first).to_contain_text("123.45 USD")
+    borrow.get_by_role("button", name="Max").click()
+    expect(field).to_have_value("123.45")
+    borrow.get_by_role("button", name="Preview").click()
+    expect(borrow.locator("[data-confirm]")).to_be_visible()
+    set_ceiling(served, "500 USD")
+    expect(borrow.locator(".available")).to_have_text("Available 500.00")
+    expect(field).to_have_value("123.45")
+    send(borrow)
+    assert served.units("bob", "USD") == 7_777 + 12_345
+
+    repay = open_form(tab, "use-repay")
+    repay.get_by_role("button", name="All").click()
+    expect(repay.locator(".balance")).to_have_text("Balance 201.22")
+    repay.get_by_role("button", name="Preview").click()
+    expect(repay.locator("[data-confirm]")).to_be_visible()
+    served.net.mine(5)
+    send(repay)
+    assert served.net.app("CREDIT").state.debt == 0
+
+
+@pytest.mark.ext
+def test_a_limit_has_no_button_and_an_edited_max_is_a_number(served, tab):
+    tab.goto(served.url + "apps/CREDIT")
+    tab.get_by_label("Acting as").select_option("bob")
+    sell = open_form(tab, "use-sell")
+    with tab.expect_response(lambda response: response.status == 400):
+        sell.get_by_label("sats").fill("50000 sats")
+    expect(sell.get_by_role("button", name="Max")).to_have_count(1)
+
+    supply = open_form(tab, "use-supply")
+    supply.get_by_role("button", name="Max").click()
+    supply.get_by_label("amount").fill("5")
+    supply.get_by_role("button", name="Preview").click()
+    expect(supply.locator("output dd").first).to_have_text("5.00 USD")
