@@ -139,7 +139,7 @@ def test_a_payment_of_sats_leaves_some_for_later_fees(app, bob):
 
 def test_a_limit_cannot_be_max(app, bob):
     for call in app.sell(50_000, "max"), app.buy(3, "max"), app.set_ceiling("max"):
-        with pytest.raises(InvalidInput, match="no payment depends|would move nothing"):
+        with pytest.raises(InvalidInput, match='cannot be "max"'):
             bob.use(call)
 
 

@@ -22,6 +22,7 @@ class Credit(grail.PooledApp):
     @action
     def set_ceiling(self, tx: Call, ceiling: Dollars):
         self.ceiling = ceiling
+        tx.emit("Changed", ceiling=ceiling)
 
     @action
     def supply(self, tx: Call, amount: Dollars):

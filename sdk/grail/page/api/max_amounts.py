@@ -39,8 +39,10 @@ def describe_max(
     if assets:
         tokens = app.labels.denominations.with_btc() if in_btc else app.labels.denominations
         text = amount(units, tokens.of("sats" if assets[0] is None else app.labels.show(assets[0])))
-    direction = None if payment is None else "in" if payment.is_paid_in else "out"
-    return Max(largest.parameter, str(units), text, largest.is_all, direction)
+    described = Max(largest.parameter, str(units), text, largest.is_all, payment=None)
+    if payment is not None:
+        described.payment = "in" if payment.is_paid_in else "out"
+    return described
 
 
 async def find_smaller_amount(
