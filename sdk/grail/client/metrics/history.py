@@ -133,34 +133,40 @@ class MetricHistory(Table):
         columns, omitted_coins = self._select_columns()
         rows: list[Sequence[Cell]] = []
         problems: list[str] = []
+        late: dict[int, list[str]] = {}
         for column, values in self._read_columns(columns).items():
             is_zero = all(value.number == 0 for value in values if value)
             if is_zero and not self._latest[column].has_limit:
                 continue
             lowest, highest, start, reasons = find_extremes(values)
             now = values[-1].flagged_text if values[-1] else "closed"
-            since = f"{self._events[start]} at {self._blocks[start]:,}" if start else ""
-            rows.append((column, *map(NumberText, (lowest, highest, now)), since))
+            rows.append((column, *map(NumberText, (lowest, highest, now))))
             problems += reasons
+            if start:
+                new_coin = "" if values[start - 1] else self._latest[column].coin
+                late.setdefault(start, []).append(new_coin or column)
         notes = [f"unknown at some steps: {text}" for text in dict.fromkeys(problems)]
         omitted = {
             "metrics that were always 0": len(columns) - len(rows),
             "other coins": omitted_coins,
         }
         also = [f"omitted here: {what} ({count:,})" for what, count in omitted.items() if count]
-        return rows, ["to_frame() and plot() have each step", *also, *notes[:MAX_NOTES]]
+        starts = [self._describe_start(start, names) for start, names in sorted(late.items())]
+        return rows, ["to_frame() and plot() have each step", *also, *starts, *notes[:MAX_NOTES]]
+
+    def _describe_start(self, step: int, names: Sequence[str]) -> str:
+        when = f"block {self._blocks[step]:,} ({self._events[step]})"
+        return f"known since {when}: {', '.join(dict.fromkeys(names))}"
 
     def _title(self) -> str:
         blocks = f"blocks {self._blocks[0]:,} to {max(self._blocks):,}"
         return "\n".join([f"{self._heading}, {blocks}", *self._summary[1]])
 
     def _head(self) -> Sequence[str]:
-        has_starts = any(row[-1] for row in self._summary[0])
-        return "metric", "lowest", "highest", "now", *(["known since"] if has_starts else [])
+        return "metric", "lowest", "highest", "now"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        width = len(self._head())
-        return [row[:width] for row in self._summary[0]]
+        return self._summary[0]
 
 
 def select_keys(columns: Mapping[str, MetricValue], names: Sequence[str]) -> list[str]:

@@ -30,7 +30,8 @@ def test_the_position_comes_first_with_its_true_lowest_value(sim):
     for dollars in (900, 2000):
         sim.wallet("olga").set_price(shop, f"{dollars} USD per GOLD")
     (name, cells), *_ = read_rows(shop.metrics("bob").history()).items()
-    assert (name, cells[:3]) == ("Loan 1 health_factor", ["0.90 (below 1)", "∞", "2.00"])
+    assert (name, cells) == ("Loan 1 health_factor", ["0.90 (below 1)", "∞", "2.00"])
+    assert "(price): Loan 1 health_factor, price GOLD" in str(shop.metrics("bob").history())
 
 
 def test_the_present_value_is_not_called_the_lowest(sim):
@@ -81,6 +82,6 @@ def test_a_history_of_many_coins_lists_and_runs_only_what_is_read(sim, monkeypat
 
 def test_a_history_that_0_11_has_pickled_is_still_shown(sim):
     history = pickle.loads(pickle.dumps(sim.app("SHOP").metrics("bob").history()))
-    rows = [cells[:3] for cells in read_rows(history).values()]
+    rows = read_rows(history)
     del history._blocks
-    assert [cells[:3] for cells in read_rows(pickle.loads(pickle.dumps(history))).values()] == rows
+    assert read_rows(pickle.loads(pickle.dumps(history))) == rows
