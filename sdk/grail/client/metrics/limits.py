@@ -41,7 +41,7 @@ def measure_margin(value: float, minimum: float | None, maximum: float | None) -
         if limit is None:
             continue
         room = (_exact(value) - _exact(limit)) * (-1 if is_maximum else 1)
-        size = min(abs(_exact(limit)), width)
+        size = min(_exact(abs(limit)), width)
         share = room / size if size else (-math.inf if room < 0 else math.inf)
         margins.append(Margin(share, room, limit, is_maximum))
     return min(margins, default=None)

@@ -212,6 +212,6 @@ def to_value(
         return int(result)
     if number == minimum and result < Decimal(str(minimum)) and not isinstance(result, float):
         return math.nextafter(number, -math.inf)  # rounding must not lift it to the minimum
-    if number == maximum and result > Decimal(str(maximum)) and not isinstance(result, float):
+    if number == maximum and not (isinstance(result, float) or result <= Decimal(str(maximum))):
         return math.nextafter(number, math.inf)
     return None if math.isnan(number) else number
