@@ -121,14 +121,20 @@ class AmountFormatter:
 
     def find_price_scale(self, path: str, scopes: Scopes = ()) -> PriceScale | None:
         """Return the scale of a path's `PriceOf`; None if there is none, or a token is unknown."""
-        declarations = self.declarations
-        words = declarations.get(PRICE_PREFIX + path) or declarations.get(_OLD_PRICE_PREFIX + path)
-        if not words:
-            return None
-        match [self.resolve_token(name, scopes) for name in words.split()[:2]]:
+        if pair := self._resolve_pair(PRICE_PREFIX + path, scopes):
+            names = *(token.name for token in pair), *self.denominations.decimals
+            return PriceScale.from_declared_pair(*pair, is_btc_taken=BTC.name in names)
+        if pair := self._resolve_pair(_OLD_PRICE_PREFIX + path, scopes):
+            # A result that 0.11.0 has pickled shows what it showed then.
+            scale = PriceScale.from_pair(*pair)
+            return scale if scale.has_decimals else None
+        return None
+
+    def _resolve_pair(self, key: str, scopes: Scopes) -> tuple[Denomination, Denomination] | None:
+        names = (self.declarations.get(key) or "").split()[:2]
+        match [self.resolve_token(name, scopes) for name in names]:
             case Denomination() as base, Denomination() as quote:
-                names = base.name, quote.name, *self.denominations.decimals
-                return PriceScale.from_declared_pair(base, quote, is_btc_taken=BTC.name in names)
+                return base, quote
         return None
 
     def find_stored_token(
