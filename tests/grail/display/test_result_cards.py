@@ -89,7 +89,7 @@ def test_a_history_has_a_column_for_each_holding(sim):
     sim.wallet("alice").use(app.sell("zkBTC", "0.001 BTC"))
     text = read(app.history())
     assert "Paid Received zkBTC held USD held" in text
-    assert "49.97 USD 2.00100000 99,950.03" in text
+    assert "49.97 USD 2.001 99,950.03" in text
     assert "Changes" not in text
     assert "2.001 BTC of zkBTC" not in str(app.history())
 
