@@ -25,7 +25,12 @@ class ColumnTable:
 
 def read_column_table(node: Mapping[Any, Any]) -> ColumnTable | None:
     """Return the table that an object is, or None if it has another layout."""
-    return _read_table_schema(node) or _read_split_series(node) or _read_split_frame(node)
+    return (
+        _read_table_schema(node)
+        or _read_split_series(node)
+        or _read_split_frame(node)
+        or _read_merkle_tree(node)
+    )
 
 
 def _add_index(table: ColumnTable, labels: Sequence[Any], names: Sequence[Any] = ()) -> ColumnTable:
@@ -101,6 +106,15 @@ def _read_split_series(node: Mapping[Any, Any]) -> ColumnTable | None:
     # A Series has no other column, so even its row numbers may be a map's keys.
     table = _add_index(table, labels, ["index"] if _is_row_counter(labels) else [])
     return ColumnTable(table.names, table.rows)
+
+
+def _read_merkle_tree(node: Mapping[Any, Any]) -> ColumnTable | None:
+    """Read the dump of OpenZeppelin's `StandardMerkleTree`. Its columns' types are their names."""
+    names = _read_names(node.get("leafEncoding"))
+    if not names or not _is_list_of(node.get("values"), dict):
+        return None
+    rows = [leaf.get("value") for leaf in node["values"]]
+    return ColumnTable(names, rows) if _is_list_of(rows, list) else None
 
 
 def _read_table_schema(node: Mapping[Any, Any]) -> ColumnTable | None:

@@ -6,11 +6,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import islice
 from typing import Any
 
 from grail.client.lists.cells import CellReader
 from grail.client.lists.column_names import KEY_WORDS, VALUE_WORDS, normalize_name, split_words
 from grail.client.lists.column_tables import ColumnTable
+from grail.client.lists.json_tables import iter_inner_objects
 from grail.client.lists.schema import RowSchema
 from grail.client.lists.sources import SAMPLE_ROWS
 from grail.contract.app_class.secret import Secret
@@ -34,6 +36,27 @@ def read_dict_table(
     if schema.names == ["key", "value"] and len(names) == 1 and not schema.record_names:
         return ColumnTable(["key", *names], rows) if _has_value_name(schema, names) else None
     return None
+
+
+def find_inner_entries(
+    schema: RowSchema, reader: CellReader, document: dict[Any, Any]
+) -> tuple[str, dict[Any, Any]] | None:
+    """Return the only `{key: value}` inside an object, such as beside a title, and its path."""
+    if not schema.is_plain_map:
+        return None
+    [key_field, value_field] = schema.columns
+
+    def has_entry(node: dict[Any, Any]) -> bool:
+        return any(
+            reader.can_read(key_field, key) and reader.can_read(value_field, value)
+            for key, value in islice(node.items(), SAMPLE_ROWS)
+        )
+
+    objects = dict(iter_inner_objects(document))
+    if not objects or has_entry(document):  # no entry may be left out
+        return None
+    candidates = [(path, node) for path, node in objects.items() if has_entry(node)]
+    return candidates[0] if len(candidates) == 1 else None
 
 
 def list_row_number_warnings(

@@ -7,11 +7,12 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from grail.client.lists.cells import split_record
+from grail.client.lists.cells import CellReader, split_record
 from grail.client.lists.column_names import normalize_name
 from grail.client.lists.schema import EntryField, RowSchema
 from grail.client.lists.sources import (
     ABSENT,
+    SAMPLE_ROWS,
     InputRow,
     RowLayout,
     RowSource,
@@ -123,6 +124,30 @@ def convert_named_rows(schema: RowSchema, source: RowSource) -> RowSource:
             return source
         rows.append(InputRow(location, [named]))
     return read_records(rows, ABSENT) if rows else source
+
+
+def select_pair_column(schema: RowSchema, source: RowSource, reader: CellReader) -> RowSource:
+    """Take the pairs out of rows such as `{"leaf": [key, value], "proof": ..}`.
+
+    Airdrop tools write such rows. If another column can be the key, the rows stay as they are.
+    """
+    if source.header is None or not source.rows or not schema.is_plain_map:
+        return source
+    names = source.header.cells
+    sample = [row.cells for row in source.rows[:SAMPLE_ROWS]]
+
+    def is_pair(cell: Any) -> bool:
+        is_sized = isinstance(cell, list | tuple) and len(cell) == 2
+        return is_sized and all(map(reader.can_read, schema.columns, cell))
+
+    indices = [index for index in range(len(names)) if any(is_pair(row[index]) for row in sample)]
+    if len(indices) != 1:
+        return source
+    if any(reader.can_read(schema.keys[0], cell) for row in sample for cell in row):
+        return source
+    [index] = indices
+    rows = [InputRow(location, [cells[index]]) for location, cells in source.rows]
+    return RowSource(RowLayout.ITEMS, rows)
 
 
 def spread_value_column(schema: RowSchema, source: RowSource) -> RowSource:

@@ -30,6 +30,17 @@ def find_json_table(document: dict[Any, Any], name: str) -> tuple[str, Any] | No
     return next(((".".join(path), rows) for path, rows in tables), None)
 
 
+def iter_inner_objects(
+    node: dict[Any, Any], path: tuple[str, ...] = ()
+) -> Iterator[tuple[str, dict[Any, Any]]]:
+    """Yield each object inside an object, with its path, such as `data.prices`."""
+    for key, inner in node.items():
+        if isinstance(inner, dict) and len(path) < MAX_DEPTH:
+            inner_path = (*path, str(key))
+            yield ".".join(inner_path), inner
+            yield from iter_inner_objects(inner, inner_path)
+
+
 def _iter_tables(node: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], Any]]:
     if isinstance(node, list):
         if node and all(isinstance(row, list | dict) for row in node):

@@ -108,6 +108,11 @@ class RowSchema:
         """The columns, and the fields inside them."""
         return [inner for column in self.columns for inner in column.walk()]
 
+    @property
+    def is_plain_map(self) -> bool:
+        """Whether an entry is one key and one value, and neither of them is a record."""
+        return len(self.keys) == len(self.values) == 1 and len(self.all_fields) == 2
+
     @cached_property
     def record_names(self) -> set[str]:
         """The normalized headers that name a field of a record or a tuple."""

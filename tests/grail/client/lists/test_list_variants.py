@@ -7,8 +7,11 @@ import pytest
 
 import grail
 from grail import U64, Map, Owner, Set
+from grail.bitcoin.network import REGTEST
 from grail.client.name_clashes import AppWarning
 from grail.errors import InvalidInput
+from grail.storage.store import MemoryStore
+from grail.wallet.payee import script_of
 
 
 class Drop(grail.PooledApp):
@@ -23,6 +26,14 @@ class Drop(grail.PooledApp):
 CLAIMS = {"@a": {"index": 0, "amount": "0x04e2", "proof": ["0xab"]}}
 CLAIMS["@b"] = {"index": 1, "amount": "0x64", "proof": ["0xcd"]}
 ROWS = [{"address": "@a", "balance": 1250}, {"address": "@b", "balance": 100}]
+PAIRS = [["@a", "1250"], ["@b", "100"]]
+TREE = {
+    "format": "standard-v1",
+    "leafEncoding": ["address", "uint256"],
+    "tree": ["0x01", "0x02", "0x03"],
+    "values": [{"value": pair, "treeIndex": 2 - index} for index, pair in enumerate(PAIRS)],
+}
+ETHEREUM = "0xd8dA6BF26964aF9D7eEd9e03E53415D37aA96045"
 
 CLEAN = {
     "explorer": 'HolderAddress,Balance,PendingBalanceUpdate|"@a","1250","No"|"@b","100","Yes"',
@@ -40,6 +51,10 @@ CLEAN = {
     "objects by address": json.dumps(CLAIMS),
     "an API's answer": json.dumps({"status": "1", "result": ROWS}),
     "a query's answer": json.dumps({"result": {"rows": ROWS, "metadata": {"row_count": 2}}}),
+    "OpenZeppelin's tree": json.dumps(TREE),
+    "pairs beside proofs": json.dumps([{"inputs": pair, "proof": ["0xab"]} for pair in PAIRS]),
+    "entries beside a title": json.dumps({"title": "Round 2", "winners": dict(PAIRS)}),
+    "a pair beside the entry": json.dumps([row | {"sponsor": ["@b", 7]} for row in ROWS]),
     "JSON Lines": "|".join(map(json.dumps, ROWS)),
     "columns": json.dumps({"address": ["@a", "@b"], "amount": [1250, 100]}),
 }
@@ -56,6 +71,9 @@ REFUSED = {
     "two amounts": ("address,amount,balance|@a,1,2", ["'amount' or 'balance'"]),
     "transfers": ("from,to,amount|@a,@b,5", ["from", "to"]),
     "ranks only": ("rank,address|1,@a", ["rank"]),
+    "an entry beside inner entries": (json.dumps({"@a": 5, "more": {"@b": 100}}), ["more"]),
+    "Ethereum's address": (f"address,amount|@a,5|{ETHEREUM},100", ["line 3", "Ethereum"]),
+    "Ethereum's address in a tree": (json.dumps(TREE).replace("@b", ETHEREUM), ["Ethereum"]),
     "two tables": (json.dumps({"old": ROWS, "new": ROWS}), ["old", "new"]),
 }
 
@@ -88,6 +106,18 @@ def test_an_unclear_export_is_refused_with_its_cause(name):
 def test_the_only_column_of_numbers_is_read_under_an_unusual_name(text, word):
     with pytest.warns(AppWarning, match=word):
         assert deployed(text.format(word)) == {"alice": 60}
+
+
+def test_inner_entries_of_another_name_are_read_with_a_warning():
+    with pytest.warns(AppWarning, match="holders"):
+        entries = deployed(json.dumps({"count": 2, "holders": dict(PAIRS)}))
+    assert entries == {"alice": 1250, "bob": 100}
+
+
+def test_a_chain_names_an_ethereum_address_too():
+    with pytest.raises(InvalidInput) as rejected:
+        script_of(ETHEREUM, MemoryStore(), REGTEST)
+    assert "Ethereum" in rejected.value.hint
 
 
 class Club(grail.PooledApp):
