@@ -36,6 +36,8 @@ _MISSING_MARKERS = {
 
 _PLAIN = re.compile(r"[0-9]{1,40}(\.[0-9]{0,40})?")
 
+_ID = re.compile(r"[0-9]{1,80}|0x[0-9a-fA-F]{1,64}")
+
 _TIME_OF_DAY = re.compile(r"(?i)(?:^|[\s,T/.-]+)(\d\d?(?::\d\d|[- ]?[AP]M\b).*)")
 """The time of day at the end of a date, with its zone."""
 
@@ -70,8 +72,8 @@ def is_number(cell: object) -> bool:
     return any(parse_number(cell, mark) is not None for mark in DECIMAL_MARKS)
 
 
-def parse_numbers(cells: Sequence[object]) -> list[float | None]:
-    """Read prices with the decimal mark that fits most of them. Other cells give None.
+def parse_numbers(cells: Sequence[object], decimal_mark: str | None = None) -> list[float | None]:
+    """Read prices, by default with the decimal mark that fits most of them. Other cells give None.
 
     If both marks fit, as in `998` and `1,002`, the wrong one makes the price jump a thousandfold.
     """
@@ -80,6 +82,8 @@ def parse_numbers(cells: Sequence[object]) -> list[float | None]:
         valid = [value for value in values if value is not None and value > 0] or [1]
         return values.count(None), round(math.log(max(valid)) - math.log(min(valid)), 6)
 
+    if decimal_mark:
+        return [parse_number(cell, decimal_mark) for cell in cells]
     if all(isinstance(cell, float) or _is_decimal(cell) for cell in cells):
         return [parse_number(cell, ".") for cell in cells]
     return min(
@@ -99,6 +103,16 @@ def parse_integer(cell: object) -> int | None:
     with suppress(ValueError):
         return int(text, 16 if text.startswith("0x") else 10)
     return None
+
+
+def parse_ids(cells: Sequence[object]) -> list[int]:
+    """Parse a column of plain integers with all their digits. Any other column gives none."""
+    ids = []
+    for text in map(str, cells):
+        if not _ID.fullmatch(text):
+            return []
+        ids.append(int(text, 16 if text.startswith("0x") else 10))
+    return ids
 
 
 def are_unix_timestamps(cells: Sequence[Any]) -> bool:

@@ -24,7 +24,7 @@ _STAMP_NAME = re.compile(r"(?i)t|mts|epoch|(period.?)?(start|end)|period|hour|mi
 _COUNTERS = (
     re.compile(r"(evt )?block( (number|num|no|height))?|blockno|height|slot"),
     re.compile(r"(evt )?(tx|transaction) index"),
-    re.compile(r"(log|evt|event) index|(agg )?trade id"),
+    re.compile(r"(log|evt|event) index|(agg )?trade id|round id"),
 )
 """Names of the columns that order a chain's events, from the coarsest to the finest."""
 
@@ -179,6 +179,9 @@ def _sort_by_time_cells(
     prices: Mapping[int, float],
 ) -> RowOrder:
     rows = [*prices]
+    # Neither a float nor a datetime keeps all digits of a round's id, or of a time in nanoseconds.
+    ids = cells.parse_ids(time_cells)
+    counters = [ids, *counters] if ids else counters
 
     def sort_and_deduplicate(times: Sequence[Any]) -> list[int]:
         keys = [*zip(times, *counters, strict=True)] if counters else times
@@ -199,7 +202,7 @@ def _sort_by_time_cells(
 
     if not (readings := cells.parse_time_candidates(time_cells)):
         # such as a spreadsheet's numbers of days
-        if None not in (counts := cells.parse_numbers(time_cells)):
+        if None not in (counts := ids or cells.parse_numbers(time_cells)):
             order = sort_and_deduplicate(counts)
             warning = f"the rows are sorted by numbers that may be no times; {_ORDER_HINT} decides"
             is_clear = sorted(order) in (order, order[::-1])

@@ -9,8 +9,9 @@ from numbers import Integral
 from typing import Any
 
 from grail.client.lists.column_tables import ColumnTable
-from grail.client.lists.json_tables import find_json_table
+from grail.client.lists.json_tables import find_json_table, iter_inner_objects
 from grail.client.lists.sources import (
+    MAX_COLUMNS,
     SAMPLE_ROWS,
     InputRow,
     RowLayout,
@@ -43,12 +44,14 @@ class PriceTable:
 
     - `locate_row`: says where the user finds a row, such as `line 3`.
     - `start`: the number of columns that are a frame's index. They have no position.
+    - `delimiter`: that of a CSV file.
     """
 
     labels: Sequence[Label]
     columns: Sequence[Sequence[Any]]
     locate_row: Callable[[int], str]
     start: int = 0
+    delimiter: str = ","
 
     def name(self, index: int) -> str:
         """Return a column's name, or "". Numbers that pandas gave to columns are no names."""
@@ -170,11 +173,19 @@ def _column_to_list(column: Any) -> list[Any]:
 
 
 def _load_row_table(data: Any) -> PriceTable:
-    if isinstance(data, dict) and (inner := find_json_table(unpack_series(data), "prices")):
-        data = inner[1]
-    source = read_rows(
-        data, RowSpec("prices", 1, 1, _is_data_row, read_dict_table=_read_single_price_rows)
+    if isinstance(data, dict):
+        document = unpack_series(data)
+        if inner := find_json_table(document, "prices") or _find_prices_by_time(document):
+            data = inner[1]
+    spec = RowSpec(
+        "prices",
+        1,
+        1,
+        _is_data_row,
+        read_dict_table=_read_single_price_rows,
+        find_inner_entries=_find_prices_by_time,
     )
+    source = read_rows(data, spec)
     rows = source.rows
     labels: list[Label] = [(name,) for name in source.header.cells] if source.header else []
     if source.layout is RowLayout.ITEMS:
@@ -195,9 +206,8 @@ def _load_row_table(data: Any) -> PriceTable:
     columns = [
         [row[index] if index < len(row) else "" for _, row in rows] for index in range(len(labels))
     ]
-    return PriceTable(
-        labels, columns, [row.location for row in rows].__getitem__, source.index_count
-    )
+    locations = [row.location for row in rows]
+    return PriceTable(labels, columns, locations.__getitem__, source.index_count, source.delimiter)
 
 
 def _read_single_price_rows(data: dict[Any, Any]) -> ColumnTable | None:
@@ -209,6 +219,23 @@ def _read_single_price_rows(data: dict[Any, Any]) -> ColumnTable | None:
     if len(names) > 1 or any(isinstance(cell, list | dict) for _, cell in rows):
         return None
     return ColumnTable(["", *names], rows, index_count=1)
+
+
+def _find_prices_by_time(document: dict[Any, Any]) -> tuple[str, ColumnTable] | None:
+    """Make a column of each `{time: price}` inside an object, such as beside a title."""
+    columns = {}
+    for path, node in iter_inner_objects(document):
+        prices = node
+        if table := _read_single_price_rows(node):
+            prices = {row[0]: row[1] for row in table.rows}
+        is_flat = not any(isinstance(cell, list | dict) for cell in prices.values())
+        if is_flat and len(prices) > 1 and cells.parse_time_candidates([*prices][:SAMPLE_ROWS]):
+            columns[path] = prices
+    if not 0 < len(columns) <= MAX_COLUMNS:
+        return None
+    times = dict.fromkeys(time for prices in columns.values() for time in prices)
+    rows = [[time, *(prices.get(time) for prices in columns.values())] for time in times]
+    return "", ColumnTable(["", *columns], rows, index_count=1)
 
 
 def _is_data_row(row: Sequence[str]) -> bool:

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import replace
 from datetime import datetime, time
+from decimal import Decimal
 from itertools import pairwise, takewhile
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from grail.calls.user_warnings import warn
+from grail.client.lists.amounts import check_scale
 from grail.client.lists.sources import format_misread_header_warning, get_file_name
 from grail.comparison import cells
 from grail.comparison.price_order import is_ordering_column, is_row_numbering, sort_rows_by_time
+from grail.comparison.price_series import PriceSeries
 from grail.comparison.price_table import (
     QUANTITIES,
     TIME_NAME,
@@ -24,6 +27,7 @@ from grail.comparison.price_table import (
     match_price_columns,
     split_words,
 )
+from grail.display.number_formats import DECIMAL_MARKS
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
 
@@ -50,31 +54,58 @@ _PRICE_QUALIFIERS = {
 _SUMMARY = re.compile(r"(?i)(grand |sub)?(total|sum|average|mean)\b")
 
 
-@dataclass(frozen=True)
-class PriceSeries:
-    """Prices from the oldest to the newest, with their times if those are known.
+def read_prices(
+    source: Any,
+    column: object = None,
+    order: object = None,
+    *,
+    scale: int = 0,
+    decimal_mark: Literal[".", ","] | None = None,
+) -> PriceSeries:
+    """Read prices from a CSV or JSON file, a DataFrame, a Series or a list, and sort them by time.
 
-    `about` says what was read and what was guessed. It is empty for a plain list of numbers.
+    - `column`: the prices, as a name, the names in two rows of a header, or a position from 0.
+    - `order`: the column of times, or "oldest first" or "newest first".
+    - `scale`: divides each price by 10 to this power. Give 8 for Chainlink's prices in USD.
+    - `decimal_mark`: "." or ",", if no row shows whether `1,500` is 1500 or 1.5.
+
+    A warning tells of each guess, and of rows that are left out since they have no price.
+    Raises `InvalidInput`.
+
+    Example:
+        for price in grail.read_prices("eth.csv").with_unit("USD per ETH"):
+            olga.set_price(market, price)
     """
+    check_scale("read_prices", scale)
+    if decimal_mark not in (None, *DECIMAL_MARKS):
+        raise InvalidInput(
+            f"read_prices: got decimal_mark={as_given(decimal_mark)}, expected '.' or ','"
+        )
+    series = _read_series(source, column, order, decimal_mark, warns_of_mark=not decimal_mark)
+    if not scale:
+        return series
+    return replace(series, path=[float(Decimal(repr(price)).scaleb(-scale)) for price in series])
 
-    path: Sequence[float]
-    times: Sequence[datetime] | None = None
-    about: str = ""
+
+def read_relative_prices(source: Any, column: object, order: object) -> PriceSeries:
+    """As `read_prices`, where only the ratios count, so a constant factor needs no warning."""
+    return _read_series(source, column, order, None, warns_of_mark=False)
 
 
-def read_prices(source: Any, column: object = None, order: object = None) -> PriceSeries:
-    """Read a list, a Series, a DataFrame, or a CSV or JSON file. Raises `InvalidInput`.
-
-    `column` has the prices: a name, the names in two rows of a header, or a position from 0.
-    `order` is the column of times, or "oldest first" or "newest first". A warning tells of each
-    guess, and of rows that are left out since they have no price.
-    """
-    if column is None and order is None and _is_valid_price_list(source):
-        return PriceSeries([*source])
+def _read_series(
+    source: Any, column: object, order: object, decimal_mark: str | None, *, warns_of_mark: bool
+) -> PriceSeries:
+    if column is None and order is None:
+        if isinstance(source, PriceSeries) and len(source) > 1:
+            return source
+        if _is_valid_price_list(source):
+            return PriceSeries([*source])
     source = Path(source).expanduser() if isinstance(source, str) else source
     source_name = get_file_name(source) or "prices"
     try:
-        prices, messages = _extract_price_series(load_price_table(source), column, order)
+        prices, messages = _extract_price_series(
+            load_price_table(source), column, order, decimal_mark, warns_of_mark=warns_of_mark
+        )
     except InvalidInput as exc:
         raise type(exc)(f"{source_name}: {exc}", hint=exc.hint) from None
     for message in messages:
@@ -90,7 +121,12 @@ def _is_valid_price_list(source: Any) -> bool:
 
 
 def _extract_price_series(
-    table: PriceTable, column: object, order: object
+    table: PriceTable,
+    column: object,
+    order: object,
+    decimal_mark: str | None,
+    *,
+    warns_of_mark: bool,
 ) -> tuple[PriceSeries, list[str]]:
     table, close = _label_candle_close(table)
     if column is not None:
@@ -103,10 +139,11 @@ def _extract_price_series(
         )
     else:
         index, guess = _guess_price_column(table)
-    prices, gap_warning = _parse_price_column(table, index)
+    prices, gap_warning = _parse_price_column(table, index, decimal_mark)
+    mark_guess = _describe_mark_guess(table, index, prices) if warns_of_mark else ""
     rows, times, order_guess = sort_rows_by_time(table, index, prices, order)
     _check_price_count(len(rows))
-    messages = [message for message in (guess, order_guess, gap_warning) if message]
+    messages = [message for message in (guess, mark_guess, order_guess, gap_warning) if message]
     if _has_price_in_header(table, index, prices[min(prices)]):
         names = [" ".join(label) for label in table.labels]
         messages.append(format_misread_header_warning("the table", names))
@@ -257,13 +294,16 @@ def _is_clear_price_name(name: str) -> bool:
     return word not in {"", "rate"} and {*split_words(name)} <= {*_PRICE_QUALIFIERS, word}
 
 
-def _parse_price_column(table: PriceTable, index: int) -> tuple[dict[int, float], str]:
+def _parse_price_column(
+    table: PriceTable, index: int, decimal_mark: str | None
+) -> tuple[dict[int, float], str]:
     """The price of each row that has one, and what to tell the user of the other rows."""
     column = table.columns[index]
     prices = {}
     rows = [n for n, cell in enumerate(column) if not cells.is_missing(cell)]
     rows = [n for n in rows if not _is_summary_row(table, n)]
-    for row, value in zip(rows, cells.parse_numbers([column[n] for n in rows]), strict=True):
+    values = cells.parse_numbers([column[n] for n in rows], decimal_mark)
+    for row, value in zip(rows, values, strict=True):
         if value is None or value < 0:
             raise InvalidInput(
                 f"{table.locate_row(row)}: got {as_given(column[row], 40)}, "
@@ -283,6 +323,21 @@ def _parse_price_column(table: PriceTable, index: int) -> tuple[dict[int, float]
         prices,
         f"rows without a price are left out: {len(gaps):,}, first {table.locate_row(gaps[0])}",
     )
+
+
+def _describe_mark_guess(table: PriceTable, index: int, prices: Mapping[int, float]) -> str:
+    """Say how `1,500` was read, if each price could be a thousand times higher or lower."""
+    column = table.columns[index]
+    # A point seldom separates thousands, except where spreadsheets also write semicolons.
+    marks = "[,.]" if table.delimiter == ";" else ","
+    for row in prices:
+        cell = column[row]
+        if not isinstance(cell, str) or not re.search(marks, cell):
+            return ""
+        if any(cells.parse_number(cell, mark) is None for mark in DECIMAL_MARKS):
+            return ""
+    row = min(prices)
+    return f"{as_given(column[row], 40)} is read as {prices[row]:g}; decimal_mark= decides"
 
 
 def _check_price_count(count: int) -> None:

@@ -37,8 +37,17 @@ def read(source, **options):
 
 PAIRS = [[row["s"] * 1000, row["c"]] for row in ROWS]
 RECORDS = [{"time": row["s"], "open": row["o"], "close": row["c"]} for row in ROWS]
+BY_DATE = {f"{row['t']:%F}": row["c"] for row in ROWS}
+ROUNDS = "roundId,answer,updatedAt", "11068046444225730970{n},{c},1700000000"
 
 CLEAN = {
+    "prices by date beside a title": json.dumps({"title": "ETH", "prices": BY_DATE}),
+    "prices by date in a dict": {"data": {"bpi": BY_DATE}, "time": {"updated": "now", "zone": 0}},
+    "prices by Unix time": json.dumps({"unit": "USD", "values": dict(PAIRS)}),
+    "a close by date": json.dumps({"id": 1, "open": dict.fromkeys(BY_DATE, 5), "close": BY_DATE}),
+    "one currency by date": json.dumps(
+        {"base": "ETH", "rates": {day: {"USD": price} for day, price in BY_DATE.items()}}
+    ),
     **{
         f"Unix times under {name}": lines(f"{name},low,high,open,close", "{s},{l},{h},{o},{c}")
         for name in ("start", "t", "MTS", "periodStartUnix")
@@ -95,6 +104,10 @@ CLEAN = {
 }
 
 CHOSEN = {
+    "one of two objects": (
+        json.dumps({"id": 1, "btc": dict.fromkeys(BY_DATE, 5), "eth": BY_DATE}),
+        {"column": "eth"},
+    ),
     "a ticker in a file": (TICKERS.to_csv(), {"column": "ETH-USD"}),
     "both rows of a header": (TICKERS.to_csv(), {"column": ("Close", "ETH-USD")}),
     "both in one text": (TICKERS, {"column": "Close ETH-USD"}),
@@ -109,6 +122,10 @@ CHOSEN = {
 }
 
 ORDER_ONLY = {
+    "ids above 2^64": (lines(*ROUNDS), {"order": "roundId"}),
+    "rounds of one second": (lines(*ROUNDS), {}),
+    "nanoseconds": (lines("time,price", "170000000000000000{n},{c}"), {}),
+    "ids in hexadecimal": (lines("id,price", "0x6000000000000000{n},{c}"), {"order": "id"}),
     "blocks": (lines("block_number,price", "2200000{n},{c}"), {}),
     "blocks in hexadecimal": (lines("blockNumber,price", "0x14fb18{n},{c}"), {}),
     "events of a block": (lines("evt_block_number,evt_index,price", "9,{n},{c}"), {}),
