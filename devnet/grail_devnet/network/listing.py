@@ -8,6 +8,7 @@ from typing import Literal
 
 from grail.errors import GrailError
 from grail.storage import network_file
+from grail.storage.devnet_problems import find_outage
 from grail.storage.devnet_processes import read_manager
 from grail.storage.network_file import FILE, NAME, load, networks_folder
 
@@ -16,7 +17,10 @@ DevnetState = network_file.DevnetState | Literal["unreadable"]
 
 @dataclass(frozen=True, slots=True)
 class DevnetEntry:
-    """A devnet. `pid` is the process that runs it, and `error` says why it is unreadable."""
+    """A devnet. `pid` is the process that runs it, and `error` says why it is unreadable.
+
+    `problem` says why a running devnet cannot work, if its files and processes show that.
+    """
 
     name: str
     state: DevnetState
@@ -24,6 +28,7 @@ class DevnetEntry:
     operators: int | None = None
     pid: int | None = None
     error: str = ""
+    problem: str = ""
 
 
 def list_devnets() -> list[DevnetEntry]:
@@ -37,7 +42,9 @@ def _read_entry(path: Path) -> DevnetEntry:
     pid = manager.pid if manager else None
     try:
         state = network_file.read_devnet_state(path)
-        operators = len(load(path).operators) if (path / FILE).exists() else None
+        file = load(path) if (path / FILE).exists() else None
+        outage = find_outage(file) if file and state == "running" else None
     except (GrailError, OSError) as exc:
         return DevnetEntry(path.name, "unreadable", str(path), pid=pid, error=str(exc))
-    return DevnetEntry(path.name, state, str(path), operators, pid)
+    operators = len(file.operators) if file else None
+    return DevnetEntry(path.name, state, str(path), operators, pid, problem=str(outage or ""))

@@ -53,6 +53,18 @@ def test_a_paused_node_is_resumed_and_a_dead_one_started(file, node):
     assert "`grail devnet start --name lab`" in find_outage(file).hint
 
 
+def test_the_list_of_devnets_shows_a_dead_node(file, node):
+    assert shell.told("devnet", "list")["devnets"][0]["problem"] == ""
+    assert "running" in shell.grail("devnet", "list").stdout
+    node.kill()
+    node.wait()
+    [devnet] = shell.told("devnet", "list")["devnets"]
+    assert (devnet["state"], devnet["problem"]) == ("running", str(find_outage(file)))
+    printed = shell.grail("devnet", "list")
+    assert "running" not in printed.stdout
+    assert "grail devnet start --name lab" in printed.stderr
+
+
 def test_a_full_disk_is_an_outage(file, monkeypatch):
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=4_096))
     assert str(file.folder) in find_outage(file).hint
