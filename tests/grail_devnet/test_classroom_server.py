@@ -15,13 +15,13 @@ import uvicorn
 import grail
 from grail.errors import Unavailable
 from grail.http import IDLE_SECONDS
-from grail.node.http_line import NEW_CLASS_HINT, HttpNodeTransport
+from grail.node.http_line import HttpNodeTransport
 from grail.quorum.report import format_transport_error
 from grail.quorum.transport import host_refusal
 from grail.storage.store import MemoryStore
 from grail_devnet import classroom
 from grail_devnet.class_register import ClassRegister
-from grail_devnet.classroom import Classroom
+from grail_devnet.classroom import NEW_CLASS_HINT, Classroom
 
 MINE = {"method": "generatetodescriptor", "params": [60, "raw(51)"]}
 

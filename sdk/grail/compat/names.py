@@ -200,6 +200,7 @@ NAMES: dict[str, str | tuple[str, str]] = {
         "grail.compat.pools:swapping",
         "the wallet's methods for pools",
     ),
+    "grail.node.http_line:NEW_CLASS_HINT": "grail_devnet.classroom:NEW_CLASS_HINT",
     "grail.native:BySeat": ("grail.compat.crypto:BySeat", "grail.crypto.frost"),
     "grail.native:FrostDealing": ("grail.compat.crypto:FrostDealing", "grail.crypto.frost"),
     "grail.native:FrostNonces": "grail.crypto.frost:Nonces",

@@ -159,6 +159,8 @@ def test_D17_the_cookie_is_read_again_after_a_restart(tmp_path) -> None:
 
 REFUSALS = [
     (401, "", "cookie was refused", "the cookie of this node?"),
+    (401, '{"hint": "ask again\\u001b[2J"}', "cookie was refused", "ask again\\x1b[2J"),
+    (401, '{"hint": 5}', "cookie was refused", "the cookie of this node?"),
     (403, "", "getblockcount is not allowed", "-rpcwhitelist"),
     (500, "Work queue depth exceeded", "too many requests", "-rpcworkqueue"),  # Core up to 0.21
     (503, "Work queue depth exceeded", "too many requests", "-rpcworkqueue"),
