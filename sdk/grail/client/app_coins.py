@@ -622,6 +622,15 @@ def iter_changed_parts(path: str, old: Any, new: Any) -> Iterator[tuple[str, Any
         yield path, old, new
 
 
+def iter_changed_items(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any, Any]]:
+    """As `iter_changed_parts`, and compare lists of one length item by item."""
+    if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for index, items in enumerate(zip(old, new, strict=True)):
+            yield from iter_changed_parts(f"{name}[{index}]", *items)
+    else:
+        yield from iter_changed_parts(name, old, new)
+
+
 def list_held_tokens(coins: Iterable[CoinView]) -> list[Denomination]:
     """Return the tokens that any of these coins holds."""
     tokens = (get_denominations(coin.holds).of(name) for coin in coins for name in coin.holds)
@@ -657,6 +666,6 @@ def diff_main_utxo(before: CoinView | None, after: CoinView) -> dict[str, tuple[
         if name not in old:
             changes[name] = ("", format_field_value(value))
             continue
-        for path, old_part, new_part in iter_changed_parts(name, old[name], value):
+        for path, old_part, new_part in iter_changed_items(name, old[name], value):
             changes[path] = (format_field_value(old_part), format_field_value(new_part))
     return changes

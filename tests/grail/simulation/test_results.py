@@ -5,6 +5,7 @@ import dataclasses
 import itertools
 import json
 import pickle
+import re
 import sys
 import tracemalloc
 
@@ -174,3 +175,19 @@ def test_a_payment_is_written_with_its_fields(alice):
 def test_a_history_has_only_the_newest_actions_if_asked(sim, alice, most, actions):
     alice.swap("POOL", "A", 1_000)
     assert [each.action for each in sim.app("POOL").history(most)] == actions
+
+
+class Indexes(grail.PooledApp):
+    indexes: list[U64] = [777, 777, 777]  # noqa: RUF012 -- a field's default
+
+    @grail.action
+    def accrue(self, _tx):
+        self.indexes[1] += 1
+
+
+def test_a_result_lists_only_the_changed_items_of_a_list():
+    alice = grail.simulate().wallet("alice")
+    app = alice.deploy(Indexes)
+    for result in app.preview(alice, app.accrue()), alice.use(app.accrue()):
+        assert re.search(r"indexes\[1\] +777 -> 778", str(result))
+        assert "777, " not in str(result)

@@ -12,7 +12,7 @@ from grail.client.app_coins import (
     Positions,
     format_field_value,
     get_displayed_fields,
-    iter_changed_parts,
+    iter_changed_items,
     serial_of,
 )
 from grail.client.maps.views import FieldChanges
@@ -70,7 +70,7 @@ class CoinChanges:
             for name, value in get_displayed_fields(after).items():
                 if not kind and name in INTERNAL_FIELDS:
                     continue
-                for path, old, new in iter_changed_parts(name, old_fields[name], value):
+                for path, old, new in iter_changed_items(name, old_fields[name], value):
                     text = f"{_format_change(old)} -> {_format_change(new)}"
                     rows.append((prefix + path, text))
         return tuple(rows)
