@@ -78,6 +78,8 @@ class App(Pausable, PooledApp):
 """
 
 DEAD = [
+    "pass---def _only_members(self, tx):\n assert tx.sender in self.members #!",
+    "pass---def _only_members(self, tx):\n if self.debt:\n  raise ValueError #!",
     "assert self.is_healthy, 'too much debt' #!",
     "assert self.is_healthy #!\nassert n > 1",
     "assert n * n * self.debt is not None #!",
@@ -217,6 +219,7 @@ SWITCHED_OFF = [
     ),
 ]
 LIVE = [
+    "pass---def _check_books(self):\n assert self.debt < 9",
     "assert self.is_healthy()",
     "assert n",
     "is_big = n > 5\nassert not is_big\ntx.require(not is_big)\nif is_big:\n raise ValueError",
