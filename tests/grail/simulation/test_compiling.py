@@ -3,6 +3,7 @@
 # ruff: noqa: ARG002 -- actions take `tx`
 
 import random
+import runpy
 
 import pytest
 from reference_models.two_meanings import app_of
@@ -151,3 +152,18 @@ def test_a_deploy_warns_of_an_events_value_that_an_attribute_hides():
 
     with pytest.warns(UserWarning, match=r"Renamed\.name"):
         grail.simulate().wallet("alice").deploy(Registry)
+
+
+@pytest.mark.parametrize("field", ["seal: grail.Seal = 0", "seal: grail.U64 = -1"])
+def test_a_bad_default_is_reported_at_its_field(alice, field, tmp_path):
+    path = tmp_path / "vault.py"
+    path.write_text(
+        f"import grail\nclass Base(grail.PooledApp):\n    {field}\n"
+        "class Vault(Base):\n    count: grail.U64 = 0\n"
+        "    @grail.action\n    def go(self, tx):\n        self.count += 1\n"
+    )
+    vault = runpy.run_path(str(path))["Vault"]
+    with pytest.warns(DeployWarning), pytest.raises(InvalidInput) as rejected:
+        alice.deploy(vault)
+    assert str(rejected.value).startswith("vault.py:3: Vault.seal: ")
+    assert "wallet.py" not in str(rejected.value)

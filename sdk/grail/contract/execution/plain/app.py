@@ -83,7 +83,11 @@ from grail.contract.execution.plain.deep_copy import (
 )
 from grail.contract.execution.plain.divisions import Divisions
 from grail.contract.execution.plain.edits import Rules as Rules  # noqa: PLC0414 -- pickles name it here
-from grail.contract.execution.plain.field_types import build_field_types, get_compiler_class
+from grail.contract.execution.plain.field_types import (
+    FieldType,
+    build_field_types,
+    get_compiler_class,
+)
 from grail.contract.execution.plain.frozen import Code
 from grail.contract.execution.plain.ids import NameOf, get_empty_name
 from grail.contract.execution.plain.maps import Content, MapType, PlainEntries
@@ -96,11 +100,14 @@ from grail.contract.execution.plain.summary import ClassSummary, Variable, summa
 from grail.contract.execution.tracer_checks import endless_loops
 from grail.contract.execution.tracer_checks.mistakes import raise_if_app_misuse
 from grail.contract.language.running import get_plain_call
+from grail.contract.reflection.class_lines import find_member_line
 from grail.contract.reflection.source import get_stdlib_module, is_installed
+from grail.errors import InvalidInput
 from grail.protocol.charms.app import script_fe
 from grail.runtime.code_origin import (
     is_compiler_class,
 )
+from grail.zk import location
 
 NO_SENDER = script_fe(b"")
 """What `tx.sender` is in a question."""
@@ -393,7 +400,9 @@ class PlainApp:
         fields = dict.fromkeys(main_kind.fields, 0)
         for name, (_, type_) in main_kind.fields.items():
             if name in main_kind.defaults:
-                fields[name] = encode_field_value(type_, main_kind.defaults[name])
+                fields[name] = _encode_default(
+                    main_kind.held, name, type_, main_kind.defaults[name]
+                )
         fields |= {
             name: field_values[name]
             for name in main_kind.names
@@ -591,3 +600,15 @@ def _get_type_name(value: object) -> str:
 
 def _decode_all(container_type: type, decode: Callable[[Any], Any], items: Sequence[Any]) -> Any:
     return container_type(map(decode, items))
+
+
+def _encode_default(app: type, name: str, type_: FieldType, default: object) -> int:
+    """Encode a field's default. No code of the app runs now, so an error gets the field's line."""
+    try:
+        return encode_field_value(type_, default)
+    except InvalidInput as error:
+        lines = filter(None, (find_member_line(base, name) for base in app.__mro__))
+        line = next(lines, None)
+        prefix = "" if line is None else f"{location.place(*line)}: "
+        error.args = (f"{prefix}{app.__name__}.{name}: {location.format_without_location(error)}",)
+        raise
