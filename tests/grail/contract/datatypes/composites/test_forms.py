@@ -348,8 +348,10 @@ def test_a_stranger_is_neither_none_nor_the_first_member():
     with pytest.raises(Unsatisfied, match="not in sides"):
         alice.use(club.enter())
     assert club.badge(1) == club.state.cards[1][1].badge == (Rank.NONE, 0)
-    with pytest.raises(KeyError):
+    with pytest.raises(KeyError) as missing:
         club.state.sides[alice]
+    assert missing.value.args == ("alice",)
+    assert ".get(" in missing.value.__notes__[0]
     sim.check()
 
 
