@@ -1,10 +1,11 @@
 """Each name that we promise is seen in review."""
 
 import pytest
-from promised_names import FILE, Promises, extract_code, lines, listed
+from promised_names import FILE, Promises, extract_code, lines, listed, members
 from released_surface import drop_unpromised_members
 
 import grail
+from grail.client.deployed_app import DeployedApp
 
 
 def test_the_reference_promises_what_the_committed_list_has():
@@ -15,6 +16,10 @@ def test_the_reference_promises_what_the_committed_list_has():
 def test_the_reference_lists_all_that_the_package_exports():
     found = {(name.rpartition(".")[2], id(each)) for name, each in listed().items()}
     assert [name for name in grail.__all__ if (name, id(getattr(grail, name))) not in found] == []
+
+
+def test_methods_that_an_app_may_replace_are_members_of_its_handle():
+    assert {"history", "metrics"} <= {*members(DeployedApp, set())}
 
 
 RELEASED = {"grail.shop:Till": {"members": {"went": None}}, "grail:Cart": {}}

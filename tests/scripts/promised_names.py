@@ -5,10 +5,12 @@ the manual uses it. A member of a class is promised if a release has offered it,
 uses it. So a new helper method does not become a promise because it lacks an underscore.
 """
 
+import ast
 import inspect
 import json
 import re
 import runpy
+import textwrap
 from collections import defaultdict
 from importlib import import_module
 from pathlib import Path
@@ -93,12 +95,27 @@ def listed():
     return {f"{module}.{name}": getattr(import_module(module), name) for module, name in names}
 
 
+def list_declared_methods(cls):
+    """The methods that a class gets from its `__getattr__`, and declares for type checkers."""
+    if "__getattr__" not in vars(cls):
+        return []
+    [definition] = ast.parse(textwrap.dedent(inspect.getsource(cls))).body
+    return [
+        method.name
+        for block in definition.body
+        if isinstance(block, ast.If) and ast.unparse(block.test) == "TYPE_CHECKING"
+        for method in block.body
+        if isinstance(method, ast.FunctionDef)
+    ]
+
+
 def members(found, others):
     """The public members of a class, but for those of its bases among `others`."""
     bases = [each for each in getattr(found, "__mro__", ()) if each.__module__.startswith("grail")]
     shown = {base for each in bases[1:] if id(each) in others for base in each.__mro__}
     own = [each for each in bases if each not in shown]
     names = {name for each in own for name in (*vars(each), *inspect.get_annotations(each))}
+    names.update(name for each in own for name in list_declared_methods(each))
     return sorted(name for name in names - INTERNAL if not name.startswith("_"))
 
 
