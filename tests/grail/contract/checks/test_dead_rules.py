@@ -78,6 +78,7 @@ class App(Pausable, PooledApp):
 """
 
 DEAD = [
+    "assert n < 100, self.debt < 100 #!",
     "pass---def _only_members(self, tx):\n assert tx.sender in self.members #!",
     "pass---def _only_members(self, tx):\n if self.debt:\n  raise ValueError #!",
     "assert self.is_healthy, 'too much debt' #!",
@@ -219,6 +220,7 @@ SWITCHED_OFF = [
     ),
 ]
 LIVE = [
+    "assert n < 100, 'too many' if self.debt > 1 else 'too much'",
     "pass---def _check_books(self):\n assert self.debt < 9",
     "assert self.is_healthy()",
     "assert n",
