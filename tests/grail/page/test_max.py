@@ -75,6 +75,7 @@ def test_a_borrower_takes_the_max_and_repays_all(served, tab):
     expect(borrow.locator("output p").first).to_contain_text("123.45 USD")
     borrow.get_by_role("button", name="Max").click()
     expect(field).to_have_value("123.45")
+    expect(borrow.locator(".balance")).to_be_empty()
     borrow.get_by_role("button", name="Preview").click()
     expect(borrow.locator("[data-confirm]")).to_be_visible()
     set_ceiling(served, "500 USD")

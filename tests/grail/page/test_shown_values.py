@@ -159,7 +159,7 @@ def test_a_payout_is_listed_and_its_form_has_no_wallet_balance(served):
     page = read_view(served, "apps/CLUB")
     assert "bob got 0.50 USD" in to_text(page)
     forms = dict(re.findall(r'<form id="use-(\w+)"(.*?)</form>', page))
-    assert ['class="balance"' in forms[name] for name in ("move", "grant")] == [True, False]
+    assert ["data-paid-in" in forms[name] for name in ("move", "grant")] == [True, False]
 
 
 def test_a_chart_ends_at_its_key_figure(served):
