@@ -101,6 +101,60 @@ _EXCHANGE_SECTIONS = {
     "many-runs": "how-to/compare-exchanges.html#many-runs",
 }
 
+_CHARMS_SECTIONS = {
+    "versions": "reference/charms.html#versions",
+    "what-a-proof-covers": "reference/charms.html#what-a-proof-covers",
+    "where-upstream-accepts-more": "reference/charms.html#where-upstream-accepts-more",
+}
+
+_WEB_UI_SECTIONS = {
+    "an-apps-view": "reference/web-ui.html#an-apps-view",
+    "forms": "reference/web-ui.html#forms",
+    "unanswered-calls": "reference/web-ui.html#unanswered-calls",
+}
+
+_PERFORMANCE_SECTIONS = {
+    "comparing-exchanges": "reference/performance.html#more-benchmarks",
+    "the-compiler": "reference/performance.html#more-benchmarks",
+    "a-check-after-an-edit": "reference/simulation.html#a-check-after-an-edit",
+    "a-ceremony": "reference/performance.html#more-benchmarks",
+    "opening-an-app-with-a-map": "reference/performance.html#more-benchmarks",
+    "several-apps-in-one-transaction": "reference/performance.html#more-benchmarks",
+    "in-a-browser": "how-to/teaching.html#in-a-browser",
+    "idle-and-with-a-long-chain": "reference/performance.html#a-devnet",
+    "large-networks": "reference/performance.html#more-benchmarks",
+}
+
+_OLDER_UPGRADES = "reference/older-upgrades.html"
+_UPGRADE_SECTIONS = {
+    **{f"to-0{minor}0": f"{_OLDER_UPGRADES}#to-0{minor}0" for minor in range(2, 12)},
+    **{
+        section: f"{_OLDER_UPGRADES}#{section}"
+        for section in (
+            "classes-with-another-id",
+            "hosts-and-operators",
+            "classes-with-corrected-rules",
+            "rejected-classes",
+            "calls",
+            "studies-audits-and-costs",
+            "apps-that-use-other-apps",
+            "simulations-and-compare",
+            "conflicts-with-050",
+            "an-operator-restored-from-a-backup",
+            "rejected-inputs",
+            "conflicts-with-040",
+        )
+    },
+    "keepers": f"{_OLDER_UPGRADES}#to-080",
+    "records-and-enums-in-wallets": f"{_OLDER_UPGRADES}#to-080",
+    "tables-and-displays": f"{_OLDER_UPGRADES}#to-080",
+    "checks-that-could-not-fail": f"{_OLDER_UPGRADES}#to-080",
+    "standard-names": "how-to/upgrade.html#programs",
+    "deleting-keys": "reference/maps.html#removing-keys",
+    "an-operator-on-aws": f"{_OLDER_UPGRADES}#to-040",
+    "wallets": f"{_OLDER_UPGRADES}#to-030",
+}
+
 SECTIONS = {
     "apps": {
         "start-before-and-questions": "how-to/write-an-app.html#start-before-and-view-methods",
@@ -141,7 +195,8 @@ SECTIONS = {
         "a-broken-rule": "how-to/call-an-app.html#handle-a-rejected-call",
     },
     "charms": {
-        "where-upstream-takes-more": "how-to/charms-spells.html#where-upstream-accepts-more",
+        **_CHARMS_SECTIONS,
+        "where-upstream-takes-more": "reference/charms.html#where-upstream-accepts-more",
         "spells-of-charms": "how-to/charms-spells.html",
     },
     "circuits": {
@@ -171,11 +226,14 @@ SECTIONS = {
         "strangers-exchanges": "reference/exchanges.html#untrusted-exchanges",
         "your-own-exchange": "how-to/exchanges.html",
     },
+    "how-to/charms-spells": _CHARMS_SECTIONS,
     "how-to/exchanges": {
         **_EXCHANGE_SECTIONS,
         "build-and-compare-exchanges": "how-to/exchanges.html",
     },
     "how-to/testing": {"in-ci": "how-to/ci.html"},
+    "how-to/upgrade": _UPGRADE_SECTIONS,
+    "how-to/web-ui": _WEB_UI_SECTIONS,
     "index": {
         "start": "index.html#build-an-app",
         "write-and-test-apps": "index.html#build-an-app",
@@ -232,10 +290,12 @@ SECTIONS = {
         "your-own-bitcoin-node": "how-to/bitcoin-node.html",
     },
     "page": {
+        **_WEB_UI_SECTIONS,
         "when-it-ends": "how-to/web-ui.html#stop-the-server",
         "the-network-in-your-browser": "how-to/web-ui.html",
     },
     "performance": {
+        **_PERFORMANCE_SECTIONS,
         "how-fast-it-is": "reference/performance.html",
         "beside-060": "reference/performance.html",
     },
@@ -279,6 +339,7 @@ SECTIONS = {
     "reference/errors": {
         "handle-an-error": "reference/python/errors.html",
     },
+    "reference/performance": _PERFORMANCE_SECTIONS,
     "reference/zk": {
         "write-a-circuit-and-prove-it": "reference/python/circuits.html",
     },
@@ -330,10 +391,11 @@ SECTIONS = {
     },
     "tutorials/quickstart": _QUICKSTART_STEPS,
     "upgrade": {
-        "what-is-now-refused": "how-to/upgrade.html#rejected-inputs",
-        "refused-inputs": "how-to/upgrade.html#rejected-inputs",
-        "classes-that-are-refused": "how-to/upgrade.html#rejected-classes",
-        "where-releases-conflict": "how-to/upgrade.html#conflicts-with-040",
+        **_UPGRADE_SECTIONS,
+        "what-is-now-refused": f"{_OLDER_UPGRADES}#rejected-inputs",
+        "refused-inputs": f"{_OLDER_UPGRADES}#rejected-inputs",
+        "classes-that-are-refused": f"{_OLDER_UPGRADES}#rejected-classes",
+        "where-releases-conflict": f"{_OLDER_UPGRADES}#conflicts-with-040",
     },
     "wallets": {
         "seed-words": "how-to/wallets.html#back-up-and-restore-a-mnemonic",

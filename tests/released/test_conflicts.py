@@ -1,4 +1,4 @@
-"""Where two releases cannot both be served, the newer stays, and docs/how-to/upgrade.md says what helps.
+"""Where two releases cannot both be served, the newer stays, and docs/reference/older-upgrades.md says what helps.
 
 Each test has the two programs that cannot both pass.
 """
