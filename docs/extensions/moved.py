@@ -131,9 +131,9 @@ _UPGRADE_SECTIONS = {
     **{
         section: f"{_OLDER_UPGRADES}#{section}"
         for section in (
-            "classes-with-another-id",
+
             "hosts-and-operators",
-            "classes-with-corrected-rules",
+
             "rejected-classes",
             "calls",
             "studies-audits-and-costs",
@@ -145,6 +145,8 @@ _UPGRADE_SECTIONS = {
             "conflicts-with-040",
         )
     },
+    "classes-with-another-id": "reference/advisories.html#lost-rules",
+    "classes-with-corrected-rules": "reference/advisories.html#lost-rules",
     "keepers": f"{_OLDER_UPGRADES}#to-080",
     "records-and-enums-in-wallets": f"{_OLDER_UPGRADES}#to-080",
     "tables-and-displays": f"{_OLDER_UPGRADES}#to-080",
@@ -223,14 +225,17 @@ SECTIONS = {
     },
     "exchanges": {
         **_EXCHANGE_SECTIONS,
+        "compare-exchanges": "how-to/compare-exchanges.html",
         "strangers-exchanges": "reference/exchanges.html#untrusted-exchanges",
         "your-own-exchange": "how-to/exchanges.html",
     },
     "how-to/charms-spells": _CHARMS_SECTIONS,
     "how-to/exchanges": {
         **_EXCHANGE_SECTIONS,
+        "compare-exchanges": "how-to/compare-exchanges.html",
         "build-and-compare-exchanges": "how-to/exchanges.html",
     },
+    "how-to/simulation": {"the-differences": "reference/simulation.html#the-differences"},
     "how-to/testing": {"in-ci": "how-to/ci.html"},
     "how-to/upgrade": _UPGRADE_SECTIONS,
     "how-to/web-ui": _WEB_UI_SECTIONS,
@@ -359,7 +364,8 @@ SECTIONS = {
     },
     "simulation": {
         "a-simulation": "how-to/simulation.html",
-        "a-known-fault": "how-to/simulation.html#the-differences",
+        "a-known-fault": "reference/simulation.html#the-differences",
+        "the-differences": "reference/simulation.html#the-differences",
     },
     "storage": {
         "what-an-enclave-stores": "explanation/sealed-storage.html",

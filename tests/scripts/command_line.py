@@ -29,15 +29,15 @@ HEAD = """# Command-line reference
 
 What `--help` prints for every subcommand, with the shared parts stated once; `make cli-page` writes this page.
 Each subcommand takes `--json`, which prints JSON for programs. Results go to stdout; an error is one line on stderr,
-with what to do on a second one. [The exit codes](exceptions.md#exit-codes) are 0 success, 1 failed, 2 invalid input
-and 4 unreachable, unless a section lists its own. Ctrl-C gives 130.
+with what to do on a second one. [The exit codes](exceptions.md#exit-codes) are 0 success, 1 failed, 2 invalid input,
+3 refused and 4 unreachable, unless a section lists its own. Ctrl-C gives 130.
 
 Completion for bash, zsh and fish: `grail --install-completion` sets it up for the shell that it runs in. Or write the
 script yourself: `_GRAIL_COMPLETE=source_bash grail` (or `source_zsh`, `source_fish`) prints it.
 
-Where a section lists one of these options without a description, it means:
+Where a section lists one of these arguments or options without a description, it means:
 
-| option | meaning |
+| name | meaning |
 |---|---|
 """
 # A text is left out only where it matches exactly, so a command's own wording stays on the page.
@@ -53,11 +53,28 @@ SHARED_OPTIONS = {
         "An idempotency key (any string), for scripts and cron jobs. "
         "A second command with the same KEY pays nothing, and shows the first receipt."
     ),
+    "--home FOLDER": (
+        "The operator's folder. By default it is `operator` in the user's state folder. "
+        "[env var: GRAIL_OPERATOR_HOME]"
+    ),
+    "APP": "The app's name on this machine, or identity/vk. [required]",
+    "POOL": "The pool's name on this machine, or identity/vk. [required]",
+    "TOKEN": "The token's name on this machine, or t/identity/vk. [required]",
+    "NODE": "operator-01 to operator-16, bitcoind, or operator-01/enclave. [required]",
+    "[VALUE|NAME=VALUE]...": (
+        "The app's arguments: numbers, amounts such as '1.5 USD', strings, yes or no, names of "
+        "tokens and wallets, serial numbers of coins (1,2), ids of orders (TXID:0,TXID:0), notes "
+        "of wallets (alice:0), signed messages, or @FILE: JSON such as a signed price, and JSON or "
+        "CSV for a map (@FILE:USD if it counts whole USD). Give a string with an equals sign by "
+        "name: note=a=b."
+    ),
 }
 LINES_IN_HEAD = (
     "--json Print JSON for programs.",
     "--help Show this message and exit.",
+    "Exit code: 0 success, 1 failed, 2 invalid input.",
     "Exit code: 0 success, 1 failed, 2 invalid input, 4 unreachable.",
+    "Exit code: 0 success, 1 failed, 2 invalid input, 3 refused, 4 unreachable.",
 )
 
 
@@ -112,11 +129,24 @@ def remove_shared_text(text: str) -> str:
     return text.replace("Options:\n\n", "").rstrip()
 
 
+def remove_summaries(group: str, text: str) -> str:
+    """A group's help with only the names of its subcommands, whose sections repeat each summary."""
+    if group == "grail":  # its list is the page's overview
+        return text
+    for name in getattr(all_commands()[group], "commands", ()):
+        text = re.sub(rf"^  {name}  .*\n(?:   .*\n)*", f"  {name}\n", text, flags=re.MULTILINE)
+    return text
+
+
 def page(helps: dict[str, str]) -> str:
     """The whole page."""
-    rows = [f"| `{option}` | {meaning} |\n" for option, meaning in SHARED_OPTIONS.items()]
+    rows = [
+        "| `{}` | {} |\n".format(option.replace("|", r"\|"), meaning)
+        for option, meaning in SHARED_OPTIONS.items()
+    ]
     sections = [
-        f"\n## {name}\n\n```\n{remove_shared_text(text)}\n```\n" for name, text in helps.items()
+        f"\n## {name}\n\n```\n{remove_shared_text(remove_summaries(name, text))}\n```\n"
+        for name, text in helps.items()
     ]
     return "".join([HEAD, *rows, *sections])
 
