@@ -16,7 +16,12 @@ from typing import TYPE_CHECKING
 import pytest
 from browsers.tabs import chromium, new_tab, tab  # noqa: F401  (fixtures)
 from guards import without
-from harness.own_folders import outer_folders, own_state, same_permissions  # noqa: F401  (fixtures)
+from harness.own_folders import (  # noqa: F401  (fixtures)
+    no_course_results,
+    outer_folders,
+    own_state,
+    same_permissions,
+)
 from harness.sample_size import sample_size
 from harness.scale import read_scale
 from harness.skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)

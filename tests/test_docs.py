@@ -72,6 +72,16 @@ def test_page_of_the_command_keeps_an_options_own_description() -> None:
     assert command_line.remove_shared_text(extended) == extended.rstrip()
 
 
+def test_page_of_the_command_drops_only_summaries_that_a_section_repeats() -> None:
+    group = command_line.help_of("grail spell")
+    shortened = command_line.remove_summaries("grail spell", group)
+    for name in ("show", "verify"):
+        summary = command_line.help_of(f"grail spell {name}").splitlines()[2].strip()
+        assert summary in group
+        assert summary not in shortened
+        assert f"\n  {name}\n" in shortened
+
+
 def test_page_of_attestation_names_every_check() -> None:
     sources = (ROOT / "sdk/grail/protocol/attestation").glob("*.py")
     raised = r'AttestationInvalid\(\s*"(\w+)"'

@@ -131,9 +131,7 @@ _UPGRADE_SECTIONS = {
     **{
         section: f"{_OLDER_UPGRADES}#{section}"
         for section in (
-
             "hosts-and-operators",
-
             "rejected-classes",
             "calls",
             "studies-audits-and-costs",

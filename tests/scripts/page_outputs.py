@@ -12,6 +12,7 @@ import io
 import json
 import linecache
 import re
+import shlex
 import sys
 import tempfile
 from contextlib import chdir, contextmanager, redirect_stdout
@@ -118,6 +119,13 @@ def run_page(page, text=None):
             sys.modules.pop("jar", None)
             if "net" in run.names:
                 run.names["net"].close()
+
+
+def read_console(page):
+    """Return the arguments of each `$ grail` command of a page, and the lines shown below it."""
+    blocks = re.findall(r"```console\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
+    examples = [each.splitlines() for each in "".join(blocks).split("$ grail ")[1:]]
+    return [(shlex.split(command), shown) for command, *shown in examples]
 
 
 def has_outputs(text):

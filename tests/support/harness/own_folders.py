@@ -24,6 +24,20 @@ def own_state():
         yield
 
 
+@pytest.fixture(autouse=True)
+def no_course_results(pytestconfig):
+    """Fail a test that checks an exercise in the project's root, where git ignores the results."""
+    path = pytestconfig.rootpath / "course-results.json"
+
+    def read_results():
+        return path.read_bytes() if path.exists() else None
+
+    before = read_results()
+    yield
+    if read_results() != before:
+        pytest.fail(f"the test has written {path}: change to a temporary folder first")
+
+
 @pytest.fixture(scope="session")
 def outer_folders(tmp_path_factory, pytestconfig):
     inner = tmp_path_factory.getbasetemp(), pytestconfig.rootpath / "tests", cache_root()
