@@ -111,6 +111,7 @@ def test_a_run_in_ci_names_its_skips_and_fails_a_test_that_leaves_its_folder(tmp
         "def test_optional(): skips.lacks('vectors', 'no vectors')\n"
         "def test_required(): skips.lacks('snarkjs', 'no Node.js')\n"
         "def test_outside(tmp_path): tmp_path.parents[1].chmod(0o711)\n"
+        "def test_course(): open('course-results.json', 'w').close()\n"
         f"def test_state(): assert os.environ['XDG_STATE_HOME'] != {str(tmp_path)!r}\n"
     )
     env = os.environ | {"CI": "true", "REQUIRE": "snarkjs", "XDG_STATE_HOME": str(tmp_path)}
@@ -120,7 +121,7 @@ def test_a_run_in_ci_names_its_skips_and_fails_a_test_that_leaves_its_folder(tmp
     done = subprocess.run(command, cwd=tmp_path, env=env, stdout=-1, text=True, check=False)
     assert "\n1 skipped: no vectors\n      1 in test_inner.py\n" in done.stdout
     failed = re.findall(r"^(?:FAILED|ERROR) \S+::(\w+)", done.stdout, re.MULTILINE)
-    assert failed == ["test_required", "test_outside"]
+    assert failed == ["test_required", "test_outside", "test_course"]
 
 
 def test_no_test_needs_more_because_a_service_sets_ci():
