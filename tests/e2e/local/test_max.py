@@ -158,6 +158,13 @@ def test_max_is_rejected_where_no_search_is_safe(app, bob):
         steps.use(app.borrow("max"))
 
 
+def test_the_wallets_own_calls_say_that_they_need_a_number(bob):
+    for call, *arguments in (bob.pay, "max", bob), (bob.transfer, "USD", "max", bob):
+        with pytest.raises(InvalidInput) as caught:
+            call(*arguments)
+        assert '"max"' in caught.value.hint
+
+
 def test_a_step_keeps_the_number_of_its_preview(app, bob):
     with bob.together() as steps:
         steps.use(app.preview(bob, app.borrow("max")))
