@@ -227,3 +227,11 @@ def test_a_phone_shows_the_position_first_and_no_own_coin_hides_a_failed_one(ser
     expect(loan).to_have_value("")
     tab.get_by_label("Acting as").select_option("alice")
     expect(loan).to_have_value("2")
+
+
+def test_a_preview_that_ends_near_a_limit_has_a_warning(served):
+    assert served.post("apps/SHOP/preview/borrow", **BORROW)["limit_warnings"] == []
+    arguments = {"loan": "1", "amount": "900 USD"}
+    preview = served.post("apps/SHOP/preview/borrow", wallet="bob", arguments=arguments)
+    [warning] = preview["limit_warnings"]
+    assert "1.05" in warning
