@@ -26,6 +26,7 @@ from grail.runtime.code_origin import (
 from grail.zk.refusal_kinds import (
     classify_rule_message,
     is_overdraft_message,
+    is_price_age_message,
     is_shift_message,
     is_wide_result_message,
 )
@@ -34,6 +35,11 @@ _STANDARD_HELPERS = frozenset({"collections.abc", "copy", "enum"})
 """Standard modules that run as a part of the language. The first has methods of lists."""
 
 _OVERDRAFT_HINT = "insufficient balance: the call takes more out of the app than the app holds"
+
+_PRICE_AGE_HINT = (
+    "a price is valid from the block height at which it was signed, for as many blocks as the "
+    "app's within= allows. The numbers are heights. Let the oracle sign the price again"
+)
 
 WIDE_PRODUCT_HINT = (
     "if the app multiplies and then divides, write mul_div(a, b, c) for a * b // c, and "
@@ -143,6 +149,8 @@ def unsatisfied(
 def _find_hint(message: str, kind: RefusalKind) -> str:
     if is_overdraft_message(message):
         return _OVERDRAFT_HINT
+    if is_price_age_message(message):
+        return _PRICE_AGE_HINT
     if is_wide_result_message(message):
         return WIDE_PRODUCT_HINT
     for operator, hint in _SHIFT_HINTS.items():

@@ -72,6 +72,11 @@ def is_shift_message(message: str, operator: str) -> bool:
     return message.startswith(f"the shift of `{operator}` is too large")
 
 
+def is_price_age_message(message: str) -> bool:
+    """Whether this is a rule about the height at which an oracle has signed a price."""
+    return message.startswith(("an old price", "a price of the future"))
+
+
 def is_reentry_message(message: str) -> bool:
     """Whether this is the rule that no app is called during its own action."""
     return message.endswith(" would be called in the middle of its own action")

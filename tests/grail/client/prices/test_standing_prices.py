@@ -311,8 +311,9 @@ def test_a_signed_price_stays_valid_for_its_blocks(net, shop, olga):
     olga.set_price(shop, "10 USD per GOLD")
     assert shop.value(1, **signed) == 2_000
     net.mine()
-    with pytest.raises(Unsatisfied, match="an old price"):
+    with pytest.raises(Unsatisfied, match="an old price") as rejected:
         shop.value(1, **signed)
+    assert "height" in rejected.value.hint
 
 
 @on_chain
