@@ -59,8 +59,8 @@ def sim():
 @pytest.mark.parametrize(
     ("token", "payment", "rate", "minimum", "change"),
     [
-        ("USD", "25_000 USD", "62,500", "0.398 BTC", "+56.25"),
-        ("zkBTC", "0.5 BTC", "40,000", "19,900.00 USD", "-36.00"),
+        ("USD", "25_000 USD", "62,500.00", "0.398 BTC", "+56.25"),
+        ("zkBTC", "0.5 BTC", "40,000.00", "19,900.00 USD", "-36.00"),
     ],
 )
 def test_a_quote_prices_the_same_token_in_both_directions(
@@ -89,7 +89,7 @@ def test_a_history_has_a_column_for_each_holding(sim):
     sim.wallet("alice").use(app.sell("zkBTC", "0.001 BTC"))
     text = read(app.history())
     assert "Paid Received zkBTC held USD held" in text
-    assert "49.97 USD 2.00100000 99,950.03" in text
+    assert "49.97 USD 2.001 99,950.03" in text
     assert "Changes" not in text
     assert "2.001 BTC of zkBTC" not in str(app.history())
 
