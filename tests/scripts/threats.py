@@ -1,6 +1,6 @@
-"""The threats' page: which tests show what answers each, into the last column of docs/reference/threats.md.
+"""Writes each section's list of test files into docs/reference/threats.md.
 
-The page says what each id means; that column alone is written from here. A test carries the ids of
+The page says what each id means; those lists alone are written from here. A test carries the ids of
 its threats in its name (`test_S10_headers_without_work`, or `test_S13_S14_proofs`). `guards.txt`
 has the guards.
 """
@@ -18,9 +18,10 @@ from guards import guards
 ROOT = Path(__file__).resolve().parents[2]
 NAME = re.compile(r"^ *(?:async )?def (test_((?:[A-Z]\d+_)+)\w+)", re.MULTILINE)
 PAGE = ROOT / "docs/reference/threats.md"
-ENTRY = re.compile(r"^\| ([A-Z]\d+) \| (.+?) \|[^|]*\|$", re.MULTILINE)
-FILES = 2
-"""How many files of tests the page names for a threat."""
+ENTRY = re.compile(r"^\| ([A-Z]\d+) \| (.+?) \|$", re.MULTILINE)
+SECTION = re.compile(r"^Main test files:.*(\n\n(?:\|.*\n)+)", re.MULTILINE)
+FILES = 3
+"""How many files of tests the page names for a section."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,15 +53,17 @@ def rows() -> tuple[Row, ...]:
 
 
 def page() -> str:
-    """The page, with its last column as the tests are now."""
+    """The page, with its lists of test files as the tests are now."""
     found = tests()
 
-    def entry(row: re.Match[str]) -> str:
-        files = Counter(path for path, _ in found[row[1]]).most_common(FILES)
+    def section(match: re.Match[str]) -> str:
+        table = match[1]
+        paths = (path for threat, _ in ENTRY.findall(table) for path, _ in found[threat])
+        files = Counter(paths).most_common(FILES)
         shown = ", ".join(f"[{Path(path).stem}](../../{path})" for path, _ in files)
-        return f"| {row[1]} | {row[2]} | {shown} |"
+        return f"Main test files: {shown}.{table}"
 
-    return ENTRY.sub(entry, PAGE.read_text())
+    return SECTION.sub(section, PAGE.read_text())
 
 
 def main() -> int:
