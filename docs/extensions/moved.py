@@ -132,7 +132,6 @@ _UPGRADE_SECTIONS = {
         section: f"{_OLDER_UPGRADES}#{section}"
         for section in (
             "hosts-and-operators",
-            "rejected-classes",
             "calls",
             "studies-audits-and-costs",
             "apps-that-use-other-apps",
@@ -143,6 +142,7 @@ _UPGRADE_SECTIONS = {
             "conflicts-with-040",
         )
     },
+    "rejected-classes": "reference/app-language.html#code-that-has-no-effect",
     "classes-with-another-id": "reference/advisories.html#lost-rules",
     "classes-with-corrected-rules": "reference/advisories.html#lost-rules",
     "keepers": f"{_OLDER_UPGRADES}#to-080",
@@ -398,7 +398,7 @@ SECTIONS = {
         **_UPGRADE_SECTIONS,
         "what-is-now-refused": f"{_OLDER_UPGRADES}#rejected-inputs",
         "refused-inputs": f"{_OLDER_UPGRADES}#rejected-inputs",
-        "classes-that-are-refused": f"{_OLDER_UPGRADES}#rejected-classes",
+        "classes-that-are-refused": _UPGRADE_SECTIONS["rejected-classes"],
         "where-releases-conflict": f"{_OLDER_UPGRADES}#conflicts-with-040",
     },
     "wallets": {
