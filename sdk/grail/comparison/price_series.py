@@ -10,6 +10,7 @@ from fractions import Fraction
 from typing import Any, overload
 
 from grail.display import Cell, Html, Table, pandas
+from grail.display.key_figures import disambiguate_figure
 from grail.display.small_chart import render_small_history
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
@@ -104,7 +105,7 @@ def _to_decimal(price: float) -> Decimal:
 
 
 def _format_price(price: float) -> str:
-    return f"{_to_decimal(price):,f}"
+    return disambiguate_figure(f"{_to_decimal(price):,f}", price)
 
 
 def _choose_time_format(times: Sequence[datetime]) -> str:
