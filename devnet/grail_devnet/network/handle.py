@@ -33,9 +33,16 @@ class DevnetHandle:
         self.folder = StateFolder(file.folder)
         self.backend = backend
         self.configuration = Configuration.from_file(file.configuration)
-        node = Node(file.node_url, file.node_cookie, line=DevnetNodeTransport(file))
-        self.node = NodeSync(node, self._portal)
-        self._nodes.append(self.node.inner)
+        self._node = Node(file.node_url, file.node_cookie, line=DevnetNodeTransport(file))
+        self._nodes.append(self._node)
+
+    @property
+    def node(self) -> NodeSync:
+        """The Bitcoin node. It keeps this object alive, whose end would close its connection."""
+        # A stored reference to `self` would be a cycle, and delay the end of a dropped devnet.
+        node = NodeSync(self._node, self._portal)
+        vars(node)["_devnet"] = self
+        return node
 
     def _resolve_node_names(self, name: str) -> list[str]:
         return clusters.expanded(name, self._read_operators())

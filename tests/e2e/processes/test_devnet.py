@@ -186,6 +186,9 @@ def test_ctrl_c_while_it_starts_leaves_nothing() -> None:
 
 
 def test_a_machine_that_is_shut_down_ends_a_network_and_deletes_no_wallet(daemon) -> None:
+    node = Devnet.attach().node  # no variable holds the devnet
+    assert node.getblockcount() > 0
+    del node
     with Devnet.attach() as net, connect(net.file, progress=False) as client:
         address = client.wallet("alice").address
     processes = ProcessBackend.attach(daemon.path).processes()
