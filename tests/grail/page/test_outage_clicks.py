@@ -37,6 +37,20 @@ def send_swap(tab, outcome):
     expect(tab.locator("#last-swap")).to_contain_text(outcome)
 
 
+def test_a_view_resumes_after_a_proxys_error(served, tab):
+    def fail_streams(route):
+        is_stream = route.request.resource_type == "eventsource"
+        route.fulfill(status=502) if is_stream else route.continue_()
+
+    tab.route("**/wallets", fail_streams)
+    tab.goto(served.url + "wallets")
+    expect(tab.locator("#news")).not_to_be_empty()
+    served.net.wallet("newcomer")
+    tab.unroute("**/wallets")
+    expect(tab.locator("#wallets")).to_contain_text("newcomer")
+    expect(tab.locator("#news")).to_be_empty()
+
+
 def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, tab, new_tab):
     pending = tab.locator("#pending")
     switch_zone(tab, served, "Stop", "zone-a")
