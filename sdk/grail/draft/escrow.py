@@ -10,7 +10,9 @@ the escrow (have the app spend it) reads the terms there.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
+from itertools import product
 
 from grail import codec
 from grail.bitcoin import addresses, script, sizes
@@ -208,6 +210,24 @@ def iter_open_escrows(
             if output.script_pubkey == coin.output.script:
                 yield OpenEscrow(coin, terms, output)
                 break
+
+
+def iter_owned_escrows(
+    context: Context, ledger: Ledger, owner_script: bytes
+) -> Iterator[tuple[Contract, Coin]]:
+    """Yield an owner's open escrows with tokens, each with the app that it waits for."""
+    contracts = ledger.contracts()
+    coins = {coin.outpoint: coin for each in contracts for coin in ledger.holders(each.token)}
+    for outpoint, coin in coins.items():
+        tx = ledger.ever_seen(outpoint.txid)
+        terms = None if tx is None else _read_published_terms(tx, outpoint.vout)
+        if terms is None or terms.owner_script != owner_script:
+            continue
+        with suppress(InvalidInput):  # the key is not on the curve
+            for contract, roster in product(contracts, context.record.rosters):
+                if terms.output(context, contract, roster).script_pubkey == coin.output.script:
+                    yield contract, coin
+                    break
 
 
 def _read_published_terms(tx: Tx, vout: int) -> Terms | None:
