@@ -207,10 +207,7 @@ class Flow:
         sats = net.pop(SATS, 0)
         carriers = self._carrier_changes
         own_carrier_sats = carriers[who]
-        input_owners = {part.whose for part in self.spent}
-        # from a payout, as in a peg-in or peg-out
-        is_fee_deducted = VAULT in input_owners or who not in input_owners
-        if not (is_fee_deducted and sats in {0, own_carrier_sats}):
+        if not (self.is_fee_deducted(who) and sats in {0, own_carrier_sats}):
             sats += fee
         is_carrier = abs(sats) == CARRIER and sats in {
             own_carrier_sats,
@@ -220,6 +217,11 @@ class Flow:
             **{token: units for token, units in sorted(net.items()) if units},
             **({"sats": sats} if sats and not is_carrier else {}),
         }
+
+    def is_fee_deducted(self, who: str) -> bool:
+        """Whether the fee of a user's call comes from a payout, as in a peg-in or peg-out."""
+        input_owners = {part.whose for part in self.spent}
+        return VAULT in input_owners or who not in input_owners
 
     @property
     def _carrier_changes(self) -> Counter[str]:

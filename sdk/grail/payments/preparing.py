@@ -10,14 +10,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from grail.bitcoin import taproot
 from grail.bitcoin.script import dust_limit
 from grail.bitcoin.tx import Tx
 from grail.calls.user_warnings import warn
 from grail.display import amount
 from grail.display.amounts import replace_hint
 from grail.draft.assembled import Assembled
-from grail.draft.draft import CARRIER
 from grail.draft.fee_limit import ANY_USUAL, FeeLimit
 from grail.errors import InvalidInput, LimitMissed
 from grail.payments import owner_psbt
@@ -246,12 +244,12 @@ def hand_out(
 
 
 def _sends_tokens_to_program(account: WatchOnlyAccount, draft: Assembled) -> bool:
-    """Whether tokens go to tr(KEY), the only address of the other program that is known here."""
+    """Whether tokens go to one of the other program's addresses that are known here."""
     if account.is_shared or draft.spell is None:
         return False
-    script = taproot.output(account.internal_key).script_pubkey
     outputs = zip(draft.tx.outputs, draft.spell.outs, strict=False)
-    return any(charms and output.script == script for output, charms in outputs)
+    payees = {output.script for output, charms in outputs if charms} - {account.script}
+    return bool(payees) and not payees.isdisjoint(account.owner.iter_receiving_scripts())
 
 
 def _find_expiry(draft: Assembled) -> int | None:
@@ -273,11 +271,8 @@ def _describe(
     owner = session.labels.owners.get(account.script, account.name)
     gets = flow.gets(owner, job.fee) if flow else {}
     rows = [*_iter_rows(flow, owner, job.fee)] if flow else []
-    # `gets` leaves these sats out, but the owner's program shows them.
-    sats = job.fee + sum(out.sats for out in tx.outputs if out.script == account.script)
-    sats -= sum(out.sats for out in proven.spent_outputs if out.script == account.script)
-    if SATS not in gets and sats != job.fee and abs(sats) == CARRIER:
-        rows.append(("tied to tokens", f"you {'get' if sats > 0 else 'pay'} {amount(CARRIER)}"))
+    if unsigned.cancels:
+        rows.insert(0, ("purpose", "cancel earlier calls, by spending their coins back to you"))
     return PreparedCall(
         unsigned.parsed_psbt.to_base64(),
         unsigned.inputs,
@@ -291,15 +286,45 @@ def _describe(
 
 
 def _iter_rows(flow: Flow, owner: str, fee: int) -> Iterator[tuple[str, str]]:
-    """Yield what the owner pays and gets, and what those get who spend nothing."""
+    """Yield what the owner pays and gets, and what those get who spend nothing.
+
+    As in the receipt, a payout is shown after the fee that is deducted from it.
+    """
     senders = {owner, *(part.whose for part in flow.spent)}
     payees = dict.fromkeys(part.whose for part in flow.made if part.whose not in senders)
-    own = flow.gets(owner, fee)
+    is_payout = flow.is_fee_deducted(owner)
+    own_fee = 0 if is_payout else fee
+    own = flow.gets(owner, own_fee)
     parties = [("you pay", {token: -units for token, units in own.items()}), ("you get", own)]
     for label, gains in (*parties, *((f"{who} gets", flow.gets(who, 0)) for who in payees)):
         texts = [amount(n, flow.denominations.of(token)) for token, n in gains.items() if n > 0]
         if texts:
-            yield label, ", ".join(texts)
+            is_after_fee = is_payout and label != "you pay" and gains.get(SATS, 0) > 0
+            yield label, ", ".join(texts) + (" after the fee" if is_after_fee else "")
+    yield from _iter_tied_rows(flow, owner, own.get(SATS, 0) - own_fee)
+
+
+def _iter_tied_rows(flow: Flow, owner: str, listed_sats: int) -> Iterator[tuple[str, str]]:
+    """Yield the sats that move with tokens, so that the rows add up to the real outputs.
+
+    `listed_sats` is the change of the owner's sats that the other rows explain.
+    """
+    changes = [
+        (sign * part.sats, bool(part.charms))
+        for sign, parts in ((-1, flow.spent), (1, flow.made))
+        for part in parts
+        if part.whose == owner
+    ]
+    unlisted = sum(sats for sats, _ in changes) - listed_sats
+    if unlisted:
+        yield "tied to tokens", f"you {'get' if unlisted > 0 else 'pay'} {amount(abs(unlisted))}"
+    tied = sum(sats for sats, is_tied in changes if is_tied)
+    if tied == unlisted:  # those sats come or go with their tokens
+        return
+    if tied > 0:
+        yield "newly tied to your tokens", f"{amount(tied)}, which stay yours"
+    elif tied < 0:
+        yield "freed from your tokens", f"{amount(-tied)}, which you get too"
 
 
 def adopt_broadcast(session: SendContext, script: bytes) -> None:

@@ -3,12 +3,14 @@
 import asyncio
 import base64
 import json
+import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, nullcontext
 from dataclasses import replace
 
 import pytest
+from btclib_wallet import descriptors
 from drivers import shell
 from drivers.outside_wallet import OutsideWallet, broadcast, finalize
 from hypothesis import given, settings
@@ -16,7 +18,7 @@ from hypothesis import strategies as st
 from scenarios.page_world import Served
 
 import grail
-from grail import U64, Call, Map, Owner, OwnToken, PooledApp, Token, action
+from grail import U64, Call, Guarded, Map, Owner, OwnToken, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
 from grail.bitcoin import addresses, psbt_file, taproot
 from grail.errors import (
@@ -33,6 +35,7 @@ from grail.errors import (
 from grail.payments import owner_psbt, preparing, submitting
 from grail.payments.prepared_call import NothingToSign, SignatureNeeded
 from grail.types import TxOut
+from grail.wallet.descriptors import KNOWN_ADDRESSES
 from grail_enclave.rules import final_rules
 
 pytestmark = pytest.mark.devnet
@@ -77,6 +80,22 @@ class Vault(PooledApp):
     def buy(self, tx: Call, amount: U64):
         tx.pay_in(self.usd, amount)
         self.credits[tx.sender] = amount // self.price
+
+
+class Savings(PooledApp):
+    usd: Token
+
+    class Book(Guarded):
+        owner: Owner
+
+    @action
+    def save(self, tx: Call, amount: U64):
+        tx.open(self.Book(owner=tx.sender), {self.usd: amount})
+
+    @action
+    def take(self, tx: Call, book: Book):
+        tx.require(tx.sender == book.owner, "not your book")
+        tx.close(book)
 
 
 class Declined(Exception):
@@ -184,6 +203,69 @@ def test_the_rows_add_up_to_the_sats_that_the_other_program_shows(carol, keys):
     carol.submit(keys.sign(prepared.psbt))
     assert before - carol.balance().sats == 1_000 + prepared.fee
     assert "you pay 1,000 sats" in dict(prepared.rows).values()
+
+
+def read_sats(prepared, label):
+    return int(re.search(r"([\d,]+) sats", dict(prepared.rows)[label])[1].replace(",", ""))
+
+
+def test_a_swaps_rows_name_the_sats_that_it_ties_to_new_tokens(carol, keys):
+    prepared, before = carol.prepare.swap("POOL", "USD", 1_000), carol.balance().sats
+    carol.submit(keys.sign(prepared.psbt))
+    tied = read_sats(prepared, "newly tied to your tokens")
+    assert before - carol.balance().sats == tied + prepared.fee
+
+
+def test_a_peg_outs_rows_agree_with_its_receipt_and_its_output(net, carol, keys):
+    for units in (30_000, 20_000):
+        net.mint(net.zkbtc, units, carol)
+    prepared = carol.prepare.peg_out(50_000)
+    receipt = carol.submit(keys.sign(prepared.psbt))
+    assert read_sats(prepared, "you get") == 50_000 - prepared.fee
+    assert dict(prepared.rows)["you get"] in str(receipt)
+    outputs = psbt_file.read(prepared.psbt).tx.outputs
+    [payout] = (output.sats for output in outputs if output.script == carol.script)
+    assert payout == read_sats(prepared, "you get") + read_sats(prepared, "freed from your tokens")
+
+
+def test_the_wallet_view_and_the_command_name_deposits_positions_and_orders(
+    net, alice, carol, monkeypatch
+):
+    savings = alice.deploy(Savings(usd="USD"), name="SAVINGS")
+    exchange = Exchange(asset_a="GOLD", asset_b="USD", fee=30)
+    market = alice.deploy(exchange, a=20_000, b=20_000, name="MARKET")
+    net.mine()
+    alice.use(savings.save(5_555))
+    carol.use(savings.save(4_321))
+    carol.place(market, {"USD": 987}, least=700)
+    carol.deposit(123_456)
+    with Served(net) as served:
+        html = served.http.get(served.url + "wallets/carol").text
+    monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(net))
+    notes = shell.grail("balance", "--wallet", "carol").stderr
+    for text in (re.search('id="elsewhere".*?</div>', html)[0], notes):
+        assert re.search("123,456 sats.*987 USD.*MARKET.*4,321 USD.*SAVINGS", text, re.DOTALL)
+        assert "CLUB" not in text  # she is only its admin
+    assert "carol has 123,456" in shell.grail("balance").stderr
+    assert not shell.grail("balance", "--json").stderr
+
+
+def test_a_wallet_without_sats_is_told_to_fund_itself_and_not_to_wait(net, alice):
+    erin = net.import_wallet("erin", OutsideWallet("erin").descriptor)
+    alice.transfer("USD", 500, erin)
+    net.mine()
+    with pytest.raises(InsufficientFunds) as caught:
+        erin.prepare.swap("POOL", "USD", 100)
+    assert "fund" in caught.value.hint
+    assert "block" not in caught.value.hint
+
+
+def test_a_revoked_psbt_is_not_called_overtaken(carol, keys):
+    signed = keys.sign(carol.prepare.pay(5_000, "bob").psbt)
+    assert "purpose" in dict(carol.prepare.give_up().rows)
+    carol.give_up()
+    with pytest.raises(Refused, match="revoked"):
+        carol.submit(signed)
 
 
 def test_a_name_is_imported_with_another_key_after_an_undo(net):
@@ -791,6 +873,13 @@ def test_X8_tokens_for_the_other_programs_own_address_come_with_a_warning(carol)
         carol.transfer("USD", 5, address)
 
 
+@pytest.mark.parametrize("index", [1, KNOWN_ADDRESSES - 1, KNOWN_ADDRESSES])
+def test_X8_the_warning_covers_the_descriptors_further_addresses(carol, keys, index):
+    address = descriptors.parse(keys.descriptor, "regtest").address(index)
+    rows = dict(carol.prepare.transfer("USD", 5, address).rows)
+    assert ("warning" in rows) == (index < KNOWN_ADDRESSES)
+
+
 def test_the_json_api_answers_with_a_psbt_and_takes_the_signed_one(net, keys):
     body = {"wallet": "carol", "pools": ["POOL"], "give": "USD", "amount": "1000"}
     with Served(net) as served:
@@ -811,6 +900,7 @@ def test_a_command_prints_a_psbt_and_submit_reads_the_signed_file(net, paid, tmp
     (tmp_path / "export.txt").write_text(f"# Receive:\n{keys.descriptor}\n", encoding="utf-16")
     imported = shell.told("wallet", "import", "export.txt", *dave)
     assert shell.told("wallet", "import", keys.descriptor, *dave) == imported
+    assert "Pay sats" in shell.grail("wallet", "import", "export.txt", *dave).stderr
     net.faucet(imported["address"], 50_000)
     printed = shell.grail("pay", "5000", "bob", *dave)
     assert (printed.returncode, paid()) == (0, 0)

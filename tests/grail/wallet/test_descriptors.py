@@ -145,6 +145,7 @@ FILE = {
     "name": "carol",
     "key": KEY.key.hex(),
     "origin": KEY.origin.hex(),
+    "parent": CAROL.keys.xpub("m/86h/1h/0h/0"),
     "shared": False,
     "salt": "07" * 32,
 }
@@ -163,7 +164,7 @@ def test_the_file_has_format_2_and_opens_as_the_same_wallet():
 
 @pytest.mark.parametrize(
     "change",
-    [{"key": "ff" * 32}, {"key": "00"}, {"origin": "00"}, {"shared": 1}, {"salt": None}, {"chain": "main"}],
+    [{"key": "ff" * 32}, {"key": "00"}, {"origin": "00"}, {"shared": 1}, {"salt": None}, {"parent": 1}, {"chain": "main"}],
 )  # fmt: skip
 def test_a_damaged_file_is_invalid_input(change):
     with pytest.raises(InvalidInput) as caught:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 import grail
+from grail.display.user_input import _suggest_integer
 from grail.payments.hints import OUTDATED_HINT, WAIT_FOR_BLOCK_HINT
 from grail.web.hints import rewrite_hint_for_api
 
@@ -37,6 +38,12 @@ def test_a_hint_keeps_the_advice_that_a_client_can_follow(hint, said):
 def test_a_network_in_one_process_gets_no_shell_command():
     hint = rewrite_hint_for_api("use wallet.merge(), or `grail merge`", is_in_process=True)
     assert hint == "use wallet.merge() in Python"
+
+
+def test_a_hint_for_an_amount_forbids_nothing_that_the_web_ui_takes():
+    hint = rewrite_hint_for_api(_suggest_integer("max", "sats"))
+    assert "20000" in hint
+    assert not re.search("separator|quotes", hint)
 
 
 def test_the_advice_to_repeat_a_call_names_its_key():
