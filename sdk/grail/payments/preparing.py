@@ -248,7 +248,9 @@ def _sends_tokens_to_program(account: WatchOnlyAccount, draft: Assembled) -> boo
     if account.is_shared or draft.spell is None:
         return False
     outputs = zip(draft.tx.outputs, draft.spell.outs, strict=False)
-    payees = {output.script for output, charms in outputs if charms} - {account.script}
+    payees = {output.script for output, charms in outputs if charms}
+    # Deriving the addresses is slow, and the spent coins are the wallet's or an app's.
+    payees -= {account.script, *(output.script for output in draft.spent_outputs)}
     return bool(payees) and not payees.isdisjoint(account.owner.iter_receiving_scripts())
 
 
