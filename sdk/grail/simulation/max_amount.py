@@ -7,7 +7,11 @@ from typing import Any
 
 from grail.client.max_amount.search import find_max
 from grail.client.max_amount.trials import Effects
-from grail.contract.execution.plain.maps import get_map_writes
+from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
+from grail.contract.execution.plain.operand_names import find_failed_operation
+from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.language.failed_operation import attach_difference
+from grail.errors import Unsatisfied
 from grail.simulation.arguments import WrittenArguments
 from grail.simulation.plans import QuotePlan
 from grail.simulation.world import AppState, World
@@ -25,11 +29,22 @@ def resolve_max(
         return [*arguments[:position], stored, *arguments[position + 1 :]]
 
     def run_trial(stored: int) -> Effects:
-        plan = QuotePlan(world, state, action, insert_number(stored), sender, show_prints=False)
+        try:
+            plan = QuotePlan(world, state, action, insert_number(stored), sender, show_prints=False)
+        except Unsatisfied as error:
+            # A circuit's error has this already. Without it, the search would try other amounts.
+            refusal = error.__context__
+            if isinstance(refusal, Refusal) and (operation := find_failed_operation(refusal)):
+                attach_difference(error, operation)
+            raise
         plan.balances()
-        runs = (call.tx for call in (plan, *plan.called))
-        changes = [(tx.after, [*map(get_map_writes, tx.maps)], tx.events) for tx in runs]
-        return Effects([*plan.iter_moves()], changes)
+        runs = [call.tx for call in (plan, *plan.called)]
+        writes = [
+            ((index, key), get_map_reads(entries).get(key), row)
+            for index, entries in enumerate(entries for tx in runs for entries in tx.maps)
+            for key, row in get_map_writes(entries).items()
+        ]
+        return Effects([*plan.iter_moves()], [tx.after for tx in runs], writes)
 
     largest = find_max(state.app.outline.method(action), request, run_trial)
     return WrittenArguments(insert_number(largest.stored), arguments.parsed.with_max(largest))

@@ -61,7 +61,9 @@ class CallAmounts:
         is_too_large = operation.relation == MINUS or (
             operation.relation in ("at most", "less than") and right_names.isdisjoint(texts)
         )
-        if len(texts) == 1 and is_too_large and method.is_action and method.name != DEPLOY:
+        is_private = method.private or any(type_.is_secret for type_ in method.types.values())
+        takes_max = method.is_action and method.name != DEPLOY and not is_private
+        if len(texts) == 1 and is_too_large and takes_max:
             clauses.append(f'for the largest {min(texts)} that passes, write "max"')
         return "; ".join(clauses)
 

@@ -30,10 +30,11 @@ function currentSearch(field) {
   return search?.inputs === searchInputs(field) ? search : undefined;
 }
 
-// After any edit of the form, the field's number counts as typed.
+// Only an edit of the field itself makes its number count as typed. All must not become a number
+// because another field or the wallet has changed: that would leave the interest.
 function fieldAtMax(form) {
   const choice = maxChoices.get(form);
-  if (choice?.field.isConnected && choice.field.value === choice.text && choice.inputs === searchInputs(choice.field)) return choice.field;
+  if (choice?.field.isConnected && choice.field.value === choice.text) return choice.field;
   maxChoices.delete(form);
   return null;
 }
@@ -99,7 +100,10 @@ async function searchMax(field) {
   searches.set(field, search);
   // While a preview is shown or sent, the field keeps that number.
   const isSettled = form.ariaBusy || form.querySelector("[data-confirm]");
-  if (search.max && !isSettled && fieldAtMax(form) === field && currentSearch(field)) fillMax(field, search.max);
+  if (!isSettled && fieldAtMax(form) === field && currentSearch(field)) {
+    if (search.max) fillMax(field, search.max);
+    else if (maxChoices.get(form).inputs !== inputs) field.value = ""; // its number was for other inputs
+  }
   showUnits();
 }
 

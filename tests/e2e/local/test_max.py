@@ -1,7 +1,7 @@
 """An amount may be "max", in a simulation as on a chain."""
 
 import pytest
-from sample_apps.max_apps import deploy_credit
+from sample_apps.max_apps import deploy_credit, deploy_savings
 
 import grail
 from grail.client.max_amount.on_chain import FEE_RESERVE
@@ -17,6 +17,7 @@ BALANCE = 7_777
 def chain():
     with grail.local(1, 1, proofs=False, automine=True) as net:
         deploy_credit(net)
+        deploy_savings(net)
         yield net
 
 
@@ -24,6 +25,7 @@ def chain():
 def simulation():
     net = grail.simulate()
     deploy_credit(net)
+    deploy_savings(net)
     return net
 
 
@@ -66,6 +68,44 @@ def test_a_payment_takes_the_whole_balance_of_all_coins(net, app, bob, action):
 def test_a_wallet_that_cannot_repay_everything_pays_what_it_has(net, app, bob):
     net.wallet("alice").use(app.borrow("max"))
     assert bob.use(app.repay("max")).gets["USD"] == -BALANCE
+
+
+def test_a_preview_of_all_never_becomes_a_partial_payment(net, app, bob):
+    bob.use(app.borrow(10_000))
+    bob.transfer("USD", BALANCE - 7, "alice")
+    preview = app.preview(bob, app.repay("max"))
+    net.mine(20)
+    with pytest.raises(InsufficientFunds):
+        bob.use(preview)
+
+
+def test_a_simulation_and_a_chain_find_the_same_amounts(net):
+    app, carol = net.app("SAVINGS"), net.wallet("carol")
+    expected = {"withdraw": 100_005, "ticket": -12_345, "buy_lots": -77_760}
+    assert {n: app.preview(carol, app.action(n), "max").gets["EUR"] for n in expected} == expected
+    assert app.preview(carol, app.spend("max")).wrote["points[carol]"] == 0
+
+
+@pytest.mark.parametrize("action", ["sell", "spend"])
+def test_a_curve_or_a_capped_count_sends_no_more_than_its_preview(net, action):
+    app, carol = net.app("SAVINGS"), net.wallet("carol")
+    preview = app.preview(carol, app.action(action), "max")
+    carol.use(app.deposit(100))
+    assert carol.use(preview).wrote["points[carol]"] == 100
+
+
+def test_all_is_found_although_an_event_reports_the_argument(net):
+    app, carol = net.app("SAVINGS"), net.wallet("carol")
+    assert app.preview(carol, app.drain("max")).events[0].asked == 2**64 - 1
+
+
+def test_a_recorded_limit_or_a_call_with_a_private_argument_has_no_max(net):
+    app, carol = net.app("SAVINGS"), net.wallet("carol")
+    limits = {"min_out": 5, "deadline": 10**6, "blocks": 9}
+    calls = [app.trade(**limits | {name: "max"}) for name in limits]
+    for call in *calls, app.loan("max", 123_456):
+        with pytest.raises(InvalidInput, match='cannot be "max"'):
+            carol.use(call)
 
 
 def test_only_the_chosen_amount_prints(simulation, capsys):

@@ -2,16 +2,19 @@
 
 import pytest
 from browsers.tabs import expect, open_form
-from sample_apps.max_apps import deploy_credit
+from fakes.unreliable_nodes import Nodes
+from sample_apps.max_apps import deploy_credit, deploy_savings
 from scenarios.page_world import Served
 
 import grail
+from grail.page.api import actions
 
 
 @pytest.fixture(scope="module")
 def world():
     with grail.local(1, 1, proofs=False, automine=True) as net, Served(net) as served:
         deploy_credit(net)
+        deploy_savings(net)
         yield served
 
 
@@ -54,6 +57,30 @@ def test_a_call_sends_no_more_than_its_preview_and_pays_once(served):
     assert served.units("bob", "USD") == 7_777 + 12_345
 
 
+def test_a_repeat_with_a_forgotten_preview_never_searches_again(served):
+    net, alice = served.net, served.net.wallet("alice")
+    options = {"preview": post(served, "preview/supply", amount="max")["id"], "key": "supply"}
+    with Nodes(net.network) as nodes:
+        first = post(served, "use/supply", options=options, amount="max")
+        actions._SAVED_PREVIEWS.clear()  # as after a restart
+        assert post(served, "use/supply", options=options, amount="max")["earlier"]
+        net.reorg(1, drop=[first["txid"]])
+        nodes.lose(for_good=True)
+        net.mine()
+        alice.use(net.app("CREDIT").supply(1))  # displaces bob's call
+        alice.transfer("USD", "3000 USD", "bob")
+        assert post(served, "use/supply", 400, options, amount="max")["error"] == "InvalidInput"
+    assert served.units("bob", "USD") == 7_777 + 300_000
+
+
+def test_a_form_with_a_private_value_starts_no_search(served):
+    page = served.http.get(served.url + "apps/SAVINGS").text
+    assert "/max/deposit" in page
+    assert "/max/loan" not in page
+    body = {"wallet": "carol", "arguments": {"amount": "70000", "income": "123456"}}
+    assert "max" not in served.post("apps/SAVINGS/preview/loan", 409, **body)
+
+
 def test_a_rejected_preview_names_the_amount_that_would_pass(served):
     assert post(served, "preview/borrow", 409, amount="200 USD")["max"]["text"] == "123.45 USD"
     assert post(served, "preview/supply", 400, amount="200 USD")["max"]["text"] == "77.77 USD"
@@ -87,6 +114,10 @@ def test_a_borrower_takes_the_max_and_repays_all(served, tab):
     repay = open_form(tab, "use-repay")
     repay.get_by_role("button", name="All").click()
     expect(repay.locator(".balance")).to_have_text("Balance 201.22")
+    tab.get_by_label("Acting as").select_option("alice")
+    expect(repay.locator(".balance")).not_to_have_text("Balance 201.22")
+    tab.get_by_label("Acting as").select_option("bob")
+    expect(repay.get_by_role("button", name="All")).to_have_attribute("aria-pressed", "true")
     repay.get_by_role("button", name="Preview").click()
     expect(repay.locator("[data-confirm]")).to_be_visible()
     served.net.mine(5)

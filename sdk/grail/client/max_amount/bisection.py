@@ -6,8 +6,9 @@ a trial has not accepted.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import defaultdict
 from itertools import pairwise
+from math import gcd
 
 from grail.client.max_amount.trials import Trials
 
@@ -23,6 +24,46 @@ MAX_ESTIMATES = 16
 
 def find_largest(trials: Trials, top: int) -> int:
     """Return the largest accepted amount up to `top`, or 0."""
+    largest = _bisect(trials, top)
+    if lot := _infer_lot(trials):
+        lots = _bisect(trials.count_in(lot), top // lot)
+        if lots > 1:
+            trials.run((lots - 1) * lot)  # to compare with, since a round number is no whole lot
+        largest = max(largest, lots * lot)
+    return largest
+
+
+def find_plateau_start(trials: Trials, largest: int) -> int:
+    """Return the smallest positive amount that moves the same as an accepted one."""
+    if trials.move_alike(largest, 1):
+        return 1
+    # Most plateaus begin at the size of a payment, which saves a bisection.
+    for size in sorted({abs(units) for units in trials.get_moves(largest).values()}):
+        if 1 < size < largest and trials.move_alike(largest, size):
+            trials.run(size - 1)
+            break
+    while True:
+        high = min(n for n in [*trials.accepted] if n and trials.move_alike(largest, n))
+        low = max(n for n in (*trials.accepted, *trials.rejected) if n < high)
+        if high - low == 1:
+            return high
+        trials.run(_pick_round_number(low, high))
+
+
+def _infer_lot(trials: Trials) -> int | None:
+    """Return the divisor of a rule such as `amount % lot == 0`, whose excesses are remainders."""
+    excesses = defaultdict[object, dict[int, int]](dict)
+    for amount, (_, rule, excess) in trials.rejected.items():
+        if excess is not None:
+            excesses[rule][amount] = abs(excess)
+    for remainders in excesses.values():
+        multiples = {amount - remainder for amount, remainder in remainders.items()}
+        if len(multiples) > 1 and max(remainders.values()) < (lot := gcd(*multiples)):
+            return lot
+    return None
+
+
+def _bisect(trials: Trials, top: int) -> int:
     _descend(trials, top)
     gap_trials = 0
     estimates = 0
@@ -49,16 +90,10 @@ def _descend(trials: Trials, amount: int) -> None:
     while not trials.run(amount) and amount > 1:
         estimate = _estimate_limit(trials, amount) if estimates < MAX_ESTIMATES else None
         if estimate is None or estimate >= amount:
-            amount = next(iter_powers_below(amount))
+            amount = 10 ** (len(str(amount - 1)) - 1)  # unlike a power of two, often whole lots
         else:
             estimates += 1
             amount = max(1, estimate)
-
-
-def iter_powers_below(amount: int) -> Iterator[int]:
-    """Yield powers of ten, the largest first. Unlike powers of two, they are whole lots."""
-    if amount > 1:
-        yield from (10**exponent for exponent in reversed(range(len(str(amount - 1)))))
 
 
 def _find_open_interval(trials: Trials) -> tuple[int, int] | None:

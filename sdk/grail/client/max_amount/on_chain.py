@@ -11,7 +11,7 @@ from grail.client.max_amount.request import MaxAmount, MaxRequest
 from grail.client.max_amount.search import find_max
 from grail.client.max_amount.trials import Effects
 from grail.display import amount
-from grail.draft.app_call import AppCall, Planned, draft_app_call
+from grail.draft.app_call import AppCall, Called, Planned, draft_app_call
 from grail.draft.draft import Purse
 from grail.errors import InsufficientFunds
 from grail.payments.coin_selection import protect_payments
@@ -57,10 +57,24 @@ def _search_call(call: AppCall, request: MaxRequest, funding: Purse) -> MaxAmoun
         asked = replace(call.asked, private={**call.asked.private, request.parameter: stored})
         planned = draft_app_call(call.app, asked, funding, call.script_of)
         _check_fee_reserve(planned, funding)
-        assert planned.built.spell is not None  # every action has one
-        return Effects([*iter_call_moves(planned)], planned.built.spell.outs)
+        calls: list[Planned | Called] = [planned, *planned.called]
+        writes = [
+            ((index, write.shape.name, write.key), write.old, write.new)
+            for index, each in enumerate(calls)
+            for write in each.outcome.writes
+        ]
+        return Effects([*iter_call_moves(planned)], [*map(_list_fields, calls)], writes)
 
     return find_max(call.asked.method, request, run_trial)
+
+
+def _list_fields(call: Planned | Called) -> list[int]:
+    """Return the fields of a call's coins, without the journal: an event may repeat any number."""
+    main_utxo, *coins = call.outcome.way.coins
+    journal = call.app.description.journal
+    count = len(main_utxo.fields) - (len(journal.fields) if journal else 0)
+    fields = *main_utxo.fields[:count], *(field for coin in coins for field in coin.fields)
+    return [*map(call.outcome.value, fields)]
 
 
 def _check_fee_reserve(planned: Planned, funding: Purse) -> None:

@@ -17,10 +17,17 @@ MAX = "max"
 
 @dataclass(frozen=True)
 class MaxRequest:
-    """The parameter that is "max". The search never exceeds `ceiling`, which a user was shown."""
+    """The parameter that is "max", and what its preview has shown, if it had one.
+
+    - `ceiling`: the search never exceeds it.
+    - `is_all`: the call moves everything, or is rejected.
+    - `is_expired`: the preview is forgotten. The call can finish a transaction, but build none.
+    """
 
     parameter: str
     ceiling: int | None = None
+    is_all: bool = False
+    is_expired: bool = False
 
 
 class Payment(NamedTuple):
@@ -53,13 +60,19 @@ class MaxAmount:
 
     @property
     def later_request(self) -> MaxRequest:
-        """The request for sending a preview of this amount: never more, unless it is All."""
-        return MaxRequest(self.parameter, None if self.is_all else self.units)
+        """The request for sending a preview of this amount: never more, and for All never less."""
+        return MaxRequest(self.parameter, None if self.is_all else self.units, self.is_all)
 
 
 def is_max(type_: AbiType | None, value: object) -> bool:
     """Whether an argument asks for the largest amount. For a string or an owner, "max" is text."""
     return isinstance(value, str) and isinstance(type_, Integer) and value.strip().lower() == MAX
+
+
+def list_private_parameters(method: Method) -> list[str]:
+    """Return the parameters that the chain must not learn. A Max may be computed from them."""
+    types = method.types
+    return [name for name in types if name in method.private or types[name].is_secret]
 
 
 def read_max_request(
@@ -80,9 +93,9 @@ def read_max_request(
             f'{method.name}: got "max" for {" and ".join(names)}, expected it for one amount',
             hint="give numbers for the others, since each maximum depends on them",
         )
-    if name in method.private:
+    if private := list_private_parameters(method):
         raise InvalidInput(
-            f'{method.name}: {name} is private, so it cannot be "max"',
-            hint="give a number: anybody could compute the largest one",
+            f'{method.name}: {name} cannot be "max", because {private[0]} may be a secret',
+            hint="give a number: the largest one could reveal a private value",
         )
     return MaxRequest(name)

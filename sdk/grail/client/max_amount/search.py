@@ -1,13 +1,19 @@
-"""Finds a call's Max from trial runs alone: the largest accepted amount, and what it moves."""
+"""Finds a call's Max from trial runs alone: the largest accepted amount, and what it moves.
+
+Trials cannot prove what a number means, so each doubt takes the safer answer: a capped number
+rather than All, and a rejection rather than a number. A wrong All sends the type's largest value,
+and a wrong Max removes a limit, but after a wrong rejection the user only has to type a number.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Sequence
+from itertools import pairwise
 from typing import cast
 
-from grail.client.max_amount.bisection import find_largest, iter_powers_below
+from grail.client.max_amount.bisection import find_largest, find_plateau_start
 from grail.client.max_amount.request import MaxAmount, MaxRequest, Payment
-from grail.client.max_amount.trials import Trial, Trials
+from grail.client.max_amount.trials import MapCell, MoveKey, Trial, Trials
 from grail.client.moved_tokens import SENDER
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
@@ -17,74 +23,104 @@ from grail.errors import InvalidInput
 def find_max(method: Method, request: MaxRequest, run_trial: Trial) -> MaxAmount:
     """Return the largest accepted amount.
 
-    Raises a trial's error if no amount is accepted, and `InvalidInput` for a number that moves
-    nothing, such as `min_out`: its largest value would only remove a guard.
+    Raises a trial's error if no amount is accepted, and `InvalidInput` for a number that is no
+    quantity, such as `min_out`: its largest value would only remove a guard.
     """
     name = request.parameter
+    if request.is_expired:
+        raise InvalidInput(
+            f'{method.name}: the preview has expired, so the most that "max" may send is unknown',
+            hint="make a new preview, and send it with the same key",
+        )
     values = cast(Integer, method.types[name]).range
+    top = values[-1]
     trials = Trials(lambda amount: run_trial(amount - values.start))
-    largest = find_largest(trials, min(request.ceiling or values[-1], values[-1]))
+    if request.is_all and not trials.run(top):
+        raise trials.rejected[top].error
+    ceiling = min(request.ceiling or top, top)
+    largest = find_largest(trials, ceiling)
     if not largest:
         raise trials.choose_error(name)
-    stored = largest - values.start
-    if _scales_a_move(trials, largest):
-        payment = _find_payment(trials, largest, largest)
-        return MaxAmount(name, largest, stored, is_all=False, payment=payment)
-    for amount in _iter_uncapped_amounts(trials, largest):
-        if _scales_a_move(trials, amount):
-            payment = _find_payment(trials, amount, largest)
-            return MaxAmount(name, largest, stored, is_all=True, payment=payment)
-    smaller = _find_smaller(trials, largest)
-    if largest == values[-1] or (smaller and trials.run(smaller) == trials.run(largest)):
-        moves_anything = any(trials.get_moves(largest).values())
-        problem = "no payment depends on it" if moves_anything else "the call would move nothing"
+
+    has_plateau = largest == top or trials.move_alike(largest, largest - _compute_step(largest))
+    amount = find_plateau_start(trials, largest) if has_plateau else largest
+    # A number that only has to be positive, such as a lock's duration, has a plateau from 1 on.
+    is_ignored_above = trials.accepted[amount].state == trials.accepted[largest].state
+    is_only_positive = amount == 1 < largest and not (largest == ceiling and is_ignored_above)
+    keys = [] if is_only_positive else _find_scaled_moves(trials, amount, has_plateau=has_plateau)
+    moves = trials.get_moves(amount)
+    if values.start < 0:  # a signed number may be a tick, with which a cost can rise in proportion
+        keys = [key for key in keys if abs(moves[key]) == amount]
+    if not keys:
+        problem = "it is no quantity that the call pays or receives"
         raise InvalidInput(
-            f'{method.name}: {name} cannot be "max", because {problem}',
+            f'{method.name}: {name} cannot be "max", because '
+            + (problem if any(moves.values()) else "the call would move nothing"),
             hint='give a number: "max" is for an amount that is paid or received, and for no limit',
         )
-    payment = None if smaller else _find_payment(trials, largest, largest)
-    return MaxAmount(name, largest, stored, is_all=False, payment=payment)
+
+    payment = _find_payment(trials, amount, keys)
+    # If two tokens are paid, the cap may come from the other one's argument, and this is its guard.
+    paid_assets = {asset for asset, _ in keys if moves[asset, SENDER] < 0}
+    is_all = amount < largest == top and is_ignored_above and bool(payment) and len(paid_assets) < 2
+    units = top if is_all else amount
+    return MaxAmount(name, units, units - values.start, is_all, payment)
 
 
-def _find_smaller(trials: Trials, amount: int) -> int:
-    """Return an accepted amount below this one, or 0. A minimum may be near."""
-    candidates = amount // 2, amount * 15 // 16, amount - 1
-    return next((n for n in candidates if n and trials.run(n)), 0)
+def _compute_step(amount: int) -> int:
+    """Return a hundredth, rounded up: more than an app's rounding, and less than a price level."""
+    return -(-amount // 100)
 
 
-def _scales_a_move(trials: Trials, amount: int) -> bool:
-    """Whether an amount is accepted, and a smaller one moves less, roughly in proportion."""
-    if not trials.run(amount):
-        return False
+def _find_scaled_moves(trials: Trials, amount: int, *, has_plateau: bool) -> list[MoveKey]:
+    """Return the moves of which an amount is the quantity.
+
+    Those are in proportion to it. Without a plateau, a curve that rises at each sample counts too.
+    A price limit is neither: it moves the same up to the next order's price, and then jumps.
+    """
     moves = trials.get_moves(amount)
-    if amount == 1:  # the last unit of a debt
-        nothing = trials.run(0)
-        return 1 in map(abs, moves.values()) and (nothing is None or nothing.moves != moves)
-    if not (smaller := _find_smaller(trials, amount)):
-        return False
-    for key, units in moves.items():
-        decrease = abs(units) - abs(trials.get_moves(smaller)[key])
-        expected = abs(units) * (amount - smaller) // amount
-        if decrease > 0 and abs(decrease - expected) <= expected // 2 + 1:
-            return True
-    return False
+    keys = [key for key, units in moves.items() if units]
+    if amount == 1:
+        return [] if trials.move_alike(1, 0) else keys
+    step = _compute_step(amount)
+    candidates = {amount - step, amount - 2 * step, amount // 2, amount // 2 - step}
+    candidates = {n for n in candidates if n > 0}
+    samples = sorted(n for n in candidates if trials.run(n))
+    is_curve_sampled = len(samples) == len(candidates) and not has_plateau
+    samples = samples or _find_next_smaller(trials, amount)
+    if not samples:  # an exact price; but with a plateau above it, a limit such as `max_in`
+        return [] if has_plateau else [key for key in keys if abs(moves[key]) == amount]
+
+    def is_scaled(key: MoveKey) -> bool:
+        points = [(n, abs(trials.get_moves(n)[key])) for n in (*samples, amount)]
+        if is_curve_sampled:
+            return all(low < high for (_, low), (_, high) in pairwise(points))
+        return _are_proportional(points)
+
+    return [*filter(is_scaled, keys)]
 
 
-def _iter_uncapped_amounts(trials: Trials, largest: int) -> Iterator[int]:
-    """Yield amounts that may lie below the app's own cap, the likeliest first."""
-    sizes = {abs(units) for units in trials.get_moves(largest).values()}
-    if any(sizes):
-        yield from sorted(size for size in sizes if 0 < size < largest)
-        yield from iter_powers_below(largest)
+def _find_next_smaller(trials: Trials, amount: int) -> list[int]:
+    """Return the nearest smaller amount that is known to pass, if any. A minimum may be near."""
+    trials.run(amount - 1)
+    return sorted(n for n in trials.accepted if 0 < n < amount)[-1:]
 
 
-def _find_payment(trials: Trials, amount: int, largest: int) -> Payment | None:
-    """Return what `largest` moves of the asset that `amount` moves one for one, within 25 %."""
+def _are_proportional(points: Sequence[tuple[int, int]]) -> bool:
+    """Whether a move falls from the last point to the others as its amount does, within 50 %."""
+    *others, (amount, units) = points
+    return all(
+        2 * abs((units - fewer_units) * amount - units * (amount - smaller))
+        <= units * (amount - smaller)
+        for smaller, fewer_units in others
+    )
+
+
+def _find_payment(trials: Trials, amount: int, keys: Sequence[MoveKey]) -> Payment | None:
+    """Return the one of these moves that pays an asset one for one, within 25 %."""
     moves = trials.get_moves(amount)
-    distances = {key: abs(abs(units) - amount) for key, units in moves.items() if units}
-    near = [key for key, distance in distances.items() if distance <= amount // 4 + 1]
-    if not near:
-        return None
-    asset, party = min(near, key=distances.__getitem__)
-    all_moves = trials.get_moves(largest)
-    return Payment(asset, abs(all_moves[asset, party]), all_moves[asset, SENDER] < 0)
+    for asset, party in sorted(keys, key=lambda key: abs(abs(moves[key]) - amount)):
+        units = abs(moves[asset, party])
+        if not isinstance(asset, MapCell) and abs(units - amount) <= amount // 4:
+            return Payment(asset, units, moves[asset, SENDER] < 0)
+    return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from grail.client.moved_tokens import Move
@@ -17,11 +17,26 @@ from grail.wallet.coins import get_shortfall
 _NUMBER = re.compile(r"\d[\d,.]*")
 
 
+class MapCell(NamedTuple):
+    """A number in a map's entry. It may be a balance, so what a call takes from it is a move."""
+
+    entry: object
+    column: int
+
+
+MoveKey = tuple[Asset | MapCell, str]
+"""What moves, and for which party."""
+
+MapWrite = tuple[object, Sequence[int] | None, Sequence[int]]
+"""What identifies an entry, and its numbers before and after a call, which are empty if absent."""
+
+
 class Effects(NamedTuple):
-    """What an accepted trial moves, and the state that it leaves, in any comparable form."""
+    """What an accepted trial moves and writes, and its coins' fields in any comparable form."""
 
     moves: Iterable[Move]
     state: object
+    writes: Sequence[MapWrite] = ()
 
 
 Trial = Callable[[int], Effects]
@@ -31,7 +46,7 @@ Trial = Callable[[int], Effects]
 class Acceptance(NamedTuple):
     """A trial's `Effects`, with its moves summed by asset and party."""
 
-    moves: Counter[tuple[Asset, str]]
+    moves: Counter[MoveKey]
     state: object
 
 
@@ -63,13 +78,29 @@ class Trials:
             excess = get_difference(error) if is_rule else get_shortfall(error)
             self.rejected[amount] = Rejection(error, rule, excess)
             return None
-        moves = Counter[tuple[Asset, str]]()
+        moves = Counter[MoveKey]()
         for asset, party, units in effects.moves:
             moves[asset, party] += units
-        self.accepted[amount] = Acceptance(moves, effects.state)
+        for cell, units in _iter_debits(effects.writes):
+            moves[cell, "map"] -= units
+        self.accepted[amount] = Acceptance(moves, (effects.state, effects.writes))
         return self.accepted[amount]
 
-    def get_moves(self, amount: int) -> Counter[tuple[Asset, str]]:
+    def count_in(self, lot: int) -> Trials:
+        """Return trials by the number of lots, which are recorded here too."""
+
+        def run_lots(lots: int) -> Effects:
+            if not self.run(lots * lot):
+                raise self.rejected[lots * lot].error
+            return Effects((), None)
+
+        return Trials(run_lots)
+
+    def move_alike(self, accepted_amount: int, other: int) -> bool:
+        """Whether another amount is accepted too, and moves the same."""
+        return bool(self.run(other)) and self.get_moves(other) == self.get_moves(accepted_amount)
+
+    def get_moves(self, amount: int) -> Counter[MoveKey]:
         """Return what an accepted amount moves."""
         return self.accepted[amount].moves
 
@@ -83,3 +114,11 @@ class Trials:
         hint = f'"max" found no {parameter} that passes, and this is the error for {amount:,}'
         replace_hint(error, f"{hint}; {error.hint}" if unpaid and error.hint else hint)
         return error
+
+
+def _iter_debits(writes: Iterable[MapWrite]) -> Iterator[tuple[MapCell, int]]:
+    """Yield the numbers that fall. One that rises with an argument may only record a limit."""
+    for entry, old_row, new_row in writes:
+        for column, old in enumerate(old_row or ()):
+            if (debit := old - (new_row[column] if new_row else 0)) > 0:
+                yield MapCell(entry, column), debit

@@ -55,11 +55,16 @@ def format_comparison(name: str, actual: str, relation: str, limit: str) -> str:
 def attach_operation(error: Unsatisfied, operation: FailedOperation) -> None:
     """Pass the operation on to the wallet, which knows the tokens."""
     vars(error)["_operation"] = operation
+    attach_difference(error, operation)
+
+
+def attach_difference(error: Unsatisfied, operation: FailedOperation) -> None:
+    """Store only by how much the operation has failed, for `get_difference`."""
     vars(error)["_difference"] = operation.left.value - operation.right.value
 
 
 def get_difference(error: Exception) -> int | None:
-    """Return the left number of a circuit's failed operation less the right one, if it is known."""
+    """Return the left number of a failed operation less the right one, if it is known."""
     difference: int | None = vars(error).get("_difference")
     return difference
 

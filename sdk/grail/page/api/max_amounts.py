@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from grail.client.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.max_amount.request import MaxAmount, MaxRequest
+from grail.client.max_amount.request import MaxAmount, MaxRequest, list_private_parameters
 from grail.client.wallet import AsyncWallet
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
@@ -55,10 +55,12 @@ async def find_smaller_amount(
     fee_rate: int | None,
 ) -> MaxAmount | None:
     """Return the largest smaller amount with which a rejected call passes, if there is one."""
+    if list_private_parameters(method):
+        return None
     numbers = {
         name: type_.to_python(arguments.private[name])
         for name, type_ in method.types.items()
-        if isinstance(type_, Integer) and name not in method.private
+        if isinstance(type_, Integer)
     }
     names = [name for name, number in numbers.items() if number > 1]
     for name in names[:MAX_SEARCHED_PARAMETERS]:

@@ -94,14 +94,17 @@ def test_a_balance_above_a_rule_against_dust_is_found(balance, dust, has_numbers
     assert search(take)[0].units == balance
 
 
-@pytest.mark.parametrize("has_numbers", [True, False])
-def test_whole_lots_are_found(has_numbers):
+@pytest.mark.parametrize(
+    ("lot", "has_numbers"),
+    [(1_000, False), (1_000, True), (12, True), (144, True), (999_983, True)],
+)
+def test_whole_lots_are_found(lot, has_numbers):
     def take(amount):
         require_at_most(amount, 7_654_321, "too much", has_numbers=has_numbers)
-        require_at_most(amount % 1_000, 0, "no whole lots", has_numbers=has_numbers)
+        require_at_most(amount % lot, 0, "no whole lots", has_numbers=has_numbers)
         return amount
 
-    assert search(take)[0].units == 7_654_000
+    assert search(take)[0].units == 7_654_321 // lot * lot
 
 
 @seeded
@@ -140,6 +143,18 @@ def test_a_limit_has_no_max(cost, kind):
 
     with pytest.raises(InvalidInput):
         search(trade)
+
+
+@seeded
+@given(st.sets(st.integers(20, 2_000), min_size=1, max_size=6), st.integers(2_000, 10_000))
+def test_a_price_limit_has_no_max(asks, balance):
+    def take(limit):
+        cost = sum(ask for ask in asks if ask <= limit)
+        require_at_most(cost, balance, "too dear")
+        return -cost
+
+    with pytest.raises(InvalidInput):
+        search(take)
 
 
 @pytest.mark.parametrize("payment", [0, 1])
