@@ -11,7 +11,7 @@ const SEARCH_RETRY_MS = 5000;
 // Each field's latest search: its `inputs`, and the API's `max` or its `error`.
 const searches = new WeakMap();
 
-// The field of each form that is at its Max, with the `inputs` and the `text` that it was set for.
+// The field of each form that is at its Max, with the `inputs`, `text` and `isAll` that it was set for.
 const maxChoices = new WeakMap();
 
 const searchQueue = { timer: null, isRunning: false, isStale: false };
@@ -51,7 +51,7 @@ function formatMax(field, max) {
 
 function fillMax(field, max) {
   field.value = formatMax(field, max);
-  maxChoices.set(field.form, { field, inputs: searchInputs(field), text: field.value });
+  maxChoices.set(field.form, { field, inputs: searchInputs(field), text: field.value, isAll: max.is_all });
 }
 
 // Returns false if the field has no searched Max. Its button then stands for the wallet's balance.
@@ -79,10 +79,13 @@ function showMax(field) {
   const balance = isPaidIn && unit?.name ? balanceOf(unit.id) : null;
   if (balance === null) box.querySelector(".balance")?.replaceChildren();
   const isBalance = isOffered && !max.is_all && balance === BigInt(max.amount);
-  box.querySelector(".available").textContent = isOffered && !isBalance ? `Available ${formatMax(field, max)}` : "";
+  const waiting = max?.waiting ? " (more waits for a block)" : "";
+  box.querySelector(".available").textContent = isOffered && !isBalance ? `Available ${formatMax(field, max)}${waiting}` : "";
   const button = box.querySelector(".max");
   button.textContent = max?.is_all ? "All" : "Max";
-  button.ariaPressed = String(fieldAtMax(field.form) === field);
+  // An open preview keeps its amount, so a Max that has since become All is not what it sends.
+  const isChosen = fieldAtMax(field.form) === field && (!max || max.is_all === maxChoices.get(field.form).isAll);
+  button.ariaPressed = String(isChosen);
   // Until the other fields are filled in, only the wallet's balance is known.
   if (searchInputs(field) !== null || balance === null) button.disabled = !isOffered;
 }

@@ -73,6 +73,12 @@ def test_a_repeat_with_a_forgotten_preview_never_searches_again(served):
     assert served.units("bob", "USD") == 7_777 + 300_000
 
 
+def test_a_shortage_of_zkbtc_points_to_the_peg(served):
+    with pytest.raises(grail.errors.InsufficientFunds) as caught:
+        served.net.wallet("bob").transfer(served.net.zkbtc, 5_000, "alice")
+    assert "peg-in" in caught.value.hint
+
+
 def test_a_form_with_a_private_value_starts_no_search(served):
     page = served.http.get(served.url + "apps/SAVINGS").text
     assert "/max/deposit" in page
@@ -123,6 +129,24 @@ def test_a_borrower_takes_the_max_and_repays_all(served, tab):
     served.net.mine(5)
     send(repay)
     assert served.net.app("CREDIT").state.debt == 0
+
+
+@pytest.mark.ext
+def test_max_names_waiting_coins_and_is_not_lit_as_all_above_its_preview(served, tab, monkeypatch):
+    net = served.net
+    net.wallet("alice").use(net.app("CREDIT").borrow("100 USD"))
+    monkeypatch.setattr(net.network.line, "automine", None)
+    monkeypatch.setattr(net.session, "automine", False)
+    net.wallet("alice").transfer("USD", "50 USD", "bob")
+    tab.goto(served.url + "apps/CREDIT")
+    tab.get_by_label("Acting as").select_option("bob")
+    repay = open_form(tab, "use-repay")
+    expect(repay.locator(".available")).to_have_text("Available 77.77 (more waits for a block)")
+    repay.get_by_role("button", name="Max").click()
+    repay.get_by_role("button", name="Preview").click()
+    expect(repay.locator("[data-confirm]")).to_be_visible()
+    net.mine()
+    expect(repay.get_by_role("button", name="All")).to_have_attribute("aria-pressed", "false")
 
 
 @pytest.mark.ext

@@ -65,7 +65,14 @@ def _search_call(call: AppCall, request: MaxRequest, funding: Purse) -> MaxAmoun
         ]
         return Effects([*iter_call_moves(planned)], [*map(_list_fields, calls)], writes)
 
-    return find_max(call.asked.method, request, run_trial)
+    largest = find_max(call.asked.method, request, run_trial)
+    if largest.is_all or largest.payment is None or not largest.payment.is_paid_in:
+        return largest
+    token = largest.payment.asset
+    waiting = [coin for coin in funding.waiting if coin.height is None]
+    if token is None:
+        return replace(largest, waiting_units=sum(coin.sats for coin in plain(waiting)))
+    return replace(largest, waiting_units=sum(coin.units(token) for coin in waiting))
 
 
 def _list_fields(call: Planned | Called) -> list[int]:

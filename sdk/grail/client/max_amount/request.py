@@ -45,6 +45,7 @@ class MaxAmount:
     - `units`: the argument, and `stored` the same as the app stores it.
     - `is_all`: whether the app itself limits what moves, so that `units` stands for everything.
     - `payment`: the payment that equals the amount, apart from fees and rounding, if there is one.
+    - `waiting_units`: what the wallet has of that asset, but cannot pay before the next block.
     """
 
     parameter: str
@@ -52,6 +53,7 @@ class MaxAmount:
     stored: int
     is_all: bool
     payment: Payment | None
+    waiting_units: int = 0
 
     @property
     def shown_units(self) -> int:

@@ -42,6 +42,8 @@ def describe_max(
     described = Max(largest.parameter, str(units), text, largest.is_all, payment=None)
     if payment is not None:
         described.payment = "in" if payment.is_paid_in else "out"
+    if largest.waiting_units:
+        described.waiting = str(largest.waiting_units)
     return described
 
 

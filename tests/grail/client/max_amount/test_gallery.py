@@ -1,5 +1,6 @@
 """What "max" means for each integer parameter of some of the gallery's apps."""
 
+import lending_market
 import pytest
 from concentrated_liquidity import Q96, RangePool
 from lmsr_market import Market
@@ -68,3 +69,20 @@ def test_only_a_quantity_has_a_max_and_it_is_capped(net, name, action, arguments
             app.preview(bob, call)
     else:
         assert app.preview(bob, call).plan.arguments[arguments.index("max")] == expected
+
+
+def test_the_lending_market_repays_and_withdraws_all():
+    net = grail.simulate()
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    usd, eth, btc = (bob.issue(10**12, name, decimals=6).token for name in ("USD", "ETH", "WBTC"))
+    market = alice.deploy(lending_market.Market(reserves=[usd, eth, btc], oracle=alice))
+    alice.set_price(market, "2000 USD per ETH", "60000 USD per WBTC")
+    account = bob.use(market.join()).opened[0].serial
+    for debt in 2, 5, 123_456_789:
+        bob.use(market.supply(account, usd, 10**9))
+        bob.use(market.borrow(account, usd, debt))
+        for action in market.repay, market.withdraw:
+            net.mine(10)
+            preview = market.preview(bob, action(account, usd, "max"))
+            assert preview.plan.arguments[2] == 2**64 - 1
+            bob.use(preview)
