@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from grail.display import tag
 from grail.page import names
+from grail.page.api.network import can_skip_days
 from grail.page.api.routes import ROUTES
 from grail.page.apps import render_app_page, render_apps_page
 from grail.page.backups import (
@@ -21,7 +22,7 @@ from grail.page.forms import render_form_output
 from grail.page.operators import render_operators_page
 from grail.page.pending import UNANSWERED_CALLS, render_pending_section
 from grail.page.requests import render_request_page
-from grail.page.toolbar import render_chain_status, render_toolbar
+from grail.page.toolbar import render_chain_status, render_skip_menu, render_toolbar
 from grail.page.traces import render_trace_page
 from grail.page.transactions import render_transaction_page
 from grail.page.wallets import render_address_page, render_wallet_page, render_wallets_page
@@ -63,6 +64,8 @@ def add_toolbar(view: View) -> View:
         pending = render_pending_section(request.session)
         sections = [render_form_output(id="mined"), UNANSWERED_CALLS, pending, *response.sections]
         status = render_chain_status(request.session)
+        if can_skip_days(request.network):
+            status.append(render_skip_menu())
         return replace(response, sections=sections, toolbar=toolbar, menu=menu, status=status)
 
     return replace(view, make=render_with_toolbar)

@@ -64,7 +64,7 @@ def conforms(examples, modes):
                     # The schema does not say which of these fields exclude each other.
                     case.body |= {"amount": "1000", "least": None, "buy": None, "max_in": None}
                 if operation.path == "/mine" and case.body and mode == "positive":
-                    case.body["blocks"] = 1  # a thousand take long
+                    case.body |= {"blocks": 1, "days": None}  # a thousand take long
                 answer = case.call(base_url=served.url + "api", timeout=120)
                 if answer.status_code == 200:
                     succeeded.add(operation.path)

@@ -11,6 +11,7 @@ from scenarios.page_world import Served
 import grail
 from grail import U64, Guarded, OracleKey, Owner, PooledApp, Price, Token, action
 from grail.client.prices.records import make_file_name
+from grail.connection.network_kinds import NetworkControl
 from grail.page.local_classes import ClassConnector
 
 Dollars = Annotated[U64, grail.AmountOf("usd")]
@@ -235,3 +236,41 @@ def test_a_preview_that_ends_near_a_limit_has_a_warning(served):
     preview = served.post("apps/SHOP/preview/borrow", wallet="bob", arguments=arguments)
     [warning] = preview["limit_warnings"]
     assert "1.05" in warning
+
+
+def test_days_pass_only_on_ones_own_network(served, monkeypatch):
+    height = served.net.height
+    assert "Skip days" in read_view(served)
+    assert served.post("mine", days=2)["height"] == height + 288
+    for wrong in ({"days": 0}, {"days": 61}, {"days": 1, "blocks": 5}):
+        served.post("mine", 400, **wrong)
+    monkeypatch.setattr(type(served.net), "network", NetworkControl.network)  # as for a student
+    served.post("mine", 400, days=1)
+    assert "Skip days" not in read_view(served)
+    assert served.net.height == height + 288
+
+
+@pytest.mark.ext
+def test_a_month_passes_by_clicks(served, tab):
+    height = served.net.height
+    tab.goto(served.url + "apps/SHOP")
+    tab.get_by_text("Skip days").click()
+    held = []
+    tab.route("**/api/mine", lambda route: held.append(route))
+    with tab.expect_request("**/api/mine"):
+        tab.get_by_role("button", name="Skip", exact=True).click()
+    expect(tab.get_by_text("Mining…")).to_be_visible()
+    held[0].continue_()
+    expect(tab.locator("#tip")).to_contain_text(f"Block {height + 4_320:,}")
+    expect(tab.get_by_text("Mining…")).to_be_hidden()
+
+
+@pytest.mark.ext
+def test_a_long_price_stays_on_one_line(served, tab):
+    served.post("apps/SHOP/price", wallet="olga", price="48765.43211 USD per GOLD")
+    tab.goto(served.url + "apps/SHOP")
+    price = tab.locator("#prices").get_by_text("48,765.43211")
+    for width in (1280, 375):
+        tab.set_viewport_size({"width": width, "height": 800})
+        assert price.evaluate("span => span.getClientRects().length") == 1
+        assert tab.evaluate("document.documentElement.scrollWidth") <= width

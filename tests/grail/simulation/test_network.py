@@ -295,6 +295,24 @@ def test_a_replay_ends_after_its_first_calls(sim, alice, till, real):
         assert real.app("TILL").state.holds == {"GOLD": 3}
 
 
+def test_a_replay_has_the_wallets_from_before_the_next_call(sim, alice, till, real):
+    for name in ("early", "late"):
+        alice.use(till.add(1))
+        sim.wallet(name)
+    with real.undo():
+        sim.replay(real, first=1)
+        assert {"early", "late"} & {wallet.name for wallet in real.wallets()} == {"early"}
+
+
+def test_a_replay_that_meets_a_taken_name_says_how_to_open_an_earlier_one(sim, real):
+    with real.undo():
+        # On a local network, only an app keeps a new token from taking its name.
+        real.wallet("bob").deploy(Till(gold=real.zkbtc), name="GOLD")
+        with pytest.raises(InvalidInput) as error:
+            sim.replay(real)
+    assert "net.app(" in error.value.hint
+
+
 def test_a_replay_finds_a_difference(sim, alice, till, real, monkeypatch):
     alice.use(till.add(1_000))
     with monkeypatch.context() as planted:

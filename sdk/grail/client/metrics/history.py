@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
-from functools import cached_property
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property, partial
+from textwrap import fill
 from typing import Any
 
 from grail.client.metrics.extremes import find_extremes
@@ -23,6 +24,11 @@ MAX_DEFAULT_PANELS = 6
 
 MAX_NOTES = 3
 """Number of reasons for unknown values that a display gives."""
+
+NOTE_WIDTH = 70
+"""Number of characters in a line of a plot's note."""
+
+_LONE = [False, True, False]
 
 
 class MetricHistory(Table):
@@ -97,10 +103,17 @@ class MetricHistory(Table):
         for panel, key in zip(getattr(axes, "flat", ()), keys, strict=False):
             value = self._latest[key]
             panel.set_ylabel(style.get("ylabel", value.unit))
+            _mark_lone_values(panel, partial(self._explain_missing_line, key))
             for limit in value.limits:
                 level = float(limit * value.scale.factor)
                 panel.axhline(level, color="tab:red", linestyle="--", linewidth=1)
         return axes
+
+    def _explain_missing_line(self, column: str) -> str:
+        values = [value for value in self._read_columns([column])[column] if value]
+        if problems := [value.problem for value in values if value.problem]:
+            return f"unknown at {len(problems):,} of {len(self):,} steps: {problems[-1]}"
+        return "no two steps in a row have a finite value"
 
     def _select_columns(self) -> tuple[list[str], int]:
         """Return the metrics to show, the position first, and the number of omitted coins."""
@@ -167,6 +180,18 @@ class MetricHistory(Table):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return self._summary[0]
+
+
+def _mark_lone_values(panel: Any, explain: Callable[[], str]) -> None:
+    """Draw a dot for each value between gaps, which a line omits. Without a line, say why."""
+    for line in panel.lines:
+        known = [False, *map(math.isfinite, line.get_xydata()[:, 1]), False]
+        lone = [i - 1 for i in range(1, len(known) - 1) if known[i - 1 : i + 2] == _LONE]
+        if lone and line.get_marker() == "None":
+            line.set(marker="o", markevery=lone)
+        if len(lone) == sum(known):
+            note = fill(explain(), NOTE_WIDTH)
+            panel.text(0.02, 0.8, note, transform=panel.transAxes, va="top", parse_math=False)
 
 
 def select_keys(columns: Mapping[str, MetricValue], names: Sequence[str]) -> list[str]:

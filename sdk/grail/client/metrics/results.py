@@ -12,7 +12,9 @@ from grail.client.metrics import tables
 from grail.client.metrics.charts import Steps
 from grail.client.metrics.history import MetricHistory, name_column, select_keys
 from grail.client.metrics.source import MetricSource, PositionRow
+from grail.client.metrics.specs import Subject
 from grail.client.metrics.values import MetricValue
+from grail.contract.datatypes.abi.scalars import OWNER
 from grail.display import Cell, Table
 from grail.display.frames import columns_to_frame, frame
 from grail.display.user_input import whole
@@ -167,10 +169,13 @@ class Metrics(Table, Mapping[str, Any]):
 class PositionMetrics(Table):
     """The metrics of each coin. Displays begin with the worst, if a metric has a limit."""
 
+    _map_note = ""  # earlier releases' pickles lack it
+
     def __init__(self, source: MetricSource) -> None:
         self._app_name = source.name
         self._note = explain_missing(source)
         self._positions = source.list_positions()
+        self._map_note = "" if self._positions else _explain_map_positions(source)
         source.detach(value for row in self._positions for value in row.values)
 
     def __len__(self) -> int:
@@ -202,7 +207,8 @@ class PositionMetrics(Table):
 
     def _title(self) -> str:
         problems = (f"unknown: {text}" for text in tables.list_problems(self._iter_shown()))
-        return "\n".join(filter(None, (f"positions of {self._app_name}", self._note, *problems)))
+        notes = self._note, self._map_note, *problems
+        return "\n".join(filter(None, (f"positions of {self._app_name}", *notes)))
 
     def _head(self) -> Sequence[str]:
         return "coin", "owner", *dict.fromkeys(map(_name_column, self._iter_shown()))
@@ -216,8 +222,26 @@ class PositionMetrics(Table):
         flags = (card.badge(f"{count:,} {words}", tone) for (words, tone), count in counts)
         yield card.heading(f"Positions of {self._app_name}", card.badge(f"{len(self):,}"), *flags)
         yield card.pad(tables.render_positions(self._positions))
-        if self._note:
-            yield card.notice("", self._note)
+        for note in filter(None, (self._note, self._map_note)):
+            yield card.notice("", note)
+
+
+def _explain_map_positions(source: MetricSource) -> str:
+    """Say how to read the positions of an app that keeps them in a map; or return ""."""
+    evaluator = source.evaluator
+    maps = [
+        shape.name
+        for shape in evaluator.description.maps
+        if [column.abi for column in shape.keys] == [OWNER]
+    ]
+    specs = evaluator.specs.values()
+    takes_owner = any(Subject.OWNER in spec.roles.values() for spec in specs)
+    if not (maps and takes_owner) or any(spec.kind for spec in specs):
+        return ""
+    return (
+        "only guarded coins are listed here, not the entries of a map. For those, use "
+        f"{{who: app.metrics(who) for who in app.state.{maps[0]}}}"
+    )
 
 
 def _name_column(value: MetricValue) -> str:

@@ -18,6 +18,9 @@ from grail.web.api import ApiCall, NotFound
 MAX_BLOCKS = 1_000
 """Maximum number of blocks that one call mines."""
 
+MAX_DAYS = 60
+"""Maximum number of days that pass in one call. They fit into one `net.travel`."""
+
 
 class OperatorControls(ReplicaSource, Protocol):
     """Stops and starts the operators of a network that runs on this machine."""
@@ -43,9 +46,10 @@ class Network(Struct):
 
 
 class Mining(Input):
-    """How many blocks to mine."""
+    """How many blocks to mine; or, on your own network, how many days of 144 blocks."""
 
     blocks: Annotated[int, Meta(ge=1, le=MAX_BLOCKS)] = 1
+    days: Annotated[int, Meta(ge=1, le=MAX_DAYS)] | None = None
 
 
 class Status(Struct):
@@ -90,9 +94,26 @@ async def get_network(call: ApiCall) -> Network:
     return Network(call.network.name, ledger.height, len(ledger.waiting), session.network.k, quorum)
 
 
+def can_skip_days(network: site.Network | None) -> bool:
+    """Whether this is the user's own test network. A student must not move the class's time."""
+    if network is None or not network.session.mines:
+        return False
+    return get_operator_controls(network) is not None
+
+
 def mine(call: ApiCall, body: Mining) -> Network:
     """Mine blocks on a test network."""
-    cast(BlockingConnection, call.network).mine(body.blocks)
+    connection = cast(BlockingConnection, call.network)
+    if body.days is None:
+        connection.mine(body.blocks)
+    elif body.blocks != 1:
+        raise InvalidInput("got both blocks and days, expected one of them")
+    elif can_skip_days(call.network):
+        connection.travel(days=body.days)
+    else:
+        raise InvalidInput(
+            "days can be skipped only on your own test network", hint="ask the owner of the network"
+        )
     return call.network.portal.call(get_network, call)
 
 

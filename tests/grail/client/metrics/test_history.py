@@ -1,6 +1,7 @@
 """A history's display claims only what it knows, and its cost follows what is read."""
 
 import pickle
+import re
 
 import pytest
 from sample_apps.metric_apps import RUNS, Club, open_pawnshop
@@ -85,3 +86,31 @@ def test_a_history_that_0_11_has_pickled_is_still_shown(sim):
     rows = read_rows(history)
     del history._blocks
     assert read_rows(pickle.loads(pickle.dumps(history))) == rows
+
+
+@pytest.fixture
+def club(sim):
+    alice = sim.wallet("alice")
+    club = alice.deploy(Club(usd=sim.token("USD"), shop=sim.app("SHOP")))
+    alice.use(club.join("30 USD"))
+    return club
+
+
+def test_a_plot_without_a_line_has_the_known_value_and_says_why(sim, club):
+    pyplot = pytest.importorskip("matplotlib.pyplot")
+    history = club.metrics("alice").history()
+    [panel] = history.plot("part")
+    [line], [note] = panel.lines, panel.texts
+    assert (line.get_marker(), line.get_markevery()) == ("o", [len(history) - 1])
+    assert "maps" in note.get_text()
+    [panel] = sim.app("SHOP").metrics().history().plot("price")
+    assert (panel.lines[0].get_marker(), len(panel.texts)) == ("None", 0)
+    pyplot.close("all")
+
+
+def test_positions_in_a_map_get_a_loop_that_reads_them(sim, club):
+    positions = club.metrics().positions
+    [loop] = re.findall(r"\{.*\}", str(positions))
+    assert eval(loop, {"app": club})["alice"]["part"] == 1
+    assert "app.state.paid" in positions._repr_html_()
+    assert "app.state" not in str(sim.app("SHOP").metrics().positions)

@@ -86,7 +86,7 @@ def test_V1_a_visitor_cannot_use_or_see_the_authors_wallets(new_visitor):
     for path in ("apps/POOL", "apps/LOANS", "apps/USD", "chain", f"transactions/{txid}"):
         response = visitor.http.get(path)
         assert response.status_code == 200
-        assert not re.search("alice|olga|Mine a block|steal|traces/", response.text), path
+        assert not re.search("alice|olga|Mine a block|Skip days|steal|traces/", response.text), path
 
 
 def test_V1_a_visitor_has_none_of_the_authors_controls(net, new_visitor):
