@@ -10,6 +10,7 @@ from grail.display import user_input
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.values import Input
 from grail.page.api.wallets import BlockingConnection
+from grail.storage.network_file import ELSEWHERE
 from grail.views.operators_view import fetch_operators, probe_operators
 from grail.views.replicas import Replica, ReplicaSource, ReplicaState
 from grail.web import site
@@ -98,7 +99,9 @@ def can_skip_days(network: site.Network | None) -> bool:
     """Whether this is the user's own test network. A student must not move the class's time."""
     if network is None or not network.session.mines:
         return False
-    return get_operator_controls(network) is not None
+    # Asking for a devnet's controls would attach to its processes, in each view.
+    is_devnet = network.session.file.manager != ELSEWHERE
+    return is_devnet or get_operator_controls(network) is not None
 
 
 def mine(call: ApiCall, body: Mining) -> Network:
