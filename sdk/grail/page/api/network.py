@@ -10,6 +10,7 @@ from grail.display import user_input
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.values import Input
 from grail.page.api.wallets import BlockingConnection
+from grail.storage.network_file import ELSEWHERE
 from grail.views.operators_view import fetch_operators, probe_operators
 from grail.views.replicas import Replica, ReplicaSource, ReplicaState
 from grail.web import site
@@ -17,6 +18,9 @@ from grail.web.api import ApiCall, NotFound
 
 MAX_BLOCKS = 1_000
 """Maximum number of blocks that one call mines."""
+
+MAX_DAYS = 60
+"""Maximum number of days that pass in one call. They fit into one `net.travel`."""
 
 
 class OperatorControls(ReplicaSource, Protocol):
@@ -43,9 +47,10 @@ class Network(Struct):
 
 
 class Mining(Input):
-    """How many blocks to mine."""
+    """How many blocks to mine; or, on your own network, how many days of 144 blocks."""
 
     blocks: Annotated[int, Meta(ge=1, le=MAX_BLOCKS)] = 1
+    days: Annotated[int, Meta(ge=1, le=MAX_DAYS)] | None = None
 
 
 class Status(Struct):
@@ -90,9 +95,28 @@ async def get_network(call: ApiCall) -> Network:
     return Network(call.network.name, ledger.height, len(ledger.waiting), session.network.k, quorum)
 
 
+def can_skip_days(network: site.Network | None) -> bool:
+    """Whether this is the user's own test network. A student must not move the class's time."""
+    if network is None or not network.session.mines:
+        return False
+    # Asking for a devnet's controls would attach to its processes, in each view.
+    is_devnet = network.session.file.manager != ELSEWHERE
+    return is_devnet or get_operator_controls(network) is not None
+
+
 def mine(call: ApiCall, body: Mining) -> Network:
     """Mine blocks on a test network."""
-    cast(BlockingConnection, call.network).mine(body.blocks)
+    connection = cast(BlockingConnection, call.network)
+    if body.days is None:
+        connection.mine(body.blocks)
+    elif body.blocks != 1:
+        raise InvalidInput("got both blocks and days, expected one of them")
+    elif can_skip_days(call.network):
+        connection.travel(days=body.days)
+    else:
+        raise InvalidInput(
+            "days can be skipped only on your own test network", hint="ask the owner of the network"
+        )
     return call.network.portal.call(get_network, call)
 
 
