@@ -99,11 +99,14 @@ class MetricHistory(Table):
             keys = [key for key in list_numeric_columns(table) if key in self._latest]
             keys = [key for key in keys if table[key].nunique() > 1] or keys
             keys = sorted(keys, key=lambda key: not self._latest[key].coin)[:MAX_DEFAULT_PANELS]
-        axes = plot_columns(table, keys, **{"drawstyle": "steps-post"} | style)
+        has_lines = style.get("kind", "line") == "line"
+        defaults: dict[str, Any] = {"drawstyle": "steps-post"} if has_lines else {}
+        axes = plot_columns(table, keys, **defaults | style)
         for panel, key in zip(getattr(axes, "flat", ()), keys, strict=False):
             value = self._latest[key]
             panel.set_ylabel(style.get("ylabel", value.unit))
-            _mark_lone_values(panel, partial(self._explain_missing_line, key))
+            if has_lines:
+                _mark_lone_values(panel, partial(self._explain_missing_line, key))
             for limit in value.limits:
                 level = float(limit * value.scale.factor)
                 panel.axhline(level, color="tab:red", linestyle="--", linewidth=1)

@@ -108,6 +108,14 @@ def test_a_plot_without_a_line_has_the_known_value_and_says_why(sim, club):
     pyplot.close("all")
 
 
+def test_a_history_can_be_plotted_as_bars(sim):
+    pyplot = pytest.importorskip("matplotlib.pyplot")
+    history = sim.app("SHOP").metrics().history()
+    [panel] = history.plot("price", kind="bar")
+    assert (len(panel.patches), len(panel.texts)) == (len(history), 0)
+    pyplot.close("all")
+
+
 def test_positions_in_a_map_get_a_loop_that_reads_them(sim, club):
     positions = club.metrics().positions
     [loop] = re.findall(r"\{.*\}", str(positions))
