@@ -262,6 +262,8 @@ def test_a_month_passes_by_clicks(served, tab):
     expect(tab.get_by_text("Mining…")).to_be_visible()
     held[0].continue_()
     expect(tab.locator("#tip")).to_contain_text(f"Block {height + 4_320:,}")
+    expect(tab.locator("#skip")).to_be_hidden()
+    tab.get_by_text("Skip days").click()
     expect(tab.get_by_text("Mining…")).to_be_hidden()
 
 
