@@ -99,6 +99,11 @@ def test_all_is_found_although_an_event_reports_the_argument(net):
     assert app.preview(carol, app.drain("max")).events[0].asked == 2**64 - 1
 
 
+def test_a_call_with_an_id_of_32_bytes_has_a_max(net):
+    call = net.app("SAVINGS").pay_invoice(bytes(range(32)), "max")
+    assert net.wallet("carol").use(call).gets["EUR"] == -77_777
+
+
 def test_a_recorded_limit_or_a_call_with_a_private_argument_has_no_max(net):
     app, carol = net.app("SAVINGS"), net.wallet("carol")
     limits = {"min_out": 5, "deadline": 10**6, "blocks": 9}

@@ -83,6 +83,7 @@ def test_a_form_with_a_private_value_starts_no_search(served):
     page = served.http.get(served.url + "apps/SAVINGS").text
     assert "/max/deposit" in page
     assert "/max/loan" not in page
+    assert "/max/pay_invoice" not in page
     body = {"wallet": "carol", "arguments": {"amount": "70000", "income": "123456"}}
     assert "max" not in served.post("apps/SAVINGS/preview/loan", 409, **body)
 

@@ -3,7 +3,7 @@
 from typing import Annotated
 
 import grail
-from grail import I64, U64, Call, Map, Owner, Private, Token, action
+from grail import I64, U64, Bytes32, Call, Map, Owner, Private, Token, action
 
 Dollars = Annotated[U64, grail.AmountOf("usd")]
 
@@ -124,6 +124,11 @@ class Savings(grail.PooledApp):
         self.last_limit = min_out
         self.points[tx.sender] = blocks
         tx.emit("Traded", min_out=min_out, deadline=deadline)
+
+    @action
+    def pay_invoice(self, tx: Call, invoice: Bytes32, amount: U64):
+        tx.pay_in(self.usd, amount)
+        tx.emit("Paid", invoice=invoice)
 
     @action
     def loan(self, tx: Call, amount: U64, income: Private[U64]):

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from grail.contract.compiled.description import Method
-from grail.contract.datatypes.abi.scalars import Integer
+from grail.contract.datatypes.abi.scalars import BYTES32, Integer
 from grail.contract.datatypes.abi.types import AbiType
 from grail.errors import InvalidInput
 from grail.wallet.amount_parser import Asset
@@ -95,7 +95,13 @@ def read_max_request(
             f'{method.name}: got "max" for {" and ".join(names)}, expected it for one amount',
             hint="give numbers for the others, since each maximum depends on them",
         )
-    if private := list_private_parameters(method):
+    # A `Bytes32` is an id or a preimage. A form must not post it early, but it limits no amount.
+    private = [
+        each
+        for each in list_private_parameters(method)
+        if each in method.private or method.types[each] is not BYTES32
+    ]
+    if private:
         raise InvalidInput(
             f'{method.name}: {name} cannot be "max", because {private[0]} may be a secret',
             hint="give a number: the largest one could reveal a private value",

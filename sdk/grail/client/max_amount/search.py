@@ -19,6 +19,9 @@ from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.errors import InvalidInput
 
+SMALLEST_ROUNDED_DEBT = 2
+"""What a debt of one unit is after any interest, which apps round up."""
+
 
 def find_max(method: Method, request: MaxRequest, run_trial: Trial) -> MaxAmount:
     """Return the largest accepted amount.
@@ -95,9 +98,24 @@ def _find_scaled_moves(trials: Trials, amount: int, *, has_plateau: bool) -> lis
         points = [(n, abs(trials.get_moves(n)[key])) for n in (*samples, amount)]
         if is_curve_sampled:
             return all(low < high for (_, low), (_, high) in pairwise(points))
-        return _are_proportional(points)
+        return _are_proportional(points) or _is_rounded_down(trials, amount, key)
 
     return [*filter(is_scaled, keys)]
+
+
+def _is_rounded_down(trials: Trials, amount: int, key: MoveKey) -> bool:
+    """Whether a move is the amount, rounded down to whole shares, which is coarse if they are few.
+
+    Then each step begins at its own payment. A price limit's second step costs more than its price.
+    """
+    moves = trials.get_moves(amount)
+    if abs(moves[key]) != amount or not trials.run(amount - 1):
+        return False
+    lower_step = abs(trials.get_moves(amount - 1)[key])
+    if not lower_step:  # one step may be a price limit, unless it is dust that buys nothing
+        gets_something = any(units > 0 for (_, party), units in moves.items() if party == SENDER)
+        return amount == SMALLEST_ROUNDED_DEBT and not gets_something
+    return lower_step < amount and trials.move_alike(amount - 1, lower_step)
 
 
 def _find_next_smaller(trials: Trials, amount: int) -> list[int]:

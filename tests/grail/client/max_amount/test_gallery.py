@@ -24,6 +24,8 @@ def net():
     book = alice.deploy(Book(base=gold, money=usd, lot=1_000), name="BOOK")
     for is_bid, price, lots in (False, 1_100, 1), (False, 1_200, 2), (True, 900, 5):
         alice.use(book.place(is_bid, price, lots))
+    cheap_book = alice.deploy(Book(base=gold, money=usd, lot=1), name="CHEAP")
+    alice.use(cheap_book.place(False, 2, 1))
 
     alice.deploy(RangePool(token0=gold, token1=usd, root=Q96), name="RANGES")
 
@@ -47,6 +49,7 @@ def net():
         ("BOOK", "take", (True, "max", 2), None),
         ("BOOK", "place", (False, 1_300, "max"), GOLD // 1_000),
         ("BOOK", "place", (False, "max", 1), None),
+        ("CHEAP", "take", (False, "max", 1), None),
         ("RANGES", "add", (-60, "max", 10**6), None),
         ("RANGES", "add", (-60, "max", 10**8), None),
         ("RANGES", "add", ("max", 600, 10**6), None),
@@ -78,7 +81,7 @@ def test_the_lending_market_repays_and_withdraws_all():
     market = alice.deploy(lending_market.Market(reserves=[usd, eth, btc], oracle=alice))
     alice.set_price(market, "2000 USD per ETH", "60000 USD per WBTC")
     account = bob.use(market.join()).opened[0].serial
-    for debt in 2, 5, 123_456_789:
+    for debt in 2, 1, 5, 123_456_789:
         bob.use(market.supply(account, usd, 10**9))
         bob.use(market.borrow(account, usd, debt))
         for action in market.repay, market.withdraw:

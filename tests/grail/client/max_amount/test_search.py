@@ -121,6 +121,25 @@ def test_an_amount_that_the_app_caps_is_all(debt, is_sentinel):
     assert largest.later_request.ceiling is None
 
 
+@pytest.mark.parametrize("index", [101, 134, 199])
+def test_each_small_debt_with_rounded_interest_is_all(index):
+    for scaled_debt in range(1, 250):
+        largest, _ = search(lambda n, debt=scaled_debt: -min(n * 100 // index, debt) * index // 100)
+        assert (largest.is_all, largest.shown_units) == (True, -(-scaled_debt * index // 100))
+
+
+@pytest.mark.parametrize("shares", [2, 7, 60, 120])
+def test_a_budget_buys_a_few_whole_shares(shares):
+    price = 16_661
+
+    def buy(budget):
+        cost = budget // price * price
+        require_at_most(cost, shares * price + 5, "too dear")
+        return -cost
+
+    assert search(buy)[0].payment.units == shares * price
+
+
 @seeded
 @given(AMOUNTS, AMOUNTS)
 def test_a_ceiling_is_never_exceeded(limit, ceiling):
