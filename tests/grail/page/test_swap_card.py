@@ -91,10 +91,15 @@ def test_positions_show_btc_beside_decimals_and_their_frame_keeps_sats(served):
     assert "200,000,000 sats of zkBTC" in positions.to_frame()["holds"][0]
 
 
-def test_max_is_offered_only_for_what_the_wallet_pays(served):
+def test_the_balance_is_a_max_only_for_what_the_wallet_pays(served):
     pages = "".join(served.http.get(f"../apps/{name}").text for name in ("POOL", "LOCKER"))
     forms = dict(re.findall(r'<form id="use-(\w+)"(.*?)</form>', pages))
-    assert [">Max<" in forms[name] for name in ("add", "remove", "lock")] == [False, True, True]
+    is_paid_in = ["data-paid-in" in forms[name] for name in ("add", "remove", "lock")]
+    assert is_paid_in == [False, True, True]
+    # The other amounts get their Max only from a search, which tells them from limits.
+    buttons = re.findall(r"<button([^>]*)>Max<", forms["add"])
+    assert buttons
+    assert all("disabled" in attributes for attributes in buttons)
 
 
 def test_the_api_counts_btc_in_its_texts_only_on_request(served):
