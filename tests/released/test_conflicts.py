@@ -85,7 +85,8 @@ def test_running_sums_stay_exact_and_so_are_no_array() -> None:
 def test_the_values_of_several_columns_stay_exact_and_so_are_objects() -> None:
     bids = columns_to_frame({"serial": [1, 2], "amount": [10**10, 2 * 10**10]})
     assert (bids.to_numpy() ** 2)[0, 1] == 10**20  # 0.5.0
-    with pytest.raises(AttributeError):  # 0.4.0 had `int64`, in which that square wraps
+    # 0.4.0 had `int64`, in which that square wraps. The error's type depends on NumPy's version.
+    with pytest.raises((AttributeError, TypeError)):
         np.corrcoef(bids.to_numpy().T)
     assert np.corrcoef(bids.to_numpy(float).T) == pytest.approx(1)
 
