@@ -62,6 +62,9 @@ class InvalidInput(GrailError, ValueError):
     # Test networks set this to the name that they lack, so that pytest can say how to get it.
     missing_operator: str = ""
 
+    # Wallets set this to a name that a new token or app cannot have, so that a replay can say why.
+    taken_name: str = ""
+
 
 class WrongArguments(InvalidInput, TypeError):
     """A call lacks an argument, or an argument has a wrong type, such as a wallet as the amount."""

@@ -310,6 +310,7 @@ def test_a_replay_that_meets_a_taken_name_says_how_to_open_an_earlier_one(sim, r
         real.wallet("bob").deploy(Till(gold=real.zkbtc), name="GOLD")
         with pytest.raises(InvalidInput) as error:
             sim.replay(real)
+    assert error.value.taken_name == "GOLD"
     assert "net.app(" in error.value.hint
 
 
