@@ -97,8 +97,11 @@ def _find_scaled_moves(trials: Trials, amount: int, *, has_plateau: bool) -> lis
     def is_scaled(key: MoveKey) -> bool:
         points = [(n, abs(trials.get_moves(n)[key])) for n in (*samples, amount)]
         if is_curve_sampled:
-            return all(low < high for (_, low), (_, high) in pairwise(points))
-        return _are_proportional(points) or _is_rounded_down(trials, amount, key)
+            follows_amount = all(low < high for (_, low), (_, high) in pairwise(points))
+        else:
+            follows_amount = _are_proportional(points)
+        # Whole shares need not show a plateau: a preview's ceiling or a balance can cut it off.
+        return follows_amount or _is_rounded_down(trials, amount, key)
 
     return [*filter(is_scaled, keys)]
 

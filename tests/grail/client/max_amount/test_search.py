@@ -128,7 +128,7 @@ def test_each_small_debt_with_rounded_interest_is_all(index):
         assert (largest.is_all, largest.shown_units) == (True, -(-scaled_debt * index // 100))
 
 
-@pytest.mark.parametrize("shares", [2, 7, 60, 120])
+@pytest.mark.parametrize("shares", [2, 3, 7, 14, 60, 120])
 def test_a_budget_buys_a_few_whole_shares(shares):
     price = 16_661
 
@@ -137,7 +137,9 @@ def test_a_budget_buys_a_few_whole_shares(shares):
         require_at_most(cost, shares * price + 5, "too dear")
         return -cost
 
-    assert search(buy)[0].payment.units == shares * price
+    previewed, _ = search(buy)
+    sent, _ = search(buy, previewed.later_request.ceiling)
+    assert previewed.payment.units == sent.payment.units == shares * price
 
 
 @seeded
