@@ -14,6 +14,7 @@ from __future__ import annotations
 import os
 import secrets
 import sqlite3
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
@@ -229,17 +230,24 @@ class RecordStore(ABC):
             ]
 
 
+SQLITE_BUSY_SECONDS = 5.0
+"""How long a connection waits for the lock of another connection."""
+
+
 class SqliteStore(RecordStore):
     """Records in an SQLite file that only the operator's user can read."""
 
     def __init__(self, path: Path, *, durable: bool = True) -> None:
         _create_private_file(path)
         with _translate_sqlite_errors():
-            self._database = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+            self._database = sqlite3.connect(
+                path, timeout=SQLITE_BUSY_SECONDS, isolation_level=None, check_same_thread=False
+            )
         with self._close_on_error(), _translate_sqlite_errors():
+            _enable_write_ahead_log(self._database)
             # With FULL, a commit survives a loss of power.
             synchronous = f"synchronous = {'FULL' if durable else 'NORMAL'}"
-            for setting in ("journal_mode = WAL", synchronous, "trusted_schema = OFF"):
+            for setting in (synchronous, "trusted_schema = OFF"):
                 self._database.execute(f"PRAGMA {setting}").fetchall()
             self._make_tables("BLOB")
 
@@ -263,6 +271,24 @@ class SqliteStore(RecordStore):
     def close(self) -> None:
         """Close the file."""
         self._database.close()
+
+
+def _enable_write_ahead_log(database: sqlite3.Connection) -> None:
+    """Switch the file to WAL mode, and retry while another connection locks it.
+
+    The switch upgrades a read lock to a write lock. Waiting with a read lock could deadlock, so
+    SQLite ignores the connection's timeout here, and fails at once.
+    """
+    deadline = time.monotonic() + SQLITE_BUSY_SECONDS
+    while True:
+        try:
+            database.execute("PRAGMA journal_mode = WAL").fetchall()
+        except sqlite3.OperationalError as exc:
+            if exc.sqlite_errorcode != sqlite3.SQLITE_BUSY or time.monotonic() >= deadline:
+                raise
+            time.sleep(0.01)
+        else:
+            return
 
 
 def _create_private_file(path: Path) -> None:

@@ -6,7 +6,7 @@ import sqlite3
 import subprocess
 import sys
 import traceback
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing
 
 import psutil
@@ -155,6 +155,28 @@ def test_hosts_that_begin_a_store_at_once_begin_one(place):
     assert counts == [[(1,)]] * 2
     for each in stores:
         each.close()
+
+
+def test_a_new_file_opens_after_another_host_has_released_its_lock(tmp_path):
+    path = str(tmp_path / "records.sqlite")
+    with closing(sqlite3.connect(path)) as other_host, ThreadPoolExecutor(1) as pool:
+        other_host.execute("BEGIN IMMEDIATE")
+        opening = pool.submit(open_store, path)
+        wait([opening], timeout=0.2)  # lets it meet the lock
+        other_host.rollback()
+        opening.result().close()
+    with closing(sqlite3.connect(path)) as database:
+        assert database.execute("PRAGMA journal_mode").fetchall() == [("wal",)]
+
+
+def test_a_new_file_that_stays_locked_is_unavailable(tmp_path, monkeypatch):
+    monkeypatch.setattr(record_store, "SQLITE_BUSY_SECONDS", 0.05)
+    path = str(tmp_path / "records.sqlite")
+    with closing(sqlite3.connect(path)) as other_host:
+        other_host.execute("BEGIN IMMEDIATE")
+        with pytest.raises(Unavailable) as caught:
+            open_store(path)
+    assert caught.value.__cause__.sqlite_errorcode == sqlite3.SQLITE_BUSY
 
 
 def test_of_several_zones_that_saw_the_same_lease_one_gets_it(store, place):
