@@ -35,7 +35,8 @@ from grail.errors import (
 from grail.payments import owner_psbt, preparing, submitting
 from grail.payments.prepared_call import NothingToSign, SignatureNeeded
 from grail.types import TxOut
-from grail.wallet.descriptors import KNOWN_ADDRESSES
+from grail.wallet.account import Account
+from grail.wallet.descriptors import KNOWN_ADDRESSES, parse_descriptor
 from grail_enclave.rules import final_rules
 
 pytestmark = pytest.mark.devnet
@@ -274,6 +275,39 @@ def test_a_name_is_imported_with_another_key_after_an_undo(net):
         with net.undo():
             addresses.add(net.import_wallet("guest", OutsideWallet(seed).descriptor).address)
     assert len(addresses) == 2
+
+
+@pytest.mark.parametrize(
+    "imports",
+    [
+        ("bare", "whole"),
+        ("no origin", "whole"),
+        ("whole", "bare"),
+        ("whole", "no origin"),
+        ("whole", "one key"),
+    ],
+    ids=" then ".join,
+)
+def test_a_second_import_adds_what_the_first_one_lacked_and_loses_nothing(net, paid, imports):
+    keys = OutsideWallet("dave")
+    owner = parse_descriptor(keys.descriptor, net.session.network.chain)
+    texts = {
+        "whole": keys.descriptor,
+        "bare": f"02{owner.key.hex()}",
+        "no origin": f"tr({keys.xpub}/0/*)",
+        "one key": f"tr([{keys.fingerprint}/86h/1h/0h/0/0]{owner.key.hex()})",
+    }
+    dave = net.import_wallet("dave", texts[imports[0]])
+    blinding = dave.inner.account.blinding_secret("test")
+    net.faucet(dave, 50_000)
+    dave.prepare.pay(5_000, "bob")
+
+    net.import_wallet("dave", texts[imports[1]])
+
+    stored = Account.find(*net._locate_wallet_file("dave"))
+    assert (stored.owner, stored.blinding_secret("test")) == (owner, blinding)
+    dave.submit(keys.sign(dave.prepare.pay(5_000, "bob").psbt))
+    assert paid() == 5_000
 
 
 def test_a_call_without_a_signer_raises_its_psbt(net, keys, paid):

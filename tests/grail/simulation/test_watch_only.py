@@ -87,3 +87,17 @@ def test_a_pickle_keeps_the_wallet_watch_only_and_drops_its_signer():
     assert len(keys.asked) == 1
     with pytest.raises(SignatureNeeded):
         pickle.loads(pickle.dumps(carol)).pay(5_000, "carol")
+
+
+def test_a_second_import_adds_the_path_that_the_signer_needs():
+    keys, sim = OutsideWallet(), grail.simulate()
+    alice, carol = sim.wallet("alice"), sim.import_wallet("carol", f"tr({keys.xpub}/0/*)")
+    sim.faucet(carol, 50_000)
+    with pytest.raises(InvalidInput):
+        carol.submit(keys.sign(carol.prepare.pay(5_000, alice).psbt))
+
+    sim.import_wallet("carol", keys.descriptor)
+
+    before = alice.balance().sats
+    carol.submit(keys.sign(carol.prepare.pay(5_000, alice).psbt))
+    assert alice.balance().sats == before + 5_000

@@ -19,8 +19,6 @@ from grail.wallet.account import WatchOnlyAccount
 
 WALLET_FILE = f"{WALLETS}/{WALLET_NAME}.json"
 
-FINGERPRINT_BYTES = 4
-
 
 @dataclass
 class Visitor:
@@ -58,7 +56,7 @@ class Visitors:
             self._make_room()
             self._by_address[account.address] = self._open_visitor(account.address)
         visitor = self._by_address[account.address]
-        _store_wallet(visitor.store, account)
+        account.import_into(visitor.store, WALLET_FILE)
         cookie = secrets.token_urlsafe(32)
         visitor.last_seen = self._clock()
         visitor.cookie_hashes.append(_hash_cookie(cookie))
@@ -106,15 +104,6 @@ class Visitors:
         for cookie_hash in visitor.cookie_hashes:
             del self._by_cookie[cookie_hash]
         visitor.store.delete_if_unused()
-
-
-def _store_wallet(store: VisitorStore, account: WatchOnlyAccount) -> None:
-    """A browser wallet gives only the key. Other programs need its path in each PSBT."""
-    stored = WatchOnlyAccount.find(store, WALLET_FILE, account.chain)
-    has_path = len(account.owner.origin) > FINGERPRINT_BYTES
-    if stored is not None and stored.owner != account.owner and has_path:
-        store.remove(WALLET_FILE)
-    account.keep_in(store, WALLET_FILE)
 
 
 def _hash_cookie(cookie: str) -> bytes:
