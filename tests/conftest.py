@@ -6,6 +6,7 @@ import ast
 import atexit
 import gc
 import os
+import signal
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
@@ -189,3 +190,11 @@ RECURSION_LIMIT = sys.getrecursionlimit()
 def _usual_recursion_limit():
     """py_ecc and mypy raise the limit, after which a test of deep JSON would crash its worker."""
     sys.setrecursionlimit(RECURSION_LIMIT)
+
+
+@pytest.fixture
+def interruptible_children():
+    """Lets Ctrl-C stop a test's child processes. In a shell's background job, they ignore it."""
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
+    yield
+    signal.signal(signal.SIGINT, previous)

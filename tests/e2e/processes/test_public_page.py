@@ -37,6 +37,7 @@ def serve(file):
     assert process.returncode == 0
 
 
+@pytest.mark.usefixtures("interruptible_children")
 def test_a_visitors_prepared_call_survives_a_restart_of_the_server(fresh_devnet):
     devnet = fresh_devnet(operators=1, quorum=1)
     with grail.connect(devnet.name) as net:

@@ -294,6 +294,7 @@ def test_D2_D3_another_website_can_neither_read_nor_act(served, tab):
 
 
 @pytest.mark.nightly
+@pytest.mark.usefixtures("interruptible_children")
 def test_the_example_front_end_swaps(tab):
     quiet = {k: v for k, v in os.environ.items() if k not in ("DISPLAY", "WAYLAND_DISPLAY")}
     command = [sys.executable, FRONT_END / "serve.py"]
