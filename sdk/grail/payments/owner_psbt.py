@@ -147,7 +147,9 @@ def _extract_witness(index: int, asked: PsbtInput, signed: PsbtInput) -> Witness
     if not signature:
         raise InvalidInput(
             f"input {index} of the PSBT has no signature",
-            hint="nothing was sent. Sign it with the key of this wallet's descriptor"
+            hint="nothing was sent. Sign it with the key of this wallet's descriptor. If the "
+            "signer does not find its key, import the descriptor again with its "
+            "[fingerprint/path], and prepare the call again"
             + (". Bitcoin Core cannot sign a recovery, but BDK can" if script_path else ""),
         )
     if signature[64:] not in (b"", _SIGHASH_ALL):
