@@ -31,7 +31,7 @@ from public_tests import Reader, definitions
 
 ROOT = Path(__file__).resolve().parents[2]
 
-RELEASES = ("3244796", "06f2887", "2a6371c")
+RELEASES = ("1c82faf", "3244796", "06f2887")
 """The newest first. A test that several have unchanged runs only with the first."""
 
 PACKAGES = ("sdk", "enclave", "devnet")

@@ -81,6 +81,7 @@ USERS = ("grail.apps.", "grail.bitcoin.", "grail.contract.", "grail.exchange.", 
         "2a6371c",
         "06f2887",
         "3244796",
+        "1c82faf",
     ],
 )
 def test_the_surface_of_a_release(release: str) -> None:

@@ -39,6 +39,7 @@ CELLS = {
     "2a6371c": ["2a6371c/apps.py"],
     "06f2887": ["06f2887/apps.py"],
     "3244796": ["3244796/apps.py"],
+    "1c82faf": ["1c82faf/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -133,6 +134,11 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         auction, note = deploy(apps.Auction), grail.Note(123)
         alice.use(auction.commit(order, [5, 6], note))
         yield auction.state.commitment, grail.hash(order, [5, 6], None, note)
+    if apps := cells.get("1c82faf/apps.py"):
+        vault = deploy(apps.Vault, usd="A", eth="B", cap=900)
+        yield alice.use(vault.put("max")).gets["A"], -900
+        yield vault.used(alice), 1.0
+        yield alice.use(vault.take("max")).gets["A"], 900
 
 
 def _read_fields(app: type) -> None:
