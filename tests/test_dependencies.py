@@ -1,4 +1,4 @@
-"""docs/reference/dependencies.md names what pyproject.toml asks for."""
+"""docs/internals/dependencies.md names what pyproject.toml asks for."""
 
 from __future__ import annotations
 
@@ -18,6 +18,6 @@ def test_each_dependency_has_a_row() -> None:
     ]
     required = {re.split(r"[^\w.-]", each)[0] for group in lists for each in group}
     cells = re.findall(
-        r"^\| (.+?) \|", (ROOT / "docs/reference/dependencies.md").read_text(), re.MULTILINE
+        r"^\| (.+?) \|", (ROOT / "docs/internals/dependencies.md").read_text(), re.MULTILINE
     )
     assert required <= {name for cell in cells for name in cell.split(", ")}

@@ -87,9 +87,7 @@ def test_page_of_attestation_names_every_check() -> None:
     raised = r'AttestationInvalid\(\s*"(\w+)"'
     rules = {rule for path in sources for rule in re.findall(raised, path.read_text())}
     rules |= {rule for _, rule in cbor._RULES}
-    page = (
-        (DOCS / "explanation/attestation.md").read_text().partition("## Links between enclaves")[0]
-    )
+    page = (DOCS / "internals/attestation.md").read_text().partition("## Links between enclaves")[0]
     rows = re.findall(r"^\| .* \| ([\w, ]+) \|$", page, re.MULTILINE)
     named = {rule for row in rows for rule in row.split(", ") if re.fullmatch(r"[A-Z]\w+", rule)}
     assert named == rules
@@ -105,9 +103,7 @@ def test_page_of_links_names_every_check() -> None:
         for path in sources
         for rule in re.findall(r'LinkInvalid\(\s*"(\w+)"', path.read_text())
     }
-    page = (
-        (DOCS / "explanation/attestation.md").read_text().partition("## Links between enclaves")[2]
-    )
+    page = (DOCS / "internals/attestation.md").read_text().partition("## Links between enclaves")[2]
     rows = re.findall(r"^\| ([A-Z]\w+(?:, \w+)*) \|", page, re.MULTILINE)
     named = {rule for row in rows for rule in row.split(", ")}
     assert named == raised | {"NotMember"}
@@ -124,11 +120,15 @@ def test_hint_is_shown_by_a_traceback() -> None:
 def test_index_links_every_page() -> None:
     linked = set(re.findall(r"\]\(([^)#]+)\)", (DOCS / "index.md").read_text()))
     pages = {page.relative_to(DOCS).as_posix() for page in DOCS.rglob("*.md")} - {"index.md"}
-    pages = {page for page in pages if not page.startswith(("decisions/", "reference/python/"))}
+    pages = {
+        page
+        for page in pages
+        if not page.startswith(("decisions/", "internals/", "reference/python/"))
+    }
     folders = {page.partition("/")[0] for page in pages}
     assert folders == {"tutorials", "how-to", "reference", "explanation"}
     assert pages <= linked
-    assert {"decisions/README.md", "reference/python/README.md"} <= linked
+    assert {"internals/README.md", "reference/python/README.md"} <= linked
     examples = {f"../examples/{path.name}" for path in (ROOT / "examples").glob("*.py")}
     assert examples <= linked
 

@@ -121,9 +121,9 @@ def test_every_cited_page_and_section_exists():
     "citation",
     [
         "protocol.md",
-        "reference/protocol.md#missing",
-        "reference/protocol.md,\n    section 99",
-        'reference/protocol.md, "A missing title"',
+        "internals/protocol.md#missing",
+        "internals/protocol.md,\n    section 99",
+        'internals/protocol.md, "A missing title"',
     ],
 )
 def test_a_stale_citation_is_detected(citation):

@@ -33,7 +33,7 @@ ELSEWHERE = {
     "docs/index.md": "test_readme.py",
     "docs/reference/json-api.md": "grail/page/test_api.py",
     "docs/how-to/write-an-app.md": "test_readme.py",
-    "docs/explanation/attestation.md": "e2e/processes/test_measured.py",
+    "docs/internals/attestation.md": "e2e/processes/test_measured.py",
     "docs/how-to/call-an-app.md": "grail/client/test_app_calls.py",
     "docs/how-to/circuits.md": "test_readme.py",
     "docs/explanation/from-solidity.md": "examples/apps/test_pages.py",
@@ -87,7 +87,7 @@ def test_commands_of_the_pages_exist_with_their_options():
     lines = {
         (page, line)
         for page, text in PAGES.items()
-        if page not in {"docs/reference/cli.md", "docs/reference/threats.md"}  # both are generated
+        if page not in {"docs/reference/cli.md", "docs/internals/threats.md"}  # both are generated
         for pattern in (r"^(?:    |\$ )grail ((?:\S+ )*\S+)", r"`grail ([^`]+)`")
         for line in re.findall(pattern, text, re.MULTILINE)
     }

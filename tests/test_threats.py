@@ -32,7 +32,7 @@ def test_every_id_is_explained() -> None:
                 r"\(([A-Z]\d+(?:, [A-Z]\d+)*)\)|threats? ([A-Z]\d+)", path.read_text()
             ):
                 cited |= set(", ".join(filter(None, text)).split(", "))
-    rules = (threats.ROOT / "docs/reference/protocol.md").read_text()
+    rules = (threats.ROOT / "docs/internals/protocol.md").read_text()
     promises = (threats.ROOT / "docs/explanation/security-model.md").read_text()
     explained = {row[1] for row in threats.ENTRY.finditer(threats.PAGE.read_text())}
     explained |= set(re.findall(r"^\| (I\d+) ", promises, re.MULTILINE))

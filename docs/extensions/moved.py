@@ -14,9 +14,17 @@ if TYPE_CHECKING:
     from sphinx.application import Sphinx
 
 PAGES = {
+    "reference/protocol": "internals/protocol.html",
+    "reference/threats": "internals/threats.html",
+    "reference/enclave-rejections": "internals/enclave-rejections.html",
+    "explanation/attestation": "internals/attestation.html",
+    "explanation/roster": "internals/roster.html",
+    "explanation/sealed-storage": "internals/sealed-storage.html",
+    "explanation/compiler": "internals/compiler.html",
+    "reference/dependencies": "internals/dependencies.html",
     "api": "reference/json-api.html",
     "apps": "how-to/write-an-app.html",
-    "attestation": "explanation/attestation.html",
+    "attestation": "internals/attestation.html",
     "audit": "how-to/audit.html",
     "batch": "how-to/batch-auctions.html",
     "calls": "how-to/call-an-app.html",
@@ -27,7 +35,7 @@ PAGES = {
     "compare": "how-to/compare-exchanges.html",
     "containers": "how-to/containers.html",
     "debugging": "how-to/debugging.html",
-    "dependencies": "reference/dependencies.html",
+    "dependencies": "internals/dependencies.html",
     "errors": "reference/exceptions.html",
     "exchanges": "how-to/exchanges.html",
     "from-solidity": "explanation/from-solidity.html",
@@ -36,7 +44,7 @@ PAGES = {
     "keys": "how-to/trusted-setup.html",
     "keystore": "how-to/passkey-recovery.html",
     "limits": "reference/limits.html",
-    "links": "explanation/attestation.html#links-between-enclaves",
+    "links": "internals/attestation.html#links-between-enclaves",
     "maps": "how-to/maps-and-events.html",
     "monitoring": "how-to/monitoring.html",
     "networks": "how-to/networks.html",
@@ -49,7 +57,7 @@ PAGES = {
     "performance": "reference/performance.html",
     "privacy": "how-to/privacy.html",
     "proofs": "how-to/formal-verification.html",
-    "protocol": "reference/protocol.html",
+    "protocol": "internals/protocol.html",
     "quickstart": "tutorials/quickstart.html",
     "reference/README": "reference/python/README.html",
     "reference/apps": "reference/python/app-classes.html",
@@ -60,16 +68,16 @@ PAGES = {
     "reference/drafts": "reference/python/drafts.html",
     "reference/errors": "reference/python/errors.html",
     "reference/zk": "reference/python/circuits.html",
-    "refusals": "reference/enclave-rejections.html",
-    "roster": "explanation/roster.html",
+    "refusals": "internals/enclave-rejections.html",
+    "roster": "internals/roster.html",
     "safe-apps": "explanation/app-vulnerabilities.html",
     "security": "explanation/security-model.html",
     "simulation": "how-to/simulation.html",
-    "storage": "explanation/sealed-storage.html",
+    "storage": "internals/sealed-storage.html",
     "teaching": "how-to/teaching.html",
     "testing": "how-to/testing.html",
-    "threats": "reference/threats.html",
-    "time": "explanation/attestation.html#how-an-enclave-knows-the-date",
+    "threats": "internals/threats.html",
+    "time": "internals/attestation.html#how-an-enclave-knows-the-date",
     "together": "how-to/multi-app-transactions.html",
     "tutorial": "tutorials/first-app.html",
     "types": "reference/types.html",
@@ -176,8 +184,8 @@ SECTIONS = {
         "limits": "reference/limits.html",
     },
     "attestation": {
-        "what-is-not-there-yet": "explanation/attestation.html#the-checks",
-        "names-of-refusals": "explanation/attestation.html#link-errors",
+        "what-is-not-there-yet": "internals/attestation.html#the-checks",
+        "names-of-refusals": "internals/attestation.html#link-errors",
     },
     "audit": {
         "promises": "how-to/audit.html#invariants",
@@ -257,8 +265,8 @@ SECTIONS = {
         "get-a-lost-wallet-back": "how-to/passkey-recovery.html",
     },
     "links": {
-        "limits": "explanation/attestation.html#limits-of-links",
-        "names-of-refusals": "explanation/attestation.html#link-errors",
+        "limits": "internals/attestation.html#limits-of-links",
+        "names-of-refusals": "internals/attestation.html#link-errors",
     },
     "maps": {
         "if-others-are-faster": "reference/app-calls.html#slippage-and-maps",
@@ -309,7 +317,7 @@ SECTIONS = {
         "tests-the-audit-and-proofs": "how-to/formal-verification.html",
     },
     "protocol": {
-        "the-protocol": "reference/protocol.html",
+        "the-protocol": "internals/protocol.html",
     },
     "quickstart": {
         **_QUICKSTART_STEPS,
@@ -347,11 +355,11 @@ SECTIONS = {
         "write-a-circuit-and-prove-it": "reference/python/circuits.html",
     },
     "refusals": {
-        "refusals-and-the-attacks-that-they-answer": "reference/enclave-rejections.html",
+        "refusals-and-the-attacks-that-they-answer": "internals/enclave-rejections.html",
     },
     "roster": {
-        "what-is-not-there-yet": "explanation/roster.html#known-limitations",
-        "the-roster-who-the-operators-are": "explanation/roster.html",
+        "what-is-not-there-yet": "internals/roster.html#known-limitations",
+        "the-roster-who-the-operators-are": "internals/roster.html",
     },
     "safe-apps": {
         "how-apps-lost-their-users-money": "explanation/app-vulnerabilities.html",
@@ -366,7 +374,7 @@ SECTIONS = {
         "the-differences": "reference/simulation.html#the-differences",
     },
     "storage": {
-        "what-an-enclave-stores": "explanation/sealed-storage.html",
+        "what-an-enclave-stores": "internals/sealed-storage.html",
     },
     "teaching": {
         "teach-with-it": "how-to/teaching.html",
@@ -379,9 +387,9 @@ SECTIONS = {
     },
     "threats": {
         "b-d-w-hosts-devnets-and-what-they-and-their-page-show": (
-            "reference/threats.html#b-d-w-hosts-devnets-and-the-web-ui"
+            "internals/threats.html#b-d-w-hosts-devnets-and-the-web-ui"
         ),
-        "threats": "reference/threats.html",
+        "threats": "internals/threats.html",
     },
     "together": {
         "if-somebody-else-is-faster": "how-to/multi-app-transactions.html#conflicting-transactions",

@@ -185,13 +185,13 @@ class RuleBroken(Incorrect):
 
 
 class AttestationInvalid(RuleBroken):
-    """An attestation document is invalid. docs/explanation/attestation.md lists the checks."""
+    """An attestation document is invalid. docs/internals/attestation.md lists the checks."""
 
 
 class LinkInvalid(RuleBroken):
     """The other end of a link is not the expected enclave, or somebody has changed its message.
 
-    `rule` is the name of the failed check. docs/explanation/attestation.md lists the checks. The
+    `rule` is the name of the failed check. docs/internals/attestation.md lists the checks. The
     link has ended, and a new handshake is needed.
     """
 

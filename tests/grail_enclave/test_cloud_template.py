@@ -46,7 +46,7 @@ def allowed(policy, principal) -> set[str]:
 
 
 def documented():
-    page = (ROOT / "docs/explanation/sealed-storage.md").read_text()
+    page = (ROOT / "docs/internals/sealed-storage.md").read_text()
     return json.loads(
         re.search(r"^    \{$.*?^    \}$", page, re.MULTILINE | re.DOTALL)[0].replace("...", BUILD)
     )

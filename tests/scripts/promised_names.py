@@ -28,6 +28,7 @@ MANUAL = (
     "docs/how-to/*.md",
     "docs/reference/*.md",
     "docs/explanation/*.md",
+    "docs/internals/*.md",
     "examples/**/*.py",
     "notebooks/**/*.ipynb",
     "sdk/grail/starter/*.*",

@@ -14,7 +14,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 SURFACE = Path(__file__).resolve().parents[1] / "released/records/e46c316/surface.py"
-MANUAL = ("tutorials", "how-to", "reference", "explanation")
+MANUAL = ("tutorials", "how-to", "reference", "explanation", "internals")
 
 
 def list_reference_names(clone):

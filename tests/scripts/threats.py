@@ -1,4 +1,4 @@
-"""Writes each section's list of test files into docs/reference/threats.md.
+"""Writes each section's list of test files into docs/internals/threats.md.
 
 The page says what each id means; those lists alone are written from here. A test carries the ids of
 its threats in its name (`test_S10_headers_without_work`, or `test_S13_S14_proofs`). `guards.txt`
@@ -17,7 +17,7 @@ from guards import guards
 
 ROOT = Path(__file__).resolve().parents[2]
 NAME = re.compile(r"^ *(?:async )?def (test_((?:[A-Z]\d+_)+)\w+)", re.MULTILINE)
-PAGE = ROOT / "docs/reference/threats.md"
+PAGE = ROOT / "docs/internals/threats.md"
 ENTRY = re.compile(r"^\| ([A-Z]\d+) \| (.+?) \|$", re.MULTILINE)
 SECTION = re.compile(r"^Main test files:.*(\n\n(?:\|.*\n)+)", re.MULTILINE)
 FILES = 3

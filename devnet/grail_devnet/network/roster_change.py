@@ -1,7 +1,7 @@
 """Changes the roster (list of operators) of a running network: some join, and some may leave.
 
 Every operator takes the steps of an independent operator (`grail_host.founding`,
-docs/explanation/roster.md). This module starts the newcomers, passes the statements in memory,
+docs/internals/roster.md). This module starts the newcomers, passes the statements in memory,
 pays, mines and waits.
 """
 

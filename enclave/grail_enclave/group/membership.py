@@ -1,6 +1,6 @@
 """The rosters (lists of operators) that an enclave knows, and when each is in charge.
 
-See docs/reference/protocol.md, section 11. The enclave signs one first roster, and accepts it once
+See docs/internals/protocol.md, section 11. The enclave signs one first roster, and accepts it once
 every member has signed it. The deploy, the transaction that starts the network, puts this roster on
 the chain. The deploy's block determines the height at which the roster takes charge. The enclave
 checks the deploy in full.

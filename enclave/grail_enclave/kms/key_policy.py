@@ -41,7 +41,7 @@ MADE: Final = {
     "KeyUsage": "ENCRYPT_DECRYPT",
 }
 
-HINT: Final = "make a new key with the policy in docs/explanation/sealed-storage.md"
+HINT: Final = "make a new key with the policy in docs/internals/sealed-storage.md"
 
 
 def check(

@@ -2,7 +2,7 @@
 
 When an enclave checks a signing request, it trusts earlier transactions that a quorum signed, and
 skips their ancestors. Later, its host sends it these ancestors, and the enclave checks each of them
-(docs/reference/protocol.md, section 11). If a quorum signed an incorrect transaction, the signers'
+(docs/internals/protocol.md, section 11). If a quorum signed an incorrect transaction, the signers'
 enclaves are broken, or their keys are stolen. This enclave then signs nothing but a change of the
 roster (list of operators), which the operators need to move to a mended build.
 """

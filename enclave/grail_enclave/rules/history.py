@@ -1,6 +1,6 @@
 """The transactions of a request: their heights, their charms, and whether a quorum signed them.
 
-See docs/reference/protocol.md, sections 9 (steps 4 and 7), 11 and 12. A spell is an OP_RETURN that
+See docs/internals/protocol.md, sections 9 (steps 4 and 7), 11 and 12. A spell is an OP_RETURN that
 puts tokens and states (charms) on a transaction's outputs. A transaction without a spell has no
 charms. For a transaction with a spell, the charms come from one of these sources:
 
@@ -121,7 +121,7 @@ class History:
         """Return all unconfirmed ancestors. Raises `Refused` ParentUnsafe if one of them is unsafe.
 
         An unconfirmed ancestor is safe if a quorum signed it, and if each of its own parents is
-        confirmed or safe (docs/reference/protocol.md, section 12).
+        confirmed or safe (docs/internals/protocol.md, section 12).
         """
         limit = self._trusted.configuration.max_unconfirmed
         queue = [txid for txid in parents if self.height(txid) is None]

@@ -18,7 +18,7 @@ class Stage(Enum):
     """A vote in round 0, or the start of a later round (a ballot). All rules up to step 17 run."""
     FORCED = "forced"
     """A vote in a ballot. Rules that depend on the block height do not run
-    (docs/reference/protocol.md, section 10, rule 3)."""
+    (docs/internals/protocol.md, section 10, rule 3)."""
     SIGN = "sign"
     """Signatures, after a quorum has voted for the transaction."""
 
@@ -35,7 +35,7 @@ class RequestRule:
     """One signing rule.
 
     - `name`: the name of the rule's refusal. The name is hashed into the configuration's digest.
-    - `step`: the step in docs/reference/protocol.md, section 9.
+    - `step`: the step in docs/internals/protocol.md, section 9.
     - `threats`: the threats that the rule prevents.
     - `applies`: the rules for tokens and apps (`grail.protocol.charms.rules`) that the check runs,
       if any.

@@ -1,6 +1,6 @@
 """The results of the signing rules. A result is created only after its check has passed.
 
-The step numbers are those of docs/reference/protocol.md, section 9.
+The step numbers are those of docs/internals/protocol.md, section 9.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Decides whether an operator signs: the rules that a request must pass, in order.
 
-docs/reference/protocol.md, section 9, lists the rules. The first rule that fails determines the
+docs/internals/protocol.md, section 9, lists the rules. The first rule that fails determines the
 refusal. Each rule takes a `RequestCase`, and returns the result of its check or raises `Refused`. A
 later rule asks for this result by its type. So a check that was left out, or that raised an error,
 cannot count as passed (threat S35). The rules do no I/O. Charms are tokens and app states on
@@ -311,7 +311,7 @@ RULES: tuple[RequestRule, ...] = (
     outpoint_taken,
     not_decided,
 )
-"""All signing rules, in the order of docs/reference/protocol.md, section 9."""
+"""All signing rules, in the order of docs/internals/protocol.md, section 9."""
 
 
 def rule_names(rules: Sequence[RequestRule]) -> tuple[str, ...]:

@@ -12,7 +12,7 @@ the XOR of all marks, and is written in the same database transaction as the rec
 that opens the store notices if the host swapped or deleted a record, or put back an older version.
 
 An enclave cannot detect that the host has restored the whole store of an earlier moment. The voting
-protocol tolerates a few operators whose stores were rolled back (docs/reference/protocol.md,
+protocol tolerates a few operators whose stores were rolled back (docs/internals/protocol.md,
 section 10).
 
 Nonces are random. If a nonce repeats, AES-GCM-SIV (RFC 8452) reveals only whether two records are

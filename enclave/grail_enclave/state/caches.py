@@ -19,7 +19,7 @@ Charms = tuple[Mapping[App, Data], ...]
 """The charms (tokens and app states) of each output of a transaction, in order."""
 
 MAX_BUNDLE = 65_536
-"""Maximum number of bytes of a bundle (docs/reference/protocol.md, section 5)."""
+"""Maximum number of bytes of a bundle (docs/internals/protocol.md, section 5)."""
 
 
 class BundleCache(Bounded[bytes, Bundle]):

@@ -1,7 +1,7 @@
 """Estimates the present time, which an enclave needs to check block headers and attestations.
 
 The sources are the security modules (the devices that sign attestation documents) of the enclave
-and of its peers (docs/explanation/attestation.md).
+and of its peers (docs/internals/attestation.md).
 """
 
 from __future__ import annotations

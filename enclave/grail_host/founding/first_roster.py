@@ -1,7 +1,7 @@
 """One operator's steps to found a network: the key generation, and the first roster.
 
 There is no coordinator. Each operator calls `advance_founding()` with the statements of the other
-founders, stores the result, and only then publishes it. See docs/reference/protocol.md, section 11.
+founders, stores the result, and only then publishes it. See docs/internals/protocol.md, section 11.
 
 A key generation lives in the memory of the enclaves. If one of them loses its place in it, its
 operator begins an attempt with a higher number, and the others follow. An enclave signs only one

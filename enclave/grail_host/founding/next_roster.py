@@ -1,4 +1,4 @@
-"""One operator's steps to change the roster of a running network. See docs/explanation/roster.md.
+"""One operator's steps to change the roster of a running network. See docs/internals/roster.md.
 
 Anybody proposes the next roster. Each newcomer agrees first, and its enclave signs the roster. Then
 the members agree. Once a quorum has, anybody publishes the roster. The hosts hand over the group

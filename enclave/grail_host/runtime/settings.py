@@ -71,7 +71,7 @@ class KeySettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The settings of a host that anybody may call.
 
-    See docs/reference/protocol.md, "Who may call a host".
+    See docs/internals/protocol.md, "Who may call a host".
 
     - `url`: the URL at which others reach the host. Behind a load balancer, its port may differ
       from the port at which the host listens

@@ -1,6 +1,6 @@
 """Stores the bundles, descriptions and proving keys of apps.
 
-See docs/reference/protocol.md, "Stored apps".
+See docs/internals/protocol.md, "Stored apps".
 
 A bundle is an app as operators read it, and a description as wallets read it. Without them, coins
 cannot move. So the store never deletes what belongs to a confirmed transaction: when it is full, it

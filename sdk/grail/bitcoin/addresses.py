@@ -4,7 +4,7 @@ A guarded output can be spent with the operators' common key, the group key. If 
 output has a quorum leaf instead, which needs the signatures of a quorum of operators. The
 commitment leaf binds the address to a contract (a deployed app), and cannot be spent. An escrow,
 such as a deposit or an order, also has a recovery leaf, with which its owner can take it back. See
-docs/reference/protocol.md, section 1.
+docs/internals/protocol.md, section 1.
 """
 
 from __future__ import annotations

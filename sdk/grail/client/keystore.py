@@ -4,7 +4,7 @@
     net.keystore.get("deploy key")             opens a page that asks for the passkey
 
 The operators themselves can read a secret only if a quorum of them breaks the protocol
-(docs/reference/protocol.md, section 14).
+(docs/internals/protocol.md, section 14).
 """
 
 from __future__ import annotations

@@ -2,11 +2,11 @@
 
 INSTANCES = (
     "instances, grants and adoption were unsafe. An enclave now restarts from its sealed "
-    "records, and votes by the rules in docs/reference/protocol.md"
+    "records, and votes by the rules in docs/internals/protocol.md"
 )
 VOTES = (
     "the voting rules that it belonged to were unsafe. grail.quorum.client.collect gets a "
-    "transaction decided and signed, by the rules in docs/reference/protocol.md"
+    "transaction decided and signed, by the rules in docs/internals/protocol.md"
 )
 GROUP_KEY = (
     "operators no longer sign one by one. They sign with one group key (FROST): "

@@ -15,7 +15,7 @@ messages to this receiver, but cannot forge messages (threats P10, P11, P12).
     sealed     = canonical CBOR [receiver, sender, ciphertext, signature]
 
 HPKE is RFC 9180 in base mode, with X25519, HKDF-SHA256 and ChaCha20-Poly1305. The library
-`cryptography` implements it. Signatures follow BIP 340. docs/reference/protocol.md, section 14,
+`cryptography` implements it. Signatures follow BIP 340. docs/internals/protocol.md, section 14,
 describes the format in full.
 """
 

@@ -2,7 +2,7 @@
 
 The state has t = inputs + 1 elements, with t from 2 to 17. It starts as (0, inputs), and the hash
 is its first element after the last round. The numbers that a circuit gets from a transaction are
-hashed with t = 17 (docs/reference/protocol.md, section 6). Circuits use the same `constants`.
+hashed with t = 17 (docs/internals/protocol.md, section 6). Circuits use the same `constants`.
 """
 
 from __future__ import annotations

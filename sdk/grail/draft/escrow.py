@@ -2,7 +2,7 @@
 
 This module makes escrows, finds them on the chain, and takes them back. To make an escrow, the
 owner pays to an address that depends on the app's contract, the owner and the terms
-(docs/reference/protocol.md, section 1). This needs no proof and no operator. The address does not
+(docs/internals/protocol.md, section 1). This needs no proof and no operator. The address does not
 reveal the terms, so the next output of the transaction publishes them. Anybody who wants to settle
 the escrow (have the app spend it) reads the terms there.
 """
@@ -40,7 +40,7 @@ DEFAULT_RECOVERY_DELAY = 1_008
 
 SERVICE_MARGIN = 36
 """Operators stop settling an escrow this many blocks before its owner can take it back
-(docs/reference/protocol.md, section 12)."""
+(docs/internals/protocol.md, section 12)."""
 
 
 @dataclass(frozen=True)

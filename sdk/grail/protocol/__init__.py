@@ -1,4 +1,4 @@
 """The formats and rules that wallets, hosts and enclaves share.
 
-docs/reference/protocol.md defines them.
+docs/internals/protocol.md defines them.
 """

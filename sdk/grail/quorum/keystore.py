@@ -1,6 +1,6 @@
 """Asks the operators to store a secret for a user, and to open it.
 
-See docs/reference/protocol.md, section 14.
+See docs/internals/protocol.md, section 14.
 
 A stored secret is called an entry. Silent and dishonest operators do not matter as long as the
 other operators are a quorum. The argument `operators` records the faulty operators in its `report`.

@@ -1,7 +1,7 @@
 """Draws an operator's checks as a row of gates, for the result of `wallet.steal()`.
 
 A request passes the gates in order, up to the first gate that refuses it. Each gate groups related
-refusals of docs/reference/protocol.md, section 9. The texts are for students, and avoid jargon.
+refusals of docs/internals/protocol.md, section 9. The texts are for students, and avoid jargon.
 """
 
 from __future__ import annotations

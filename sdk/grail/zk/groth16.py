@@ -1,13 +1,13 @@
 """Groth16 over BN254: keys, proofs, and the verification of proofs.
 
-Keys and proofs have arkworks' canonical compressed format (docs/reference/protocol.md, section 5):
+Keys and proofs have arkworks' canonical compressed format (docs/internals/protocol.md, section 5):
 
 - A proof consists of A, B and C, which have 32, 64 and 32 bytes.
 - A verifying key consists of alpha, beta, gamma, delta, the number of IC points as a u64, and the
   IC points. There is one IC point for each public input, and one for the constant 1.
 
 Public inputs are integers in [0, r), where r is the order of the curve's groups. A value of r or
-more is refused, and never reduced (threat Z4 in docs/reference/threats.md). Constraint systems are
+more is refused, and never reduced (threat Z4 in docs/internals/threats.md). Constraint systems are
 iden3 `.r1cs` bytes, witnesses are `.wtns` bytes, and programs that compute witnesses have the
 format of `grail.zk.program`. These bytes may come from other tools, such as circom.
 
@@ -66,7 +66,7 @@ def key_size(n_public: int) -> int:
 def check_key(vk: bytes, n_public: int) -> None:
     """Refuse a verifying key for which somebody could forge proofs (threats Z7 and Z11).
 
-    The checks are listed in docs/reference/protocol.md, section 12:
+    The checks are listed in docs/internals/protocol.md, section 12:
 
     - Every point has canonical bytes, is on its curve and in the subgroup, and is not the identity.
     - The key has one IC point more than public inputs. No two are equal or opposite.

@@ -335,7 +335,7 @@ class Zkey:
 
     Raises: DecodeError when the file is inconsistent, when it is for another curve or protocol, or
     when nobody contributed to its trusted setup, so that anybody could forge proofs (threat Z7 in
-    docs/reference/threats.md).
+    docs/internals/threats.md).
     """
 
     def __init__(self, raw: bytes | Path) -> None:

@@ -1,4 +1,4 @@
-"""Finds wires that the constraints do not determine (threat Z1 in docs/reference/threats.md).
+"""Finds wires that the constraints do not determine (threat Z1 in docs/internals/threats.md).
 
 A wire is one variable of a circuit, and a witness has a value for each wire. An undetermined wire
 is a security hole, because a prover can choose its value. Tests of circuits use two functions to

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-PROTOCOL = ROOT / "docs/reference/protocol.md"
+PROTOCOL = ROOT / "docs/internals/protocol.md"
 
 PACKAGES = (
     ROOT / "sdk/grail/protocol/charms",

@@ -1,4 +1,4 @@
-"""Prints every refusal with its attack, into docs/reference/enclave-rejections.md."""
+"""Prints every refusal with its attack, into docs/internals/enclave-rejections.md."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from socket_attacks import attacks_of_all_steps
 from socket_attacks.names import EXCEPTED, ROOT
 from socket_attacks.registry import Attack
 
-PAGE = ROOT / "docs/reference/enclave-rejections.md"
+PAGE = ROOT / "docs/internals/enclave-rejections.md"
 
 HEAD = """# Enclave rejections
 

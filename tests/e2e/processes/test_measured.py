@@ -147,7 +147,7 @@ def test_the_command_verifies_a_document_under_the_devnets_root(net: Devnet, tmp
 
 @pytest.mark.docs
 def test_what_the_page_shows(net: Devnet, capsys: pytest.CaptureFixture[str], monkeypatch) -> None:
-    page = (Path(__file__).resolve().parents[3] / "docs/explanation/attestation.md").read_text()
+    page = (Path(__file__).resolve().parents[3] / "docs/internals/attestation.md").read_text()
     (code,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     with connect(net.file, progress=False) as connection:
         monkeypatch.setattr("grail.connect", lambda: connection)

@@ -1,7 +1,7 @@
 """A second, slow model of sections 3, 4, 6 and 7 of the protocol: plain loops over plain values.
 
 It shares no code with `grail.protocol.charms` but the names of things: addresses, field elements, digests
-and Poseidon are computed here, each time anew, from the text of docs/reference/protocol.md. Tests compare the
+and Poseidon are computed here, each time anew, from the text of docs/internals/protocol.md. Tests compare the
 two on random transactions (threat G5): a fault that both share would have to be made twice.
 """
 

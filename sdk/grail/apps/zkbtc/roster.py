@@ -1,6 +1,6 @@
 """Drafts the transaction that writes the next roster (list of operators) into the Grail NFT.
 
-The next roster takes over once this transaction is final (docs/reference/protocol.md, section 11).
+The next roster takes over once this transaction is final (docs/internals/protocol.md, section 11).
 The coins that the operators guard need not move, because their common key stays the same.
 """
 

@@ -1,6 +1,6 @@
 """The rules of zkBTC: there are as many units as sats in the vault.
 
-One coin, the Grail NFT, names the roster: the vault's operators (docs/reference/protocol.md,
+One coin, the Grail NFT, names the roster: the vault's operators (docs/internals/protocol.md,
 section 8). The action `settle` spends escrows such as deposits on their owners' terms, pays out
 sats, and moves sats within the vault. Every transaction is also checked in plain integers by
 `grail.protocol.charms.vault_rules`. So an error in the circuit is not enough to mint zkBTC (threat

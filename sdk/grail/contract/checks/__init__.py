@@ -1,6 +1,6 @@
 """Checks of a whole app class: its limits, its pitfalls, and that circuits and Python agree.
 
-docs/explanation/compiler.md says which check catches each kind of lost rule.
+docs/internals/compiler.md says which check catches each kind of lost rule.
 
 Whether the running class is the one that its author sees:
 

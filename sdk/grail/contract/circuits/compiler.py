@@ -2,7 +2,7 @@
 
 The Groth16 keys are derived from a seed, so they are the same on every machine. Anybody who knows
 the seed can forge proofs. So the bundle marks its trusted setup as `single_party` (threat Z8 in
-docs/reference/threats.md). `keys.zkeys` gives a compiled app the keys of a ceremony instead.
+docs/internals/threats.md). `keys.zkeys` gives a compiled app the keys of a ceremony instead.
 
 Circuits and keys are cached on disk, so that later programs start faster. For the project's own
 apps, the cache key is a hash of all source files. Other apps may depend on files that the compiler
@@ -414,7 +414,7 @@ def compile_app(
 
     Raises: InvalidInput when an action leaves a fact, a private input or a comparison without a
     constraint, or a declaration is wrong; SpellIncorrect (DescriptorInvalid) when the declared
-    states and actions break docs/reference/protocol.md, section 5.
+    states and actions break docs/internals/protocol.md, section 5.
     """
     store = Cache(cache)
     files = {spec: Files(partial(trace, app, spec), setup_seed, store) for spec in app.actions()}

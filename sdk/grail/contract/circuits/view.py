@@ -1,7 +1,7 @@
 """The transaction that an action of a `ZkApp` sees. Each fact is a named value of the circuit.
 
 Facts are values of the transaction, such as the sats in a guarded output. The verifier computes
-them from the transaction itself (docs/reference/protocol.md, section 6), so the prover cannot
+them from the transaction itself (docs/internals/protocol.md, section 6), so the prover cannot
 choose them. Private inputs are different: the prover chooses them, so the action must constrain
 them.
 """

@@ -11,7 +11,7 @@
 
 Each action becomes a circuit with three public inputs: two for the transaction's digest, and one
 for a hash of the facts. Facts are the numbers that the action reads from the transaction
-(docs/reference/protocol.md, sections 3 and 6). `compile_app` refuses an action in which a fact, a
+(docs/internals/protocol.md, sections 3 and 6). `compile_app` refuses an action in which a fact, a
 private input or a comparison has no constraint.
 """
 
@@ -88,7 +88,7 @@ def action(
     - `others`: the facts about other apps, such as `call`, and `received`.
 
     An action declares only the facts that the protocol does not add automatically.
-    docs/reference/protocol.md, section 5, explains the other arguments.
+    docs/internals/protocol.md, section 5, explains the other arguments.
     """
 
     def declare_action(method: Method) -> Method:
@@ -269,7 +269,7 @@ def trace(app: type[ZkApp], spec: ActionSpec) -> TracedAction:
 
 
 def fact_chain(elements: Sequence[Field]) -> Field:
-    """Compute the hash chain F of docs/reference/protocol.md, section 6, in the circuit."""
+    """Compute the hash chain F of docs/internals/protocol.md, section 6, in the circuit."""
     chain = Field.constant(fe(b"grail/facts/1" + len(elements).to_bytes(4, "little")))
     for start in range(0, len(elements), GROUP):
         group: list[Field | int] = list(elements[start : start + GROUP])

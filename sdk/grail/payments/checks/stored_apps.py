@@ -1,7 +1,7 @@
 """Allows payments into an app only if enough hosts store the files needed to withdraw.
 
 Enough are n - q + 1 of n hosts: every quorum of q then includes one of them. A transaction that
-takes anything out of the apps is never held back (docs/reference/protocol.md, "Stored apps").
+takes anything out of the apps is never held back (docs/internals/protocol.md, "Stored apps").
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ ends at the lowest one that remains. If the present were outside this span, more
 would be false.
 
 With fewer than 2f+1 readings, the enclave uses only the reading of its own module. If that reading
-is missing too, only the chain limits the date. docs/explanation/attestation.md derives how far a
+is missing too, only the chain limits the date. docs/internals/attestation.md derives how far a
 host can shift the span.
 """
 

@@ -4,7 +4,7 @@
                   NET || configuration digest || Schnorr key || cs(public_key))
 
 H is a tagged hash, NET is the network's id, and cs(x) is x with its length in front
-(docs/reference/protocol.md, sections 0 and 1). `public_key` is the document's field with the
+(docs/internals/protocol.md, sections 0 and 1). `public_key` is the document's field with the
 enclave's key for encrypted messages and handshakes. It counts as empty if the field is null.
 
 If the enclave restored its Schnorr key after a restart, the tag is "grail/attestation/restored/1".

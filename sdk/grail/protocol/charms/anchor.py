@@ -2,7 +2,7 @@
 
 Such a transaction is called an anchor. The operators' enclaves checked it in full before they
 signed it. So its charms (tokens and app states) count as correct, and its ancestors need no check.
-See docs/reference/protocol.md, section 11.
+See docs/internals/protocol.md, section 11.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Apps, contracts, and charms: the data that an app stores in an output.
 
-An app is written `tag/identity/vk` (docs/reference/protocol.md, section 1):
+An app is written `tag/identity/vk` (docs/internals/protocol.md, section 1):
 
 - `tag` is "t" for a token, and "n" for the states of an app.
 - `identity` is a hash of the outpoint that input 0 spends, in the transaction that creates the app.
@@ -72,7 +72,7 @@ def identity_of(outpoint: OutPoint) -> bytes:
 class Contract:
     """The identity and the vk that all apps of a contract share.
 
-    docs/reference/protocol.md calls their 64 bytes K. `name` is the contract's name on this
+    docs/internals/protocol.md calls their 64 bytes K. `name` is the contract's name on this
     machine. It is only displayed: comparisons ignore it.
     """
 
@@ -229,7 +229,7 @@ def units(charms: Mapping[App, Data], app: App) -> int:
 def check_data(app: App, data: Data) -> None:
     """Raise `InvalidInput` for data that no spell may contain.
 
-    See docs/reference/protocol.md, section 2.
+    See docs/internals/protocol.md, section 2.
 
     A spell is a transaction's list of charms. It has no floats and no CBOR tags. A token's amount
     is an integer from 1 to `MAX_UNITS`, and `True` does not count as 1.

@@ -1,6 +1,6 @@
 """Finds the output that contains a spell, and recognises spells of other formats.
 
-A spell says where a transaction's tokens and app states go (docs/reference/protocol.md, section 2).
+A spell says where a transaction's tokens and app states go (docs/internals/protocol.md, section 2).
 The output's script is called the envelope. It can be written in only one way, so that no spell has
 two forms. The first bytes of the proof show whether a spell has another format, such as that of
 Charms, the project whose layout Grail Pro adopts.

@@ -1,4 +1,4 @@
-"""Finds the inputs and outputs that a contract guards (docs/reference/protocol.md, section 4).
+"""Finds the inputs and outputs that a contract guards (docs/internals/protocol.md, section 4).
 
 The operators sign for them only if the rules of the contract (a deployed app) hold. The roles:
 

@@ -1,6 +1,6 @@
 """Rules about proofs, and about the block height that an action reads.
 
-These rules are steps 11 and 12 of docs/reference/protocol.md, section 9.
+These rules are steps 11 and 12 of docs/internals/protocol.md, section 9.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The public inputs that a transaction gives to the proof of an app's action.
 
-docs/reference/protocol.md, section 2, calls them `x`. The value of `x` is null, or
+docs/internals/protocol.md, section 2, calls them `x`. The value of `x` is null, or
 `[args, rows, pays, signers]`:
 
 - Args are numbers for the action's circuit.

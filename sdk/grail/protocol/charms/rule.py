@@ -20,7 +20,7 @@ class SpellRule:
     """A rule for spells.
 
     - `name`: name of the rule in errors
-    - `threats`: ids of the threats that the rule prevents (docs/reference/threats.md)
+    - `threats`: ids of the threats that the rule prevents (docs/internals/threats.md)
     - `check`: raises `SpellIncorrect` with this name if the rule is broken
     """
 

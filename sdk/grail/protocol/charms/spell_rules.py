@@ -2,7 +2,7 @@
 
 A spell is the data in a transaction that assigns tokens and states (charms) to its outputs. A
 bundle has an app's actions and their verifying keys. A contract is an app's id, and its `vk` is the
-bundle's hash. These rules are steps 6 and 8 of docs/reference/protocol.md, section 9.
+bundle's hash. These rules are steps 6 and 8 of docs/internals/protocol.md, section 9.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def foreign_spell(case: SpellCase) -> None:
 
 @rule("SpellInvalid", "C3", "C10", "C11", "C12", "C15", "C16", "C20", "G15", "G4")
 def spell_invalid(case: SpellCase) -> None:
-    """The spell is written exactly as docs/reference/protocol.md, section 2, says.
+    """The spell is written exactly as docs/internals/protocol.md, section 2, says.
 
     A spell must list every app that has charms on the inputs. So the inputs together must not hold
     more apps or contracts than a spell can list.

@@ -1,6 +1,6 @@
 """States: the data that an app keeps on outputs, in the form of NFTs.
 
-A state is the array `[kind, field 0, ...]` (docs/reference/protocol.md, section 5). Fields have
+A state is the array `[kind, field 0, ...]` (docs/internals/protocol.md, section 5). Fields have
 these types:
 
 - `bool`, `u64` and `u128`

@@ -6,7 +6,7 @@ checks the witnesses before it signs. Without this check, a stranger could copy 
 transaction, make a witness invalid, and have the quorum sign this copy, which no block can contain.
 
 A spell can name inputs as signers, so that an app knows which users authorise the transaction
-(docs/reference/protocol.md, section 6). Such a spell is correct only if the quorum signs the
+(docs/internals/protocol.md, section 6). Such a spell is correct only if the quorum signs the
 transaction too, because only then has somebody checked the users' signatures.
 """
 

@@ -1,6 +1,6 @@
 """Rule E4: the vault has a sat for each unit of a backed token.
 
-See docs/reference/protocol.md, section 7.
+See docs/internals/protocol.md, section 7.
 
 A token is backed if its contract holds sats for it, as zkBTC does. The vault consists of the
 contract's outputs that hold only sats. The main rule is the turnstile: supply and vault change by

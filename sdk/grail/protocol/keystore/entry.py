@@ -1,6 +1,6 @@
 """Entries: the secrets that users store with the operators.
 
-See docs/reference/protocol.md, section 14.
+See docs/internals/protocol.md, section 14.
 
 Each entry has its own key pair, which the writer generates. The public key, called `owner`,
 identifies the entry. The secret key signs the entry. The secret key is also in the entry's

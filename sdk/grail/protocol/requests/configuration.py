@@ -34,7 +34,7 @@ _SPELL_RULES = [rule.name for rule in SPELL_RULES]
 
 UNKNOWN_GUARD_PLACE = _SPELL_RULES.index("RowUnknown")
 """The index at which operators insert the rule `UNKNOWN_GUARD` into the list of
-`grail.protocol.charms.rules` (docs/reference/protocol.md, section 9, step 9)."""
+`grail.protocol.charms.rules` (docs/internals/protocol.md, section 9, step 9)."""
 
 _SPELL_RULES.insert(UNKNOWN_GUARD_PLACE, UNKNOWN_GUARD)
 
@@ -57,7 +57,7 @@ SIGNING_RULES = (
     "OutpointTaken",
     "NotDecided",
 )
-"""The names of the enclave's rules, in the order of their checks (docs/reference/protocol.md,
+"""The names of the enclave's rules, in the order of their checks (docs/internals/protocol.md,
 section 9). The configuration's digest covers these names."""
 
 FORMAT = "grail/configuration/1"
@@ -166,7 +166,7 @@ class Configuration:
 
     @property
     def zkbtc(self) -> bytes:
-        """The id of zkBTC's contract: identity || vk. docs/reference/protocol.md calls it K."""
+        """The id of zkBTC's contract: identity || vk. docs/internals/protocol.md calls it K."""
         return self.zkbtc_identity + self.zkbtc_vk
 
     @cached_property

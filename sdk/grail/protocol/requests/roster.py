@@ -1,7 +1,7 @@
 """Signed rosters: the first roster, and each next roster.
 
 A roster is the list of operators, its members. Its epoch is its number. All members sign the first
-roster (docs/reference/protocol.md, section 11). The signatures cover the network's id (NET), the
+roster (docs/internals/protocol.md, section 11). The signatures cover the network's id (NET), the
 configuration, the sorted keys, the quorum and the operators' common key (the group key). An enclave
 accepts a first roster only once, and only if its own key is in the roster.
 

@@ -1,7 +1,7 @@
 """Verifies certificates: sets of signed messages that prove a decision, or allow the next step.
 
 A certificate consists of messages of one type and one ballot, from a quorum of different members
-(docs/reference/protocol.md, section 10). Each enclave verifies certificates itself. The checks
+(docs/internals/protocol.md, section 10). Each enclave verifies certificates itself. The checks
 raise `Refused` for an invalid certificate.
 
 A family is all versions of a transaction that differ only in the amount of the change output. A

@@ -1,4 +1,4 @@
-"""The messages that operators sign (docs/reference/protocol.md, section 10).
+"""The messages that operators sign (docs/internals/protocol.md, section 10).
 
     Vote      an operator votes for family F in a ballot, on all guarded outpoints at once
     Open      operator r mod n opens round r for one family
@@ -336,7 +336,7 @@ class Refusal:
     """An operator's signed refusal of a request. It names no roster, because there may be none yet.
 
     - `subject`: the SHA-256 of the refused request (its frame).
-    - `rule`: the name of the refusal in docs/reference/protocol.md.
+    - `rule`: the name of the refusal in docs/internals/protocol.md.
     - `got`, `expected`: short texts for people. They contain no secrets.
     """
 

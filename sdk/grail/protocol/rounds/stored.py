@@ -5,7 +5,7 @@
     "f"                the same four fields as "o": the highest promise on any deleted outpoint
 
 A family is all versions of a transaction that differ only in the change output's amount. A value is
-written again whenever it changes. The caller encrypts the values. docs/reference/protocol.md,
+written again whenever it changes. The caller encrypts the values. docs/internals/protocol.md,
 section 10, explains the voting state.
 """
 

@@ -23,7 +23,7 @@ what the caller needs to get the rival signed.
 
 `take_changes` returns what a call has changed. The enclave stores these changes before it sends the
 answer, and `restore` loads them after a restart. So a restart forgets no vote, promise or lock, and
-needs no help from other operators. The rules are in docs/reference/protocol.md, section 10.
+needs no help from other operators. The rules are in docs/internals/protocol.md, section 10.
 """
 
 from __future__ import annotations

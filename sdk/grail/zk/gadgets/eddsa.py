@@ -6,7 +6,7 @@ curve. For coordinates that are not on the curve, the formula for adding points 
 
 A signature is public, so anybody can replay it. To limit replays, the message should name
 everything that the signature is meant for: the statement, the app, the network and a time
-(docs/reference/protocol.md, section 6).
+(docs/internals/protocol.md, section 6).
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def assert_signed(key: Point, message: Field | int, r8: Point, s: Field | int) -
     Create the points with `Point.checked`, which proves that they are on the curve. s must be below
     the subgroup's order. Otherwise anybody could derive a second signature from the first. A key of
     small order is refused, because with such a key one signature is valid for every message (threat
-    Z4 in docs/reference/threats.md).
+    Z4 in docs/internals/threats.md).
 
     Raises: Unsatisfied when all values are constants and the signature is invalid.
     """

@@ -1,7 +1,7 @@
 """Unsigned integers in a circuit, with proven ranges.
 
 A field element wraps around at the field's prime r, but an integer must not (threat Z2 in
-docs/reference/threats.md). So each `UInt` has a bound that is proven for its value:
+docs/internals/threats.md). So each `UInt` has a bound that is proven for its value:
 
 - Inputs are checked against their type.
 - The bound of a sum or a product is computed from the bounds of its parts. If the bound would reach

@@ -2,7 +2,7 @@
 
 A leaf is the Poseidon hash of one element, and a node is the Poseidon hash of two elements.
 Poseidon is a different function for each number of inputs, so no leaf can pass for a node (threat
-Z17 in docs/reference/threats.md). The depth is the number of siblings. The depth is fixed when the
+Z17 in docs/internals/threats.md). The depth is the number of siblings. The depth is fixed when the
 circuit is built, so a path of another length cannot be proven.
 """
 

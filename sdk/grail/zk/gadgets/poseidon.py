@@ -30,7 +30,7 @@ def poseidon(inputs: Sequence[Field | int]) -> Field:
     This proves that the result is the Poseidon hash of exactly these elements, in this order. It
     proves nothing about their meaning. A caller that hashes several kinds of data must distinguish
     the kinds: by the number of elements, as `merkle` does, or by the first element (threat Z17 in
-    docs/reference/threats.md).
+    docs/internals/threats.md).
 
     Raises: InvalidInput when there are no inputs, or more than 16.
     """

@@ -1,4 +1,4 @@
-"""What an enclave knows of the date, and how far a host can shift it: docs/explanation/attestation.md, to the second."""
+"""What an enclave knows of the date, and how far a host can shift it: docs/internals/attestation.md, to the second."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ def shifted(*, told: float, off: float, pace: float, age: float) -> Time:
     return world
 
 
-# How far a document may be from the present, by docs/explanation/attestation.md: D and d are delays of a minute, e is
+# How far a document may be from the present, by docs/internals/attestation.md: D and d are delays of a minute, e is
 # a module's error, a the age of the oldest reading (since it was asked), r the drift.
 D, E, R = NONCE_SECONDS, MODULE_SECONDS, DRIFT
 

@@ -183,7 +183,7 @@ def with_user_data(user_data: bytes | None, public_key: bytes | None = None) -> 
 
 @pytest.mark.parametrize("public_key", [None, b"", b"a key to encrypt to"])
 def test_A5_a_document_commits_to_key_settings_and_network(public_key: bytes | None) -> None:
-    """The layout of docs/explanation/attestation.md, and each of its parts."""
+    """The layout of docs/internals/attestation.md, and each of its parts."""
     body = CLAIM.network + CLAIM.configuration + bytes(KEY) + cs(public_key or b"")
     expected = tagged_hash("grail/attestation/operator/1", body)
     assert CLAIM.user_data(public_key) == expected

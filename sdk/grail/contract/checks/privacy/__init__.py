@@ -4,5 +4,5 @@
 - `forks`: the conditions that choose a circuit, whose number is public too.
 - `leaks`: the errors for `Private` parameters. `suspects`: the warnings.
 
-docs/explanation/compiler.md explains why the analysis is sound.
+docs/internals/compiler.md explains why the analysis is sound.
 """

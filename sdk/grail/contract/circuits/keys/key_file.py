@@ -1,7 +1,7 @@
 """The proving key of one action as a `.zkey` file, which is loaded when it is first needed.
 
 A bundle names the SHA-256 of each action's file in `setup.contributions`, in the order of the
-actions' numbers (docs/reference/protocol.md, section 5).
+actions' numbers (docs/internals/protocol.md, section 5).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
 """Maps, sets, hashes and events of apps.
 
-See docs/how-to/maps-and-events.md; docs/reference/protocol.md, section 15.
+See docs/how-to/maps-and-events.md; docs/internals/protocol.md, section 15.
 """

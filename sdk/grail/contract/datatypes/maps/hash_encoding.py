@@ -1,7 +1,7 @@
 """How `grail.hash` encodes records, lists and None, in circuits, in plain Python and in `verify`.
 
 The structure is hashed apart from the values, so no value that a prover chooses can imitate it.
-See docs/reference/protocol.md, section 15.
+See docs/internals/protocol.md, section 15.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The tree of a map against a dict, and against the root that docs/reference/protocol.md defines."""
+"""The tree of a map against a dict, and against the root that docs/internals/protocol.md defines."""
 
 from __future__ import annotations
 
