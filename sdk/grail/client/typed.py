@@ -131,6 +131,9 @@ if TYPE_CHECKING:
         actions: Any
         positions: Any
         waiting: Any
+        quote: Any
+        price_of: Any
+        reserves: Any
         fields: Any
         as_dict: Any
         contract: Contract

@@ -1,11 +1,33 @@
-"""The balances of owners whose keys this machine does not have."""
+"""The owners of `net.balances`, and the balances of those whose keys this machine lacks."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from grail.client.holdings import Holdings
+from grail.connection.blocking_wallet import Wallet
+from grail.errors import WrongArguments
 from grail.payments.session import Session
 from grail.wallet.coins import Balance
 from grail.wallet.named_values import label_owner
+
+
+def list_owners(arguments: Iterable[object]) -> list[Wallet | str]:
+    """Read wallets, names and addresses, alone or in lists. Raises `WrongArguments`."""
+    owners = []
+    for argument in arguments:
+        group: Iterable[object] = [argument]
+        if isinstance(argument, Iterable) and not isinstance(argument, str | bytes):
+            group = argument
+        for owner in group:
+            if not isinstance(owner, Wallet | str):
+                raise WrongArguments(
+                    f"balances: got {type(owner).__name__}, expected a wallet or an address",
+                    hint="write net.balances(alice, bob). For a token, use wallet.balance(token); "
+                    "for an app, app.state.holds",
+                )
+            owners.append(owner)
+    return owners
 
 
 async def read_owner_balance(session: Session, script: bytes, owner: str) -> Holdings:

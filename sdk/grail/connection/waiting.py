@@ -51,10 +51,10 @@ async def wait_for_confirmations(
             if anyio.current_time() >= deadline:
                 break
             await anyio.sleep(SLOW_POLL_SECONDS if is_slow else POLL_SECONDS)
-    hint = "wait longer; on a devnet, call net.mine()"
+    hint = "wait longer; on a devnet, call net.mine(), or run `grail devnet mine`"
     if is_slow:
         minutes = (confirmations - status.depth) * chain.target_spacing // 60
-        hint = f"wait longer, or leave `seconds` out: the rest takes about {minutes:,} minutes"
+        hint = f"wait longer, or leave the timeout out: the rest takes about {minutes:,} minutes"
     elif not session.mines:
         hint = session.block_hint
     raise Unavailable(

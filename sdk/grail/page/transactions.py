@@ -7,6 +7,12 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from grail.bitcoin.tx import Tx
 from grail.client.maps.views import has_result_decimals
 from grail.client.tracing.from_chain import list_actions_in_tx
+from grail.client.transactions.summaries import (
+    NamedFlows,
+    compute_fee,
+    describe_transaction,
+    list_sender_calls,
+)
 from grail.contract.app_class.call import DEPLOY
 from grail.display import Html, amount, html_table, tag
 from grail.display.amounts import (
@@ -20,10 +26,9 @@ from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
-from grail.page.names import build_named_flow, find_view_path
+from grail.page.names import find_view_path
 from grail.page.public.session import is_visitor
 from grail.page.requests import render_signers_section
-from grail.page.transaction_list import compute_fee, describe_transaction, list_sender_calls
 from grail.payments.flow import VAULT, Flow, Part, format_charms, format_senders, named
 from grail.payments.session import Session
 from grail.protocol.charms import spell
@@ -99,7 +104,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
             hint="check whether the network was reset since you got this txid",
         )
     height = ledger.confirmed_at(txid)
-    flow = build_named_flow(session, tx)
+    flow = NamedFlows(session).build(tx)
     depth = ledger.confirmations(txid)
     finality = "final" if depth >= session.network.k else f"final at {session.network.k}"
     location = "unconfirmed"

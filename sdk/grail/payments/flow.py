@@ -492,14 +492,18 @@ def flow_of(
     ledger: Ledger,
     labels: Labels,
     operators: Mapping[str, bool] = MappingProxyType({}),
+    *,
+    outputs: Outputs | None = None,
 ) -> Flow | None:
     """Return a signed transaction's coins and signers.
 
     Returns None if the ledger lacks one of its inputs. `operators` tells for each operator whether
-    it signed, as far as this is known.
+    it signed, as far as this is known. A caller with many transactions calls `learn_owners` once,
+    and shares its `outputs` among them.
     """
-    learn_owners(labels, ledger.network.chain)
-    outputs = Outputs(ledger, labels)
+    if outputs is None:
+        learn_owners(labels, ledger.network.chain)
+        outputs = Outputs(ledger, labels)
     signer_names = set[str]()
     if tx.inputs[0].outpoint == COINBASE:
         input_parts = [

@@ -219,9 +219,14 @@ class Issued(Receipt):
 
 @dataclass(frozen=True, repr=False)
 class Opened(Receipt):
-    """The receipt for a new pool. `pool` is its id."""
+    """The receipt for a new pool. `pool` is its id, and `net.app(receipt)` its handle."""
 
     pool: Contract = field(kw_only=True)
+
+    @property
+    def events(self) -> Sequence[Any]:
+        """Empty, because the built-in pool emits no events."""
+        return ()
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""

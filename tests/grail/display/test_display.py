@@ -192,12 +192,12 @@ def test_D5_no_text_becomes_a_picture(text: str) -> None:
 
 def test_a_pool_shows_its_amounts_and_its_whole_id() -> None:
     found = pool("zkBTC", "TOK")
-    assert str(found).splitlines()[:2] == ["pool POOL, fee 0.30 %", str(found.contract)]
+    assert str(found).splitlines()[:2] == ["snapshot of pool POOL, fee 0.30 %", str(found.contract)]
     page = found._repr_html_()
     assert str(found.contract) in Tags(page).text
     assert "400,000,000" in page
     unnamed = replace(found, labels={app: str(app) for app in found.labels})
-    assert str(unnamed).startswith(f"pool {found.contract}, fee 0.30 %\n")
+    assert str(unnamed).startswith(f"snapshot of pool {found.contract}, fee 0.30 %\n")
 
 
 def test_a_quote_shows_the_trade_on_the_curve() -> None:

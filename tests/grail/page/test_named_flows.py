@@ -1,7 +1,7 @@
 """The web UI names the parties of transactions that another program has sent."""
 
 import grail
-from grail.page.names import build_named_flow
+from grail.client.transactions.summaries import NamedFlows
 from grail.payments.flow import flow_of
 
 
@@ -19,4 +19,4 @@ def test_the_faucet_and_deposits_have_the_names_that_the_sender_saw():
         for tx, summary in zip(txs, summaries, strict=True):
             session.labels.owners.clear()
             session.labels.seen.clear()
-            assert build_named_flow(session, tx).happened == summary
+            assert NamedFlows(session).build(tx).happened == summary

@@ -44,21 +44,24 @@ def describe_callees_in_tx(session: Session, caller: Contract, tx: Tx) -> tuple[
     tx_spell = spell.parse(tx)
     assert tx_spell is not None  # every action has one
     nfts = past_calls.CallFootprint.from_tx(session, tx, tx_spell, caller).nfts - {caller.nft}
+    contracts = (app.contract for charms in tx_spell.outs for app in charms if app in nfts)
+    return tuple(describe_call_in_tx(session, app, tx) for app in dict.fromkeys(contracts))
+
+
+def describe_call_in_tx(session: Session, app: Contract, tx: Tx) -> CalledApp:
+    """Return the effects on one app that acts in a published transaction. Raises `Unavailable`."""
+    if (description := related_apps.load_description(session, app)) is None:
+        raise Unavailable(f"this machine lacks the description of the callee {app}")
+    tx_spell = spell.parse(tx)
+    assert tx_spell is not None  # every action has one
     outputs = [Coin(NO_COIN, *pair) for pair in zip(tx.outputs, tx_spell.outs, strict=False)]
     action_numbers = {tx_spell.contracts[proof.contract]: proof.action for proof in tx_spell.proofs}
-
-    def describe_callee(app: Contract) -> CalledApp:
-        if (description := related_apps.load_description(session, app)) is None:
-            raise Unavailable(f"this machine lacks the description of the callee {app}")
-        reader = AppReader(session, description, app)
-        views = reader.views(reader.before_deploy())
-        changes = read_coin_changes(session, views, app, tx)
-        main_utxo = _select_app_coins(app, outputs)[0]
-        action = description.compiled.bundle.actions[action_numbers[app]].name.partition(".")[0]
-        return CalledApp.of(app, action, changes, views.published(main_utxo))
-
-    contracts = (app.contract for coin in outputs for app in coin.charms if app in nfts)
-    return tuple(map(describe_callee, dict.fromkeys(contracts)))
+    reader = AppReader(session, description, app)
+    views = reader.views(reader.before_deploy())
+    changes = read_coin_changes(session, views, app, tx)
+    main_utxo = _select_app_coins(app, outputs)[0]
+    action = description.compiled.bundle.actions[action_numbers[app]].name.partition(".")[0]
+    return CalledApp.of(app, action, changes, views.published(main_utxo))
 
 
 def read_coin_changes(session: Session, views: CoinViews, app: Contract, tx: Tx) -> CoinChanges:
