@@ -20,6 +20,9 @@ NameOption = Annotated[
     str | None,
     typer.Option("--name", "--network", metavar="NAME", help="Which devnet, if several run."),
 ]
+NameWithDefault = Annotated[
+    str, typer.Option("--name", "--network", metavar="NAME", help="The devnet's name.")
+]
 NodeArgument = Annotated[
     str,
     typer.Argument(

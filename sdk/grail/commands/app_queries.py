@@ -14,7 +14,7 @@ from grail.commands.class_file import redirect_prints_to_stderr
 from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.commands.shared_options import Network, format_epilog, open_app, open_network
 from grail.commands.terminal import READ_EXITS, Json, emit
-from grail.display import Id, text_table
+from grail.display import text_table
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -37,19 +37,12 @@ def list_apps(*, network: Network = None, as_json: Json = False) -> None:
 
     An app that somebody else deployed may have no name on this machine: use its id.
     """
-    from grail.client.apps.deployed_list import list_deployed_apps
-
     with open_network(network) as net:
-        apps = net.portal.call(list_deployed_apps, net.session)
+        apps = net.apps()
     entries = [
         {"app": app.name, "contract": str(app.contract), "actions": app.actions} for app in apps
     ]
-    rows = []
-    for app in apps:
-        actions = "(unknown)" if app.actions is None else ", ".join(app.actions)
-        rows.append((app.name or "(none)", actions, Id(app.contract)))
-    text = text_table(("name", "actions", "id"), rows) if rows else "no apps"
-    emit({"apps": entries}, as_json=as_json, text=text)
+    emit({"apps": entries}, as_json=as_json, text=lambda: str(apps))
 
 
 @app_commands.command(
