@@ -6,6 +6,8 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
+import anyio
+
 from grail.bitcoin.network import Network
 from grail.bitcoin.tx import Tx
 from grail.draft.assembled import Assembled, Context
@@ -58,6 +60,7 @@ class SendContext(Protocol):
     rate: int
     watch_only_scripts: frozenset[bytes]
     trusted_scripts: frozenset[bytes]
+    prover_limiter: anyio.CapacityLimiter | None
 
     async def refresh(self) -> Context:
         """Read new blocks, and send dropped transactions again."""

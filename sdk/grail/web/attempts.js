@@ -25,7 +25,7 @@ const outcomeList = { requests: 0, timer: null };
 
 function withStorage(use) {
   try {
-    use(sessionStorage);
+    use(isPlayWallet() ? localStorage : sessionStorage); // a play wallet's call outlives its tab
   } catch {
     // A browser may deny storage to a frame. The attempts then last as long as the view.
   }

@@ -7,6 +7,7 @@ import hashlib
 import json
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache, partial
 from importlib.resources import files
@@ -30,8 +31,6 @@ from grail.web.site import Action, Network, PageRequest, PageResponse, View, con
 
 T = TypeVar("T")
 
-SCRIPTS = (*site.SCRIPTS, "passkeys.js")
-
 STYLE_SHEETS = ("page.css", "forms.css", "views.css", "metrics.css")
 """The files that are served together as `page.css`."""
 
@@ -54,6 +53,7 @@ class SiteApp:
     """Serves one user's views of a network. Live updates end when `stop_event` is set.
 
     With `has_token`, the browser's paths begin with a segment that a middleware has removed.
+    Sites that share an `update_lock` spend at most half of the time on live updates together.
     """
 
     def __init__(
@@ -64,7 +64,9 @@ class SiteApp:
         stop_event: threading.Event,
         *,
         has_token: bool,
+        update_lock: anyio.Lock | None = None,
     ) -> None:
+        self._update_lock = update_lock
         self._network = network
         self._name = "Grail"
         self._network_id = ""
@@ -165,13 +167,18 @@ class SiteApp:
         """The view's sections as server-sent events, one after each change."""
         last_html = ""
         while not self._ended.is_set():
-            start_time = anyio.current_time()
-            _, page = await anyio.to_thread.run_sync(self._render_view, view, request)
+            lock = self._update_lock if last_html else None  # a user waits for the first one
+            async with lock or nullcontext():
+                start_time = anyio.current_time()
+                _, page = await anyio.to_thread.run_sync(self._render_view, view, request)
+                seconds = anyio.current_time() - start_time
+                if lock is not None and lock.statistics().tasks_waiting:
+                    await anyio.sleep(seconds)
             html = page if isinstance(page, str) else content(page)
             if html != last_html:
                 last_html = html
                 yield f"data: {json.dumps(html)}\n\n"
-            pause = max(view.seconds, SHARE * (anyio.current_time() - start_time))
+            pause = max(view.seconds, SHARE * seconds)
             await anyio.to_thread.run_sync(
                 self._ended.wait, pause, abandon_on_cancel=True, limiter=self._tabs
             )
@@ -221,11 +228,14 @@ def _build_static_routes() -> Sequence[Route]:
     # In a layer, the rules for notebooks' results lose against all rules of the web UI.
     style = f"@layer results {{{style}}}"
     style += "".join((assets / name).read_text("utf-8") for name in STYLE_SHEETS)
-    scripts = (
-        _make_static_route(f"/{name}", (assets / name).read_text("utf-8"), "text/javascript")
-        for name in SCRIPTS
+    # A request for each script would run into a proxy's rate limit when a class opens the page.
+    script = "".join((assets / name).read_text("utf-8") for name in site.SCRIPTS)
+    passkeys_script = (assets / "passkeys.js").read_text("utf-8")
+    return (
+        _make_static_route("/page.css", style, "text/css"),
+        _make_static_route("/page.js", script, "text/javascript"),
+        _make_static_route("/passkeys.js", passkeys_script, "text/javascript"),
     )
-    return _make_static_route("/page.css", style, "text/css"), *scripts
 
 
 def _make_static_route(path: str, text: str, media_type: str) -> Route:

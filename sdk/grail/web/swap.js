@@ -3,7 +3,7 @@
 "use strict";
 
 const TYPING_PAUSE_MS = 250;
-const PROGRESS_POLL_MS = 150;
+const PROGRESS_POLL_MS = isPublicSite() ? 1000 : 150; // a whole class may be polling
 const HIGH_IMPACT_PERCENT = 3;
 const STEPS = ["prove", "sign", "publish"];
 

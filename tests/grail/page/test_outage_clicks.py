@@ -61,7 +61,7 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     assert served.units("alice", "TOK") == 10_000
 
     stale_tab = new_tab(width=390)
-    stale_tab.route("**/page.js", lambda route: route.abort())  # it gets no live updates
+    stale_tab.add_init_script("window.EventSource = class { close() {} }")  # no live updates
     stale_tab.goto(served.url + "operators")
     for width in (1000, 390):
         stale_tab.set_viewport_size({"width": width, "height": 800})

@@ -2,6 +2,14 @@
 
 from __future__ import annotations
 
+import json
+import os
+import secrets
+import signal
+import subprocess
+import sys
+from contextlib import contextmanager
+from types import SimpleNamespace
 from typing import Annotated
 
 import httpx
@@ -58,14 +66,33 @@ def deploy_apps(net, confirm=lambda: None):
     olga.set_price(lender, "2000 USD per GOLD")
 
 
+@contextmanager
+def serve_devnet(file, *options):
+    """Run `grail page --public` until Ctrl-C."""
+    env = {**os.environ, "XDG_STATE_HOME": str(file.folder.parents[2])}
+    command = [sys.executable, "-c", "from grail.cli import main; main()", "page", "--public"]
+    command += ["--network", file.name, "--faucet", str(FAUCET_SATS), "--json", *options]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=env) as process:
+        try:
+            text = ""
+            for line in process.stdout:
+                text += line
+                if text.rstrip().endswith("}"):
+                    break
+            yield SimpleNamespace(**json.loads(text), pid=process.pid)
+        finally:
+            process.send_signal(signal.SIGINT)
+    assert process.returncode == 0
+
+
 class VisitorClient:
     """One browser, without its scripts. It has its own cookies."""
 
     def __init__(self, page, key=None, **options):
         self.key = key or VisitorKey()
         no_keep_alive = httpx.Limits(max_keepalive_connections=0)  # so it needs no `close`
-        options = {"verify": False, "limits": no_keep_alive, **options}
-        self.http = httpx.Client(base_url=page.url, timeout=120, **options)
+        options = {"verify": False, "timeout": 120, "limits": no_keep_alive, **options}
+        self.http = httpx.Client(base_url=page.url, **options)
 
     def get(self, path, status=200, **query):
         return _check(self.http.get(f"api/{path}", params=query), status)
@@ -83,6 +110,16 @@ class VisitorClient:
     def connect(self):
         self.address = self.post("connect", **self.answer_challenge())["address"]
         return self
+
+    def play(self, secret=None):
+        """Connect a play wallet."""
+        self.secret = secret or secrets.token_hex(32)
+        self.address = self.post("play", secret=self.secret)["address"]
+        return self
+
+    def send(self, path, key=None, status=200, **body):
+        """Make a play wallet's call."""
+        return self.post(path, status, key, wallet="my-wallet", **body)
 
     def prepare(self, path, key=None, **body):
         """Return the answer that asks for a signature."""

@@ -141,7 +141,7 @@ class MemoryNodeTransport:
     def _handle_request(self, method: str, bitcoin: Bitcoin, request: object) -> object:
         self._check_node_running(method)
         calls = Calls(bitcoin, self._started)
-        if isinstance(request, list):
+        if isinstance(request, list):  # `Node.without_automine` needs a batch to mine no block
             return [answer(calls, batch_item) for batch_item in request]
         if self.automine is None or method not in ("sendrawtransaction", "submitpackage"):
             return answer(calls, request)

@@ -149,7 +149,7 @@ class ProgressQuery(Input):
 class Progress(Struct):
     """The step that a call began last: `build`, `prove`, `sign`, `publish` or `wait for a block`.
 
-    It is null if the call has not begun.
+    A play wallet's call may also `wait for a turn`. It is null if the call has not begun.
     """
 
     step: str | None

@@ -2,56 +2,123 @@
 
 from __future__ import annotations
 
+import copy
 import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
-from typing import Protocol
+from functools import partial
+from typing import Protocol, TypeVar
 
-from grail.errors import InsufficientFunds, Unavailable
+from grail.calls.open_payments import detach_context
+from grail.calls.sync_calls import Portal
+from grail.client.wallet import AsyncWallet
+from grail.errors import ChainFull, InsufficientFunds, Unavailable
 from grail.page.public import limits
+from grail.page.public.faucet_offer import FaucetOffer
+from grail.page.public.waiting import POLL_SECONDS, TURN, Wait
 from grail.payments.receipt import Receipt
+from grail.payments.recovery import has_paid
 from grail.payments.session import Session
+from grail.protocol.charms.app import App
+
+T = TypeVar("T")
 
 
 class FaucetConnection(Protocol):
     """What the faucet uses of the author's connection."""
 
     session: Session
+    portal: Portal
 
-    def faucet(self, to: str, sats: int, *, once: str | None = None) -> Receipt:
-        """Pay, and mine a block."""
+    def mine(self) -> int:
+        """Mine a block."""
 
     def _faucet_without_block(self, to: str, sats: int, *, once: str | None = None) -> Receipt: ...
 
 
 class Faucet:
-    """Pays `sats` from the author's faucet, once to each address.
+    """Pays its `offer` once to each address. The payments' keys are stored, and outlive a restart.
 
-    Keys are free, so it mines no block, unless the network has one for every transaction.
+    Wallets are free, so it mines only with `automine`: one block for all payments to a visitor.
     """
 
-    def __init__(self, connection: FaucetConnection, sats: int) -> None:
-        self.sats = sats
+    def __init__(self, connection: FaucetConnection, offer: FaucetOffer) -> None:
+        self.offer = offer
         self._connection = connection
-        self._receipts: dict[str, Receipt] = {}
-        self._attempts = 0
+        self._addresses = set[str]()
+        self._receipts: dict[str, Receipt] = {}  # of the visitors who have got everything
         self._lock = threading.Lock()
 
-    def pay(self, address: str) -> Receipt:
-        """Pay a visitor, or return the earlier receipt. Raises `Unavailable` if it is used up."""
+    def pay(self, address: str, wait: Wait) -> tuple[Receipt, list[str]]:
+        """Pay what a visitor has not got yet. Raises `Unavailable` if the sats are used up.
+
+        Returns the receipt of the sats, and a warning for each token that is used up.
+        """
+        if address in self._receipts:
+            return replace(self._receipts[address], earlier=True), []
         used_up = Unavailable("the faucet is used up", hint="ask the site's author for sats")
-        with self._lock:
-            # The connection would not pay again either, but with automine it mines each time.
-            if address in self._receipts:
-                return replace(self._receipts[address], earlier=True)
-            if self._attempts >= limits.MAX_FAUCET_PAYMENTS:
+        with self._hold_turn(wait), detach_context():
+            if len(self._addresses | {address}) > limits.MAX_FAUCET_PAYMENTS:
                 raise used_up
-            key = f"{address}-{self.sats}"  # it is stored, so a restart does not pay again
-            self._attempts += 1  # a call that fails may have paid
-            connection = self._connection
-            has_automine = connection.session.automine
-            pay = connection.faucet if has_automine else connection._faucet_without_block  # noqa: SLF001
+            self._addresses.add(address)  # a call that fails may have paid
+            has_new_tokens, warnings = self._pay_tokens(address, wait)
+            # The sats come last, so that their automined block confirms the tokens too.
             try:
-                self._receipts[address] = pay(address, self.sats, once=key)
+                receipt = self._retry_after_blocks(partial(self._pay_sats, address), wait)
             except InsufficientFunds as exc:
                 raise used_up from exc
-            return self._receipts[address]
+            if has_new_tokens and receipt.earlier and self._connection.session.automine:
+                self._connection.mine()
+            if not warnings:
+                self._receipts[address] = receipt
+            return receipt, warnings
+
+    @contextmanager
+    def _hold_turn(self, wait: Wait) -> Iterator[None]:
+        with ExitStack() as stack:
+            with wait.show(TURN):
+                while not self._lock.acquire(timeout=POLL_SECONDS):
+                    wait.check()
+                stack.callback(self._lock.release)
+            yield
+
+    def _retry_after_blocks(self, pay: Callable[[], T], wait: Wait) -> T:
+        session = self._connection.session
+        while True:
+            height = session.ledger.height
+            try:
+                return pay()
+            except ChainFull:
+                self._connection.portal.call(wait.wait_for_block, session.node, height)
+
+    def _pay_sats(self, address: str) -> Receipt:
+        sats = self.offer.sats
+        return self._connection._faucet_without_block(address, sats, once=f"{address}-{sats}")  # noqa: SLF001
+
+    def _pay_tokens(self, address: str, wait: Wait) -> tuple[bool, list[str]]:
+        has_new_tokens = False
+        warnings = []
+        for token in self.offer.tokens:
+            transfer = partial(self._connection.portal.call, self._transfer, token, address)
+            try:
+                has_new_tokens |= self._retry_after_blocks(transfer, wait)
+            except InsufficientFunds:
+                name = self._connection.session.labels.show(token)
+                warnings.append(f"The faucet cannot pay {name} now. Tell the site's author.")
+        return has_new_tokens, warnings
+
+    async def _transfer(self, token: App, address: str) -> bool:
+        """Return whether this call has paid."""
+        session = self._connection.session
+        account = self.offer.account
+        assert account is not None
+        key = f"{address}-{token.fe:x}"
+        if has_paid(session, account.script, key):  # perhaps another amount, before a restart
+            return False
+        if session.automine:
+            session = copy.copy(session)  # everybody else's transactions still get their blocks
+            session.node = session.node.without_automine()
+        wallet = AsyncWallet(session, account, shown=False)
+        await wallet.transfer(token, self.offer.tokens[token], address, once=key)
+        return True

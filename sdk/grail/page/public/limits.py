@@ -27,14 +27,20 @@ CHALLENGE_SECONDS = 900
 SIGN_IN_RATE = 5, 100
 """Requests per second to connect a wallet, of all visitors together, and a burst's size."""
 
-SEARCH_RATE = 1, 30
+SEARCH_RATE = 1, 120
 """Searches for Max per second, of all visitors together, and a burst's size."""
 
 VISITOR_SEARCH_RATE = 0.25, 15
 """The same for each visitor. A search makes all other requests wait."""
 
 MAX_FAUCET_PAYMENTS = 1_000
-"""Maximum number of the faucet's payments while one server runs."""
+"""Maximum number of visitors whom the faucet pays while one server runs."""
+
+WAIT_SECONDS = 600
+"""How long a play wallet's call, or the faucet, waits for turns and blocks in all."""
+
+PLAY_PROOFS = 4
+"""Maximum number of play wallets' calls that are proved at the same time. Further ones wait."""
 
 ANONYMOUS = ""
 """Stands for all browsers without a connected wallet."""
@@ -50,6 +56,7 @@ class Quota(NamedTuple):
 
 
 PROOFS = Quota("calls in progress", total=4, per_visitor=1)
+PLAY_CALLS = Quota("play wallets' calls in progress", total=120, per_visitor=3)
 REQUESTS = Quota("requests in progress", total=300, per_visitor=50, anonymous=150)
 LIVE_VIEWS = Quota("live views", total=300, per_visitor=8, anonymous=100)
 

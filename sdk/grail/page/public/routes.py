@@ -7,13 +7,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any, cast
 
+from grail.bitcoin.network import REGTEST
 from grail.calls.sync_calls import Portal
-from grail.errors import InvalidInput, Unavailable
+from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.page.api.routes import ROUTES
 from grail.page.api.values import Receipt, open_local_wallet, to_api_receipt
 from grail.page.public.faucet import Faucet
 from grail.page.public.limits import ANONYMOUS, Slots
-from grail.page.public.session import WALLET_NAME
+from grail.page.public.play_wallets import PlaySession
+from grail.page.public.session import ONLY_AUTHOR_MINES, WALLET_NAME
+from grail.page.public.waiting import Waits
+from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.session import Session
 from grail.web.api import ApiCall, Endpoint, RateLimit
 
@@ -79,6 +83,8 @@ class VisitorNetwork:
     proofs: Slots
     faucet: Faucet | None
     search_limits: Sequence[RateLimit]
+    waits: Waits
+    offers_play_wallets: bool
 
     def charge_search(self) -> None:
         """Count a search for Max. Raises `Unavailable` over a limit."""
@@ -100,7 +106,14 @@ def _require_wallet(endpoint: Endpoint) -> Endpoint:
     @functools.wraps(endpoint.handle)
     async def handle(call: ApiCall, *inputs: object) -> Any:
         visitor = _get_visitor(call)
-        return await endpoint.handle(replace(call, charge_search=visitor.charge_search), *inputs)
+        call = replace(call, charge_search=visitor.charge_search)
+        try:
+            return await endpoint.handle(call, *inputs)
+        except GrailError as exc:
+            if call.session.network.chain == REGTEST:
+                visitor_hint = f"wait for a block. {ONLY_AUTHOR_MINES}"
+                exc.hint = exc.hint.replace(WAIT_FOR_BLOCK_HINT, visitor_hint)
+            raise
 
     return replace(endpoint, handle=handle)
 
@@ -109,10 +122,22 @@ def _limit_proofs(endpoint: Endpoint) -> Endpoint:
     @functools.wraps(endpoint.handle)
     async def handle(call: ApiCall, *inputs: object) -> Any:
         visitor = _get_visitor(call)
-        with visitor.proofs.hold(visitor.address):
-            return await endpoint.handle(call, *inputs)
+        if not isinstance(visitor.session, PlaySession):
+            with visitor.proofs.hold(visitor.address):
+                return await endpoint.handle(call, *inputs)
+        capacity = visitor.session.capacity
+        # A repeat waits for the first request with its key, and then gets the same receipt.
+        keys = [(visitor.address, call.once)] if call.once else []
+        with capacity.calls.hold(visitor.address), visitor.waits.track("Your repeat") as wait:
+            async with capacity.turns.hold(keys, wait):
+                return await endpoint.handle(call, *inputs)
 
     return replace(endpoint, handle=handle)
+
+
+async def list_waiting(call: ApiCall) -> list[str]:
+    """What each of the connected wallet's requests waits for, as text for people."""
+    return _get_visitor(call).waits.describe()
 
 
 def use_faucet(call: ApiCall) -> Receipt:
@@ -120,14 +145,14 @@ def use_faucet(call: ApiCall) -> Receipt:
     visitor = _get_visitor(call)
     if visitor.faucet is None:
         raise InvalidInput("this site has no faucet", hint="pay sats to your address")
-    receipt = visitor.faucet.pay(visitor.address)
+    with visitor.waits.track("Your play money") as wait:
+        receipt, warnings = visitor.faucet.pay(visitor.address, wait)
 
     async def describe_receipt() -> Receipt:
         await call.session.refresh()
         wallet = open_local_wallet(call.session, WALLET_NAME)
-        return await to_api_receipt(
-            wallet, replace(receipt, flow=None)
-        )  # it has the author's names
+        unnamed_receipt = replace(receipt, flow=None)  # the flow has the author's names
+        return await to_api_receipt(wallet, unnamed_receipt, warnings)
 
     return visitor.portal.call(describe_receipt)
 
@@ -141,4 +166,5 @@ PUBLIC_ROUTES: Sequence[Endpoint] = (
     *map(_require_wallet, _select_endpoints(_WITH_WALLET)),
     *map(_require_wallet, map(_limit_proofs, _select_endpoints(_PROVING))),
     Endpoint("POST", "faucet", use_faucet),
+    Endpoint("GET", "waiting", list_waiting),
 )

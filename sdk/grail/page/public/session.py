@@ -18,6 +18,9 @@ from grail.wallet.payee import scripts
 WALLET_NAME = "my-wallet"
 """The name of the only wallet in a visitor's session. Everybody else appears as an address."""
 
+ONLY_AUTHOR_MINES = "Only the site's author can mine blocks, by hand or on a timer"
+"""What a visitor on regtest is told when something waits for a block."""
+
 
 class _VisitorLabels(Labels):
     """Names with the decimals that the shared ledger reports to the author's labels."""

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 from grail.storage.private_files import private_folder
-from grail.storage.store import APPS, FOLDERS, DiskStore, MemoryStore, Store
+from grail.storage.store import APPS, FOLDERS, WALLETS, DiskStore, MemoryStore, Store
 from grail.wallet import names
 
 VISITORS = "visitors"
@@ -21,6 +21,7 @@ class VisitorStore:
     """A `Store` whose own files are in `folder`, or in a temporary memory without one.
 
     On a network without files, `in_memory` has the stores by their folders. It outlives the server.
+    With `has_secret_key`, the wallet's file is only in this object (threat V8).
     """
 
     def __init__(
@@ -28,6 +29,8 @@ class VisitorStore:
         author: Store,
         folder: Path | None = None,
         in_memory: dict[Path, MemoryStore] | None = None,
+        *,
+        has_secret_key: bool = False,
     ) -> None:
         self._author = author
         self._folder = folder
@@ -39,11 +42,13 @@ class VisitorStore:
             private_folder(folder.parent)
             private_folder(folder)
             self._own = DiskStore.open(folder)
-        self._caches = MemoryStore()  # for `apps/`, whose files can be made again
+        self._caches = MemoryStore()  # for files that can be made again
+        self._cached_folders = {APPS, WALLETS} if has_secret_key else {APPS}
 
     def delete_if_unused(self) -> None:
         """Delete the folder if it has only the wallet's file, which the next visit writes again."""
-        if self._folder is None or sum(len(self._own.names(folder)) for folder in FOLDERS) > 1:
+        has_records = any(self._own.names(folder) for folder in FOLDERS if folder != WALLETS)
+        if self._folder is None or has_records:
             return
         if self._in_memory is None:
             shutil.rmtree(self._folder, ignore_errors=True)
@@ -82,4 +87,4 @@ class VisitorStore:
         return f"{name} (on the server)"
 
     def _choose_store(self, name: str) -> Store:
-        return self._caches if name.partition("/")[0] == APPS else self._own
+        return self._caches if name.partition("/")[0] in self._cached_folders else self._own

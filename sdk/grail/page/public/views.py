@@ -6,10 +6,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import cast
 
-from grail.display import Html, amount, tag
+from grail.display import Html, tag
 from grail.page.apps import render_app_page, render_apps_page
 from grail.page.chain import render_block_page, render_chain_page
-from grail.page.forms import render_form, render_hidden_field, render_labelled_field
+from grail.page.forms import (
+    render_form,
+    render_form_output,
+    render_hidden_field,
+    render_labelled_field,
+)
+from grail.page.public.play_wallets import PlaySession
 from grail.page.public.routes import VisitorNetwork
 from grail.page.public.session import WALLET_NAME
 from grail.page.toolbar import render_wallet_choice
@@ -18,6 +24,17 @@ from grail.page.views import add_toolbar, handle_search
 from grail.page.wallets import render_address_page, render_wallet_view
 from grail.page.widgets import Tab
 from grail.web.site import PageRequest, PageResponse, View, link, section, whole
+
+_PLAY_TERMS = (
+    "This site signs for a play wallet, and can spend its coins. "
+    "The wallet is lost if you clear this browser's data."
+)
+
+_OWN_ADDRESS_TERMS = (
+    "Only your key can spend from it. It is separate from your wallet's usual addresses, "
+    "so that your wallet never destroys tokens. Your wallet does not show its balance: "
+    "use Pay to take sats out, and Peg to turn sats into zkBTC."
+)
 
 
 def _get_visitor(request: PageRequest) -> VisitorNetwork:
@@ -35,7 +52,9 @@ async def _render_own_wallet(request: PageRequest) -> PageResponse | str:
         return PageResponse("Wallet", [section("no-wallet", tag("p", text))])
     if request.named.get("name") != WALLET_NAME:
         return f"wallets/{WALLET_NAME}"
-    tabs = [_render_funding_tab(_get_visitor(request)), _render_signed_psbt_tab()]
+    tabs = [_render_funding_tab(_get_visitor(request))]
+    if not isinstance(request.session, PlaySession):
+        tabs.append(_render_signed_psbt_tab())
     return await render_wallet_view(request, WALLET_NAME, tabs)
 
 
@@ -44,17 +63,12 @@ def _render_funding_tab(visitor: VisitorNetwork) -> Tab:
         tag("p", "Calls need sats for the miners' fee. Pay some to your address on this site:"),
         tag("p", whole(visitor.address)),
         tag("button", "Copy address", data_copy=visitor.address),
-        tag(
-            "p",
-            "Only your key can spend from it. It is separate from your wallet's usual addresses, "
-            "so that your wallet never destroys tokens. Your wallet does not show its balance: "
-            "use Pay to take sats out, and Peg to turn sats into zkBTC.",
-            class_="soft",
-        ),
     ]
+    if not isinstance(visitor.session, PlaySession):
+        parts.append(tag("p", _OWN_ADDRESS_TERMS, class_="soft"))
     panel = tag("div", *parts, id="own-address", class_="padded")
     if visitor.faucet is not None:
-        label = f"Get {amount(visitor.faucet.sats)} of play money"
+        label = f"Get {visitor.faucet.offer.describe(visitor.session.labels)} of play money"
         panel = Html(panel + render_form("faucet", "faucet", label, answer="retry"))
     return Tab("faucet", "Fund", panel)
 
@@ -79,10 +93,18 @@ def _render_signed_psbt_tab() -> Tab:
 
 
 def _render_toolbar(visitor: VisitorNetwork) -> Html:
-    """`web/connect.js` handles the buttons."""
+    """`web/connect.js` and `web/play.js` handle the buttons."""
     if not visitor.address:
-        button = tag("button", "Connect wallet", id="connect", class_="main")
-        return tag("section", button, id="toolbar", class_="visitor", aria_label="Your wallet")
+        buttons = [tag("button", "Connect wallet", id="connect", class_="main")]
+        if visitor.offers_play_wallets:
+            buttons = [
+                tag("button", "Use a play wallet", id="play", class_="main"),
+                tag("button", "Connect wallet", id="connect"),
+            ]
+        return tag("section", *buttons, id="toolbar", class_="visitor", aria_label="Your wallet")
+    attributes = {"data_address": visitor.address}
+    if isinstance(visitor.session, PlaySession):
+        attributes["data_play"] = "faucet" if visitor.faucet else ""
     return tag(
         "section",
         *render_wallet_choice([WALLET_NAME]),
@@ -90,7 +112,7 @@ def _render_toolbar(visitor: VisitorNetwork) -> Html:
         id="toolbar",
         class_="visitor wallet card",
         aria_label="Your wallet",
-        data_address=visitor.address,
+        **attributes,
     )
 
 
@@ -104,6 +126,14 @@ def _render_funding_notice(visitor: VisitorNetwork) -> Html:
     return tag("div", "" if is_funded else notice, id="funding")
 
 
+def _render_play_notices(visitor: VisitorNetwork) -> list[Html]:
+    is_offered = visitor.offers_play_wallets and not visitor.address
+    if not (is_offered or isinstance(visitor.session, PlaySession)):
+        return []
+    terms = tag("p", _PLAY_TERMS, id="play-terms", class_="soft")
+    return [terms, render_form_output(id="play-result")]
+
+
 def _add_visitor_toolbar(view: View) -> View:
     async def render_for_visitor(request: PageRequest) -> PageResponse | str:
         response = await view.make(request)
@@ -111,7 +141,8 @@ def _add_visitor_toolbar(view: View) -> View:
             return response
         visitor = _get_visitor(request)
         notices = [] if view.make is _render_own_wallet else [_render_funding_notice(visitor)]
-        sections = [*notices, *response.sections]
+        waiting = tag("div", id="waiting", role="status", data_own="")
+        sections = [*_render_play_notices(visitor), *notices, *response.sections, waiting]
         return replace(response, toolbar=[_render_toolbar(visitor)], sections=sections)
 
     return add_toolbar(replace(view, make=render_for_visitor))

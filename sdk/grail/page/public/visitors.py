@@ -15,7 +15,7 @@ from grail.page.public import limits
 from grail.page.public.session import WALLET_NAME
 from grail.page.public.store import VisitorStore
 from grail.storage.store import WALLETS
-from grail.wallet.account import WatchOnlyAccount
+from grail.wallet.account import Account, WatchOnlyAccount
 
 WALLET_FILE = f"{WALLETS}/{WALLET_NAME}.json"
 
@@ -34,13 +34,13 @@ class Visitor:
 class Visitors:
     """Finds visitors by their cookies. Use it from one thread.
 
-    `open_visitor` opens the files and the site of an address. `is_busy` tells whether an address
+    `open_visitor` opens the files and the site of an account. `is_busy` tells whether an address
     has a request in progress.
     """
 
     def __init__(
         self,
-        open_visitor: Callable[[str], Visitor],
+        open_visitor: Callable[[Account], Visitor],
         is_busy: Callable[[str], bool],
         clock: Callable[[], float] = time.time,
     ) -> None:
@@ -50,13 +50,16 @@ class Visitors:
         self._by_address: dict[str, Visitor] = {}
         self._by_cookie: dict[bytes, tuple[Visitor, float]] = {}  # with the cookie's expiry
 
-    def connect(self, account: WatchOnlyAccount) -> str:
+    def connect(self, account: Account) -> str:
         """Return a new cookie for the owner of a key. Raises `Unavailable` if there is no room."""
         if account.address not in self._by_address:
             self._make_room()
-            self._by_address[account.address] = self._open_visitor(account.address)
+            self._by_address[account.address] = self._open_visitor(account)
         visitor = self._by_address[account.address]
-        account.import_into(visitor.store, WALLET_FILE)
+        if isinstance(account, WatchOnlyAccount):
+            account.import_into(visitor.store, WALLET_FILE)
+        else:
+            account.keep_in(visitor.store, WALLET_FILE)
         cookie = secrets.token_urlsafe(32)
         visitor.last_seen = self._clock()
         visitor.cookie_hashes.append(_hash_cookie(cookie))

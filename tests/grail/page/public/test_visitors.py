@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -335,6 +336,27 @@ def test_V4_only_the_sites_own_host_and_origin_are_served(open_page):
         assert get_status(host="app.example.org", origin=origin) == 403
 
 
+def test_the_numeric_address_leads_to_localhost(page):
+    response = httpx.get(f"http://127.0.0.1:{page.port}/chain?page=2", verify=False)
+    assert response.headers["location"] == f"{page.url}chain?page=2"
+
+
+@pytest.mark.parametrize(("name", "status"), [("demo", 200), ("another", 421)])
+def test_V4_only_a_codespaces_own_address_accepts_rewritten_headers(
+    open_page, monkeypatch, name, status
+):
+    monkeypatch.setenv("CODESPACE_NAME", "demo")
+    monkeypatch.setenv("GITHUB_CODESPACES_PORT_FORWARDING_DOMAIN", "example.org")
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    open_page(port=port, origin=f"https://{name}-{port}.example.org")
+    local = f"http://localhost:{port}"
+    for origin, expected in ((local, status), ("http://localhost:1", max(status, 403))):
+        headers = {"Origin": origin}
+        response = httpx.post(f"{local}/api/disconnect", json={}, headers=headers, verify=False)
+        assert response.status_code == expected
+
+
 def test_V4_no_site_may_frame_the_page_or_send_it_a_form(page):
     visitor = VisitorClient(page).connect()
     assert "frame-ancestors 'none'" in visitor.http.get("apps").headers["content-security-policy"]
@@ -427,7 +449,8 @@ def test_V5_only_an_idle_visitor_makes_room_for_a_new_one(net, monkeypatch, tmp_
     monkeypatch.setattr(limits, "MAX_VISITORS", 2)
     now, busy = [0.0], set()
 
-    def open_visitor(address):
+    def open_visitor(account):
+        address = account.address
         return Visitor(address, VisitorStore(MemoryStore(), tmp_path / "all" / address), None)
 
     visitors = Visitors(open_visitor, busy.__contains__, lambda: now[0])
@@ -448,7 +471,7 @@ def test_V5_only_an_idle_visitor_makes_room_for_a_new_one(net, monkeypatch, tmp_
 def test_V5_a_visitors_cookies_are_few_and_expire(net):
     now = [0.0]
     store = VisitorStore(MemoryStore())
-    visitors = Visitors(lambda address: Visitor(address, store, None), bool, lambda: now[0])
+    visitors = Visitors(lambda owner: Visitor(owner.address, store, None), bool, lambda: now[0])
     account = make_account(net)
     oldest, *others = [visitors.connect(account) for _ in range(limits.MAX_BROWSERS + 1)]
     assert visitors.find(oldest) is None
@@ -507,7 +530,13 @@ def test_a_repeated_cell_gets_the_open_page_unless_its_arguments_differ(net):
 
 @pytest.mark.parametrize(
     "options",
-    [["--faucet", "5000"], ["--origin", "https://a.test"], ["--public", "--allow-origin", "x"]],
+    [
+        ["--faucet", "5000"],
+        ["--play-wallets"],
+        ["--faucet-wallet", "alice"],
+        ["--origin", "https://a.test"],
+        ["--public", "--allow-origin", "x"],
+    ],
 )
 def test_the_command_rejects_an_option_that_it_would_ignore(options):
     error = CliRunner().invoke(verbs, ["page", *options]).exception

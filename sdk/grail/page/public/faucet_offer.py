@@ -1,0 +1,80 @@
+"""Reads and checks what an author wants the faucet to pay."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from grail.display import amount
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+from grail.page.api.values import open_local_wallet
+from grail.payments.session import Session
+from grail.protocol.charms.app import App
+from grail.wallet.account import Account, WatchOnlyAccount
+from grail.wallet.amount_parser import parse_amount, read_amount_text
+from grail.wallet.names import Labels
+
+MIN_FAUCET_SATS = 1_000
+
+
+@dataclass(frozen=True)
+class FaucetOffer:
+    """What each visitor may get: sats from the devnet's faucet, and tokens from `account`."""
+
+    sats: int
+    tokens: Mapping[App, int] = field(default_factory=dict)
+    account: Account | None = None
+
+    def describe(self, labels: Labels) -> str:
+        """List the amounts."""
+        tokens = (amount(units, labels.denomination(token)) for token, units in self.tokens.items())
+        return " and ".join((amount(self.sats), *tokens))
+
+
+async def read_faucet_offer(
+    session: Session, sats: int, tokens: Sequence[str], wallet_name: str | None
+) -> FaucetOffer | None:
+    """Return the offer, or None if the faucet is off. Raises `InvalidInput`."""
+    if not (sats or tokens or wallet_name):
+        return None
+    if not session.mines:
+        raise InvalidInput("only a devnet has a faucet", hint="leave the faucet out")
+    if sats < MIN_FAUCET_SATS:
+        raise InvalidInput(
+            f"faucet: got {sats:,} sats, expected at least {MIN_FAUCET_SATS:,}",
+            hint="give the sats for each visitor, such as 1000000",
+        )
+    if not (tokens or wallet_name):
+        return FaucetOffer(sats)
+    if not (tokens and wallet_name):
+        raise InvalidInput(
+            "the faucet needs both the tokens' amounts and the wallet that pays them",
+            hint='give faucet_tokens=["100 USD"] and faucet_wallet=alice, or --faucet-token and '
+            "--faucet-wallet",
+        )
+    account = open_local_wallet(session, wallet_name).account
+    if isinstance(account, WatchOnlyAccount):
+        account.reject("the faucet")
+    await session.refresh()
+    return FaucetOffer(sats, _read_token_amounts(session, tokens, account), account)
+
+
+def _read_token_amounts(session: Session, texts: Sequence[str], account: Account) -> dict[App, int]:
+    amounts: dict[App, int] = {}
+    for text in texts:
+        units, token = parse_amount(session.labels, read_amount_text(text))
+        if token is None or token in amounts or units <= 0:
+            raise InvalidInput(
+                f"faucet: got {as_given(text)}, expected one positive amount for each token",
+                hint='name each token once, as in "100 USD"',
+            )
+        balance = sum(coin.units(token) for coin in session.held(account.script))
+        if balance < units:
+            held = amount(balance, session.labels.denomination(token))
+            raise InvalidInput(
+                f"faucet: {account.name} has {held}, expected at least {text}",
+                hint="give that wallet enough for all visitors first: the faucet mints nothing",
+            )
+        amounts[token] = units
+    return amounts

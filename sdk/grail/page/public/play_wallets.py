@@ -1,0 +1,142 @@
+"""Play wallets, for which the server signs (threats V8 and V9).
+
+Their session schedules every `Operation`, so a route needs no code of its own to take turns.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Hashable
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+import anyio
+
+from grail.bitcoin.network import REGTEST
+from grail.client.prices.sharing import AppSharer
+from grail.crypto.schnorr import tagged_hash
+from grail.draft.draft import Purse
+from grail.errors import ChainFull, GrailError, InsufficientFunds, InvalidInput, Unavailable
+from grail.page.public import limits
+from grail.page.public.session import WALLET_NAME, VisitorSession
+from grail.page.public.waiting import TurnQueue, Wait, Waits
+from grail.payments.operation import CoinPolicy, Operation
+from grail.payments.receipt import Receipt
+from grail.payments.scheduling import ScheduledCall, SendAttempt
+from grail.payments.session import Session
+from grail.storage.store import Store
+from grail.wallet import seed_words
+from grail.wallet.account import Account
+from grail.wallet.coins import Coin
+
+
+def derive_play_account(secret: str) -> Account:
+    """Return the account of a browser's secret. Raises `InvalidInput`, which does not quote it.
+
+    The secret is hashed, so no input gives the key of a wallet that exists elsewhere.
+    """
+    if not re.fullmatch(r"[0-9a-f]{64}", secret):
+        raise InvalidInput(
+            "secret: expected 64 hexadecimal digits in lower case",
+            hint="send 32 random bytes. Never send seed words or a private key",
+        )
+    entropy = tagged_hash("grail/play-wallet/1", bytes.fromhex(secret))[:16]
+    return Account.from_words(WALLET_NAME, REGTEST, seed_words.encode_mnemonic(entropy))
+
+
+class PlayCapacity:
+    """What all play wallets of a server share. Use it in the network's event loop."""
+
+    def __init__(self) -> None:
+        self.calls = limits.Slots(limits.PLAY_CALLS)
+        self.turns = TurnQueue()
+        self.provers = anyio.CapacityLimiter(limits.PLAY_PROOFS)
+
+
+class PlaySession(VisitorSession):
+    """A visitor's session whose calls wait for their turns and for blocks."""
+
+    def __init__(
+        self, author: Session, store: Store, sharer: AppSharer, capacity: PlayCapacity, waits: Waits
+    ) -> None:
+        super().__init__(author, store, sharer)
+        self.capacity = capacity
+        self.scheduler = self._schedule
+        self.prover_limiter = capacity.provers
+        self._waits = waits
+        self._queued_for = set[Hashable]()
+
+    def purse(self, script: bytes, **options: Any) -> Purse:
+        """See `Session.purse`. Previews and quotes count the coins that a call will wait for."""
+        return _add_unconfirmed(super().purse(script, **options))
+
+    async def _schedule(self, call: ScheduledCall, attempt: SendAttempt) -> Receipt:
+        resources = _list_contested(call.operation)
+        # A visitor who has closed the tab may not know that their first call still waits.
+        own_queues = resources or {call.operation.name}
+        if not self._queued_for.isdisjoint(own_queues):
+            raise Unavailable(
+                f"{call.operation.name} not done: your earlier call is still in progress",
+                hint="wait until it has ended, and check its result before you send another",
+            )
+        self._queued_for |= own_queues
+        try:
+            with self._waits.track(f"Your call “{call.operation.name}”") as wait:
+                await self._prepare_max(call, wait)
+                return await self._send_in_turn(call, attempt, resources, wait)
+        finally:
+            self._queued_for -= own_queues
+
+    async def _prepare_max(self, call: ScheduledCall, wait: Wait) -> None:
+        """Fix the limit of a call with "max" now, and wait for the coins that it has counted."""
+        if call.operation.on_funding is None or call.is_repeat:
+            return
+        funding = call.select_funding()
+        with suppress(GrailError):  # the attempt reports the error
+            call.operation.on_funding(_add_unconfirmed(funding))
+        if _list_unconfirmed(funding):
+            await self._wait_for_block(call, wait, self.ledger.height)
+
+    async def _send_in_turn(
+        self, call: ScheduledCall, attempt: SendAttempt, resources: set[Hashable], wait: Wait
+    ) -> Receipt:
+        """A call waits for a block without its turn, since others may not need that block."""
+        while True:
+            call.step("wait for a turn")
+            async with self.capacity.turns.hold(resources, wait):
+                height = self.ledger.height
+                try:
+                    return await attempt()
+                except ChainFull:
+                    pass
+                except InsufficientFunds:
+                    funding = call.select_funding()
+                    if not _list_unconfirmed(funding) and height == self.ledger.height:
+                        raise
+                    call.operation.build(_add_unconfirmed(funding))  # raises if no block helps
+            await self._wait_for_block(call, wait, height)
+
+    async def _wait_for_block(self, call: ScheduledCall, wait: Wait, height: int) -> None:
+        call.step("wait for a block")
+        await wait.wait_for_block(self.node, height)
+        await self.refresh()
+
+
+def _list_contested(operation: Operation) -> set[Hashable]:
+    """Return what an operation competes for with other wallets."""
+    if operation.app is not None:
+        return {operation.app, *operation.other_apps}
+    needs_operators = CoinPolicy.UNCONFIRMED not in operation.coins
+    return {operation.name} if needs_operators else set()  # peg-outs share the vault's coins
+
+
+def _list_unconfirmed(funding: Purse) -> list[Coin]:
+    return [coin for coin in funding.waiting if coin.height is None]
+
+
+def _add_unconfirmed(funding: Purse) -> Purse:
+    """Return the funding as it will be after the next block."""
+    still_waiting = [coin for coin in funding.waiting if coin.height is not None]
+    coins = [*funding.coins, *_list_unconfirmed(funding)]
+    return replace(funding, coins=coins, waiting=still_waiting)
