@@ -25,9 +25,9 @@ def main(network: str | None = None) -> None:
             net.mine()
 
         token = alice.issue(1_000_000_000).token
-        pool = alice.create_pool(net.zkbtc, 100_000, token, 400_000_000).pool
+        pool = net.app(alice.create_pool(net.zkbtc, 100_000, token, 400_000_000))
         net.mine()
-        print(net.pool(pool))
+        print(pool.quote(net.zkbtc, 10_000))
         print(bob.swap(pool, net.zkbtc, 10_000))
 
         # A swap for more than the pool gives is refused before any operator is asked.
