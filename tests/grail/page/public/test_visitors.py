@@ -97,7 +97,9 @@ def test_V1_a_visitor_has_none_of_the_authors_controls(net, new_visitor):
     assert closed_paths >= controls | {"operators/{operator}/stop"}
     height = net.height
     for path in closed_paths:
-        visitor.post(path.format(app="LOANS", zone="a", operator="operator-01"), 404)
+        visitor.post(
+            path.format(app="LOANS", zone="a", operator="operator-01", wallet="alice"), 404
+        )
     for path in ("backup", "restore", "class/mining", "operators", "class"):
         assert visitor.http.post(path).status_code == visitor.http.get(path).status_code == 404
     assert net.height == height
