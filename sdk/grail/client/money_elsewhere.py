@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
-from grail.client.wallet import AsyncWallet
 from grail.display import amount
 from grail.display.key_figures import abbreviate_token
 from grail.draft.assembled import Context
@@ -17,6 +17,9 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, script_fe
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin
+
+if TYPE_CHECKING:
+    from grail.client.wallet import AsyncWallet
 
 
 @dataclass(frozen=True)

@@ -46,13 +46,15 @@ def render_unit_field(
     value: str = "",
     is_paid_in: bool = True,
     max_path: str = "",
+    takes_max: bool = False,
 ) -> Html:
     """Render a field in which a bare number counts the unit beside it.
 
     That is the only one of `units`, or the one that the form's `unit_from` names. A `picker`
     for the token replaces the unit's label. Only an amount that `is_paid_in` has the wallet's
     balance and Max, since these say nothing about what can be withdrawn or borrowed. With the
-    API's `max_path`, `web/max.js` asks the server instead, and shows no Max for a limit.
+    API's `max_path`, `web/max.js` asks the server instead, and shows no Max for a limit. If the
+    form's route `takes_max`, Max enters the word "max".
     """
     control = tag(
         "input",
@@ -70,6 +72,8 @@ def render_unit_field(
     elif is_paid_in:
         limits = [_BALANCE, _BALANCE_MAX]
     attributes = {"data_paid_in": ""} if is_paid_in else {}
+    if takes_max:
+        attributes["data_takes_max"] = ""
     return render_amount_box(label, control, units, unit_from, picker, limits=limits, **attributes)
 
 

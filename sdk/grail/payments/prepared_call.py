@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from grail.display import Cell, Id, Renderable
@@ -45,6 +45,14 @@ class PreparedCall(Renderable):
         if self.deadline is not None:
             rows.append(("expires", f"when block {self.deadline:,} is mined"))
         return [*rows, ("next step", "sign .psbt, and pass the result to wallet.submit")]
+
+
+def add_warning(prepared: PreparedCall, warning: str) -> PreparedCall:
+    """Return the call with a warning for its signer, unless that is empty."""
+    if not warning:
+        return prepared
+    summary = f"{prepared.summary.removesuffix('.')}. Warning: {warning}"
+    return replace(prepared, summary=summary, rows=(("warning", warning), *prepared.rows))
 
 
 class SignatureNeeded(InvalidInput):

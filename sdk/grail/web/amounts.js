@@ -14,6 +14,10 @@ function hasTypedUnit(text) {
   return /[a-z₿]/i.test(text.replace(/\de[-+]?\d/i, ""));
 }
 
+function isMaxWord(text) {
+  return text.trim().toLowerCase() === "max";
+}
+
 // Formats smallest units exactly, as Denomination.format_number does.
 function formatUnits(units, decimals) {
   const scale = 10n ** BigInt(decimals);
@@ -89,10 +93,11 @@ function showUnits() {
     box.querySelector(".symbol")?.replaceChildren(unit?.label ?? "");
     const label = unit?.name === "zkBTC" ? "zkBTC balance" : "Balance";
     box.querySelector(".balance")?.replaceChildren(balance === null ? "" : `${label} ${formatUnits(balance, unit.decimals)}`);
-    box.querySelector(".max")?.toggleAttribute("disabled", !balance || unit.name === "sats"); // the fee needs some
+    const lacksFee = unit?.name === "sats" && !("takesMax" in box.dataset);
+    box.querySelector(".max")?.toggleAttribute("disabled", !balance || lacksFee);
     const field = box.querySelector("input, output");
     field.ariaDescription = unit?.label ?? null;
-    box.classList.toggle("typed-unit", hasTypedUnit(field.value));
+    box.classList.toggle("typed-unit", hasTypedUnit(field.value) && !isMaxWord(field.value));
     fitDigits(field);
     meanings.set(field, meaningOf(unit));
   }
@@ -110,7 +115,9 @@ document.addEventListener("input", ({ target }) => {
 document.addEventListener("click", (event) => {
   if (!event.target.matches(".max")) return;
   const field = event.target.closest(".amount, .integer-field").querySelector("input");
-  if (!chooseMax(field)) {
+  // A number would be out of date after the next payment or change of the fee rate.
+  if (field.closest("[data-takes-max]")) field.value = "max";
+  else if (!chooseMax(field)) {
     const unit = unitOf(field);
     field.value = formatUnits(balanceOf(unit.id), unit.decimals);
   }

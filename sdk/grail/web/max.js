@@ -90,6 +90,13 @@ function showMax(field) {
   if (searchInputs(field) !== null || balance === null) button.disabled = !isOffered;
 }
 
+// The Pay form has no preview. For "max", it first shows what is paid and what stays.
+async function describeMaxPayment(form, { wallet, to, token, amount }) {
+  if (form.dataset.post !== "pay" || !isMaxWord(amount)) return [];
+  const payment = await callOnce("max/pay", { wallet, to, token });
+  return [facts([["to", to], ["all that you can pay now", payment.text]]), ...warnings(payment)];
+}
+
 async function searchMax(field) {
   const { form } = field;
   const inputs = searchInputs(field);

@@ -4,4 +4,6 @@
 - `search`, `bisection`, `trials`: find the number by trial runs. They are pure, and simulations use
   them too.
 - `on_chain`: the trial runs on a chain.
+- `whole_balance`, `sweep`: "max" in a wallet's own calls, such as `transfer` and `pay`. These need
+  no search. `remainders` words what they leave behind.
 """

@@ -9,10 +9,10 @@ from typing import NamedTuple
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import BYTES32, Integer
 from grail.contract.datatypes.abi.types import AbiType
+from grail.display.user_input import MAX as MAX  # noqa: PLC0414 -- exports it
+from grail.display.user_input import is_max_word
 from grail.errors import InvalidInput
 from grail.wallet.amount_parser import Asset
-
-MAX = "max"
 
 
 @dataclass(frozen=True)
@@ -68,7 +68,7 @@ class MaxAmount:
 
 def is_max(type_: AbiType | None, value: object) -> bool:
     """Whether an argument asks for the largest amount. For a string or an owner, "max" is text."""
-    return isinstance(value, str) and isinstance(type_, Integer) and value.strip().lower() == MAX
+    return is_max_word(value) and isinstance(type_, Integer)
 
 
 def list_private_parameters(method: Method) -> list[str]:

@@ -41,6 +41,7 @@ _WITH_WALLET = {
     "wallets/{wallet}/pending",
     "wallets/{wallet}/progress",
     "outcome",
+    "max/pay",
     "apps/{app}/max/{action}",
     "apps/{app}/preview/{action}",
     "submit",

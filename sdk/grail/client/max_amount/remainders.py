@@ -1,0 +1,39 @@
+"""Tells the user what a wallet's call with "max" leaves behind, on every kind of network."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from grail.display import amount
+from grail.display.amounts import Denomination
+from grail.errors import InsufficientFunds
+
+MAX_NAMED = 8
+"""Maximum number of holdings in a warning. Anybody can send a wallet more tokens."""
+
+NOT_TAKEN = "that the swap does not take"
+
+
+def describe_remainder(token: Denomination, units_by_reason: dict[str, int]) -> str:
+    """Return a sentence about the units that stay in the wallet, or "" if none stay."""
+    parts = [f"{amount(units, token)} {why}" for why, units in units_by_reason.items() if units > 0]
+    return f'"max" leaves {", and ".join(parts)}.' if parts else ""
+
+
+def describe_stranded(holdings: Sequence[str]) -> str:
+    """Return the warning for a wallet that pays all its sats and keeps these, or ""."""
+    if not holdings:
+        return ""
+    more = f"; and {len(holdings) - MAX_NAMED:,} more" if len(holdings) > MAX_NAMED else ""
+    return (
+        f"This pays only plain sats. The wallet keeps {'; '.join(holdings[:MAX_NAMED])}{more}. "
+        "Moving these may need sats for fees: move them first, or fund the wallet again later."
+    )
+
+
+def make_empty_error(token: Denomination, remainder: str = "", hint: str = "") -> InsufficientFunds:
+    """Return the error for a "max" that stands for nothing."""
+    message = f'got "max", but the wallet has no {token.symbol} that it can spend now. {remainder}'
+    return InsufficientFunds(
+        message.rstrip(". "), hint=hint or "look at wallet.balance(): nothing was paid"
+    )

@@ -1,0 +1,118 @@
+"""Finds what "max" stands for in a wallet's own calls: all of an asset that it can spend."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+from grail.client.max_amount.remainders import NOT_TAKEN, describe_remainder, make_empty_error
+from grail.display.amounts import SATS_DENOMINATION
+from grail.display.key_figures import abbreviate_token
+from grail.draft.draft import Purse
+from grail.payments.coin_selection import protect_payments, select_funding
+from grail.payments.hints import WAIT_FOR_BLOCK_HINT
+from grail.payments.operation import CoinPolicy
+from grail.payments.send import Payer
+from grail.wallet.amount_parser import Asset
+from grail.wallet.coins import WAIT, Coin
+
+
+class WholeBalance:
+    """The units of a token, or for None the plain sats, that the call with this intent can spend.
+
+    The coins of its own interrupted attempts count. Those of other payments do not, so "max" never
+    cancels one. Refresh the session first.
+
+    `initial_units` may be 0, because a repeat of a call that has paid must still get its receipt.
+    """
+
+    def __init__(
+        self, wallet: Payer, asset: Asset, intent: bytes, policy: CoinPolicy = CoinPolicy.USABLE
+    ) -> None:
+        self._session = wallet.session
+        self._script = wallet.account.script
+        self._asset = asset
+        self._intent = intent
+        self._policy = policy
+        self._token = SATS_DENOMINATION
+        if asset is not None:
+            self._token = abbreviate_token(wallet.labels.denomination(asset))
+        self.initial_units = self._count_units(self._select_funding().coins)
+
+    def select_coins(self) -> list[Coin]:
+        """Return the spendable coins with the asset. Raises `InsufficientFunds` without any."""
+        funding = self._select_funding()
+        if not funding.coins:
+            hint = ""
+            if any(coin.height is None for coin in funding.waiting):
+                hint = WAIT if CoinPolicy.UNCONFIRMED in self._policy else WAIT_FOR_BLOCK_HINT
+            raise make_empty_error(self._token, self.describe_remainder(), hint)
+        return list(funding.coins)
+
+    def measure(self) -> int:
+        """Return the amount for a new draft. Raises `InsufficientFunds` in place of 0.
+
+        It never grows during a call: the user's `min_out` would not protect the further units.
+        """
+        units = self._count_units(self.select_coins())
+        self.initial_units = self.initial_units or units
+        return min(units, self.initial_units)
+
+    def describe_remainder(self, unused: int = 0, reason: str = NOT_TAKEN) -> str:
+        """Name all units that stay, with `unused` spendable ones that stay for this `reason`."""
+        session = self._session
+        funding = self._select_funding()
+        spendable = self._count_units(funding.coins)
+        owned = [*session.held(self._script), *session.change_of_dropped(self._script)]
+        reserved = self._count_units(owned) - spendable - self._count_units(funding.waiting)
+        remainder = Counter({reason: unused, "in coins of other unfinished calls": reserved})
+        for coin in funding.waiting:
+            kind = "coins that wait for a block" if coin.height is None else "new mining rewards"
+            remainder[f"in {kind}"] += self._count_units([coin])
+        if self._asset is not None:
+            remainder["that arrived during the call"] = spendable - self.initial_units
+        return describe_remainder(self._token, remainder)
+
+    def _select_funding(self) -> Purse:
+        funding = select_funding(self._session, self._script, self._policy, self._intent)
+        funding = protect_payments(self._session, funding, lambda _: None)
+        return replace(
+            funding,
+            coins=[coin for coin in funding.coins if self._count_units([coin])],
+            waiting=[coin for coin in funding.waiting if self._count_units([coin])],
+        )
+
+    def _count_units(self, coins: Iterable[Coin]) -> int:
+        if self._asset is None:
+            return sum(coin.sats for coin in coins if not coin.charms)
+        return sum(coin.units(self._asset) for coin in coins)
+
+
+@dataclass(frozen=True)
+class FixedAmount:
+    """A number that the user has given, with the members of `WholeBalance` that calls use."""
+
+    initial_units: int
+
+    def measure(self) -> int:
+        """Return the number."""
+        return self.initial_units
+
+    def describe_remainder(self, _unused: int = 0) -> str:
+        """Return no warning, since the user expects a remainder."""
+        return ""
+
+
+async def resolve_amount(
+    wallet: Payer,
+    units: int | str,
+    token: Asset,
+    intent: bytes,
+    policy: CoinPolicy = CoinPolicy.USABLE,
+) -> FixedAmount | WholeBalance:
+    """Return the amount of a call, whose `units` are a number or "max"."""
+    if isinstance(units, int):
+        return FixedAmount(units)
+    await wallet.session.refresh()
+    return WholeBalance(wallet, token, intent, policy)
