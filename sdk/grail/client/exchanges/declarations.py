@@ -43,18 +43,18 @@ class ExchangeState(NamedTuple):
     scope: tuple[int, int]
     context: CallContext | None
 
-
-def _run_before_hook(app: PlainApp, state: ExchangeState) -> PlainCall:
-    """Run the app's `before`, as the next trade will."""
-    return app.run(
-        STATE,
-        state.main_utxo,
-        maps=state.maps,
-        height=state.height,
-        sender=state.sender,
-        scope=state.scope,
-        around=state.context,
-    )
+    def run(self, app: PlainApp, method: str, arguments: Sequence[int] = ()) -> PlainCall:
+        """Run an action, or with `STATE` only `before`. Raises as `PlainApp.run` does."""
+        return app.run(
+            method,
+            self.main_utxo,
+            arguments,
+            self.maps,
+            height=self.height,
+            sender=self.sender,
+            scope=self.scope,
+            around=self.context,
+        )
 
 
 def fee_share_to_units(
@@ -169,7 +169,7 @@ class StatedFee:
             return Fraction(str(float(self._fee)))
         main_utxo = state.main_utxo
         if self._app.has_before:
-            main_utxo = _run_before_hook(self._app, state).main_utxo_after
+            main_utxo = state.run(self._app, STATE).main_utxo_after
         share = Fraction(main_utxo.fields[self._field_index], self._fee[1])
         if share >= 1:
             raise InvalidInput(
@@ -180,7 +180,7 @@ class StatedFee:
     def _call_fee_method(
         self, state: ExchangeState, pair: Sequence[int], side: int, amount_in: int
     ) -> object:
-        tx = _run_before_hook(self._app, state)
+        tx = state.run(self._app, STATE)
         values_by_role = {
             "Call": tx,
             "Token": tx.types[values.Token].read(pair[side]),
@@ -216,7 +216,7 @@ class StatedReserves:
         """Return the reserve of each of the tokens that `Trades` names. Raises `InvalidInput`."""
         app = self._app
         try:
-            tx = _run_before_hook(app, state)
+            tx = state.run(app, STATE)
             instance: Any = tx.pool
         except Refusal:  # a paused exchange still has reserves
             slots = app.places(state.main_utxo, state.context[0] if state.context else 0)

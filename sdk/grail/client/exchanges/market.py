@@ -137,6 +137,8 @@ class Market:
     """Whether one of the two tokens is the app's own, of which it needs no reserve."""
     source: ExchangeClass | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The app's class, if this program has it."""
+    trials: Market | None = field(default=None, compare=False, repr=False, kw_only=True)
+    """The same market with a faster `run` and without useful errors, for `tried`."""
     fixed_fee: Fraction | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The fee of a built-in pool, which is known without its class."""
     denominations: Denominations = field(
@@ -151,6 +153,7 @@ class Market:
         """A pickle keeps the prices. It lacks the app, and so gives no quotes."""
         rates = {side: self._get_cached_rate(side) for side in (0, 1)}
         state = {**vars(self), "run": _unpickled, "siblings": None, "source": None}
+        state.pop("trials", None)
         state["denominations"] = self.denominations.select(self.names)
         with suppress(InvalidInput):  # a wrong declaration must not keep a receipt from being saved
             state["declared_reserves"] = self.declared_reserves
@@ -290,7 +293,7 @@ class Market:
     def tried(self, side: int, units: int) -> Fill | None:
         """As `sell`, but None in place of an error."""
         try:
-            return self.sell(side, units)
+            return (self.trials or self).sell(side, units)
         except InvalidInput:
             return None
 

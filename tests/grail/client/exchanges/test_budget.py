@@ -42,7 +42,9 @@ def chain():
 
 
 @pytest.fixture
-def net(chain):
+def net(chain, monkeypatch):
+    """A wallet lacks the class of a third party's exchange, so it quotes with the circuits."""
+    monkeypatch.setattr(chain.session.known_apps, "record_exchange_class", lambda *_: None)
     with chain.undo():
         yield chain
 
