@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import product
 
 from grail import codec
 from grail.bitcoin import addresses, script, sizes
@@ -26,7 +25,7 @@ from grail.draft.fee_limit import at_rate
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.public_inputs import Row, read_inputs
-from grail.types import TxOut, XOnlyKey
+from grail.types import OutPoint, TxOut, XOnlyKey
 from grail.wallet import tx_filter
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
@@ -76,6 +75,18 @@ class Terms:
         """Return the escrow's taproot output, guarded by the operators in `roster`."""
         eid = addresses.escrow_id(context.network, bytes(contract), self.owner_script, self.numbers)
         return addresses.escrow(roster, eid, self.delay, self.user_key)
+
+    def find_output(
+        self, context: Context, contract: Contract, output: TxOut
+    ) -> TaprootOutput | None:
+        """Return the escrow with these terms that an output pays, under any roster; or None."""
+        with suppress(InvalidInput):  # the key is not on the curve
+            for roster in context.record.rosters:
+                if (
+                    escrow := self.output(context, contract, roster)
+                ).script_pubkey == output.script:
+                    return escrow
+        return None
 
     def row(self, input_index: int, output_index: int) -> Row:
         """Return the entry by which a transaction declares that it settles such an escrow."""
@@ -171,12 +182,13 @@ def iter_open_escrows(
     ledger: Ledger,
     *,
     other_contracts: Iterable[Contract] = (),
+    among: Iterable[OutPoint] | None = None,
 ) -> Iterator[OpenEscrow]:
     """Yield an app's open escrows that hold only `tokens` and have `term_count` numbers.
 
     An escrow that the operators would not pay out is left out, since it would stop each action that
     takes it. They pay no guarded address of a contract in the transaction, such as the
-    `other_contracts`.
+    `other_contracts`. With `among`, only those outpoints are read.
     """
     tx_contracts = {
         contract,
@@ -189,7 +201,10 @@ def iter_open_escrows(
         for tx_contract in tx_contracts
         for guarded_script in context.record.guarded(tx_contract, context.network)
     }
-    coins = {coin.outpoint: coin for token in tokens for coin in ledger.holders(token)}
+    if among is None:
+        coins = {coin.outpoint: coin for token in tokens for coin in ledger.holders(token)}
+    else:
+        coins = {coin.outpoint: coin for coin in map(ledger.coin, among) if coin and coin.charms}
     for outpoint, coin in sorted(coins.items()):
         tx = ledger.ever_seen(outpoint.txid)
         terms = None if tx is None else _read_published_terms(tx, outpoint.vout)
@@ -202,14 +217,8 @@ def iter_open_escrows(
             continue
         if coin.sats < CARRIER or not script.is_payable(TxOut(CARRIER, terms.owner_script)):
             continue
-        for roster in context.record.rosters:
-            try:
-                output = terms.output(context, contract, roster)
-            except InvalidInput:  # the key is not on the curve
-                break
-            if output.script_pubkey == coin.output.script:
-                yield OpenEscrow(coin, terms, output)
-                break
+        if (output := terms.find_output(context, contract, coin.output)) is not None:
+            yield OpenEscrow(coin, terms, output)
 
 
 def iter_owned_escrows(
@@ -223,11 +232,10 @@ def iter_owned_escrows(
         terms = None if tx is None else _read_published_terms(tx, outpoint.vout)
         if terms is None or terms.owner_script != owner_script:
             continue
-        with suppress(InvalidInput):  # the key is not on the curve
-            for contract, roster in product(contracts, context.record.rosters):
-                if terms.output(context, contract, roster).script_pubkey == coin.output.script:
-                    yield contract, coin
-                    break
+        for contract in contracts:
+            if terms.find_output(context, contract, coin.output) is not None:
+                yield contract, coin
+                break
 
 
 def _read_published_terms(tx: Tx, vout: int) -> Terms | None:

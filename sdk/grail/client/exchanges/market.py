@@ -55,6 +55,7 @@ class Run(NamedTuple):
     - `takes_more`: whether the sender also pays a third token.
     - `called`, `read`: the other apps that the call makes act, and that it reads, at any depth.
     - `other_tokens`: the names of third tokens that the sender gets, for a failed trade's hint.
+    - `pays_to_sender`: whether it pays `to=` the sender, which an app would have to collect.
     """
 
     gets: tuple[int, int]
@@ -66,6 +67,7 @@ class Run(NamedTuple):
     called: frozenset[Contract] = frozenset()
     read: frozenset[Contract] = frozenset()
     other_tokens: tuple[str, ...] = ()
+    pays_to_sender: bool = False
 
 
 class Fill(NamedTuple):

@@ -106,6 +106,7 @@ def check_order(
     quote_payout: QuoteFunction,
     *,
     tokens: Denominations,
+    keyword: str = "least",
 ) -> None:
     """Warn if an order would move the price a lot, has a minimum far from the quote, or many sats.
 
@@ -123,7 +124,7 @@ def check_order(
             ) from None
     if len(holdings) == len(payout) == 1:
         [(token_in, amount_in)], [(token_out, amount_out)] = holdings.items(), payout.items()
-        check_limit(min_out, amount_out, tokens.of(token_out), waits=True)
+        check_limit(min_out, amount_out, tokens.of(token_out), waits=True, keyword=keyword)
         small_out = 0
         with suppress(Unsatisfied):
             small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
@@ -135,7 +136,7 @@ def check_order(
         )
         if min_out > 2 * amount_out:
             message = (
-                f"{label}: {format_limit('least', min_out, tokens.of(token_out))}, "
+                f"{label}: {format_limit(keyword, min_out, tokens.of(token_out))}, "
                 f"and this would get {amount(amount_out, tokens.of(token_out))} now"
             )
             warn(

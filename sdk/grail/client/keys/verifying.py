@@ -13,11 +13,13 @@ from typing import Any
 
 import anyio
 
+from grail.apps.orders.rules import make_desk_class
 from grail.apps.shipped import network_apps
 from grail.client.app_reader import AppReader
 from grail.client.apps import children, local_trust, lookalikes, related_apps
 from grail.client.keys import folder
 from grail.client.maps.first_entries import find_deploy_maps, replace_first_entries
+from grail.client.orders.reader import is_desk
 from grail.contract.app_class.utxo_classes import Pooled, get_own_tokens
 from grail.contract.circuits.ceremony import layout
 from grail.contract.circuits.ceremony.folder import verify
@@ -144,6 +146,8 @@ async def verify_app(
             AppReader(
                 session, description, member_contract
             ).now()  # raises if it is not on this network
+        if member.parent is None and is_desk(description) and describe(app).trades is not None:
+            verifier = _FamilyVerifier(make_desk_class(app), keys)  # no file has a desk's class
         descriptions[member.vk] = description
         members.append(
             await anyio.to_thread.run_sync(verifier.verify_member, path, member, description)

@@ -1,0 +1,45 @@
+"""Prepares the deploy of a desk, or says why an exchange cannot have one."""
+
+from __future__ import annotations
+
+from grail.apps.orders.rules import DeskClass, make_desk_class
+from grail.client.exchanges.market import COARSE_UNITS, Market
+from grail.client.orders.reader import TOKEN_FIELDS
+from grail.contract.app_class.interfaces.signatures import uses_app_values
+from grail.contract.execution.merging.running import TooManyWays
+from grail.contract.pooled_app import PooledApp
+from grail.errors import InvalidInput
+
+TRIAL_SENDER = b"\x51\x20" + bytes(32)
+"""Stands for the desk's script before its deploy."""
+
+
+def build_desk(exchange_class: type[PooledApp], market: Market) -> PooledApp:
+    """Return the argument of `wallet.deploy`. `market` is the exchange for `TRIAL_SENDER`."""
+    for side, reserve in enumerate(market.reserves):
+        trade = market.tried(side, max(reserve >> 4, COARSE_UNITS))
+        if trade is not None and trade.run.pays_to_sender:
+            raise InvalidInput(
+                f"{market.name} cannot have an order desk: it pays with to=tx.sender, and such a "
+                "payment reaches a calling app only in a later transaction",
+                hint="write tx.pay_out(token, amount) without to=, and deploy the exchange again",
+            )
+    pair = zip(TOKEN_FIELDS, market.pair, strict=True)
+    tokens = {name: token for name, token in pair if token != market.contract.token}
+    return make_desk_class(exchange_class)(exchange=market.contract.token, **tokens)
+
+
+def explain_compile_error(app: type, error: InvalidInput) -> InvalidInput:
+    """Reword the error of a desk's class, whose source the user cannot edit. Others stay."""
+    if not isinstance(app, DeskClass):
+        return error
+    if isinstance(error, TooManyWays):
+        reason = "its trade has too many execution paths, and a fill needs a circuit for each"
+    elif uses_app_values(app.exchange_class):
+        reason = "it uses an app behind an interface, which an action with orders cannot do"
+    else:
+        reason = f"a fill that calls its trade does not compile ({error})"
+    return InvalidInput(
+        f"{app.exchange_class.__name__} cannot have an order desk: {reason}",
+        hint="trade there by direct swaps",
+    )

@@ -1,0 +1,145 @@
+"""Reads a desk's orders from the ledger, so a restored wallet finds all of its own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any
+
+from grail.bitcoin.tx import Tx
+from grail.client.app_coins import CoinViews
+from grail.client.apps.related_apps import rewind_to_confirmed
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.market import Market
+from grail.client.exchanges.on_chain import build_market_at
+from grail.client.orders.reader import DeskReader
+from grail.client.orders.views import STATES_BY_ACTION, PlacedOrder
+from grail.draft.draft import CARRIER
+from grail.draft.escrow import TERMS_PREFIX, Terms
+from grail.errors import InvalidInput
+from grail.payments.block_state import charms_at
+from grail.payments.receipt import txid_of
+from grail.protocol.charms import spell
+from grail.protocol.charms.app import script_fe
+from grail.types import OutPoint
+from grail.wallet.names import Labels
+
+
+class ChainDeskReader(DeskReader):
+    """See `DeskReader`. Use it only in the session's event loop, where no refresh interleaves."""
+
+    app: AsyncDeployedApp
+    exchange: AsyncDeployedApp
+
+    def __init__(self, app: AsyncDeployedApp) -> None:
+        self._session = app.session
+        chain = app.now()
+        names = [name for name, _ in app.description.main_utxo.fields]
+        if (peer := chain.peers.get(names.index("exchange"))) is None:
+            raise InvalidInput(f"{app.name} names no app of this network", hint="do not use it")
+        exchange = AsyncDeployedApp(app.session, peer.description, peer.contract)
+        super().__init__(app, exchange, dict(zip(names, chain.pool_fields, strict=False)))
+
+    @property
+    def labels(self) -> Labels:
+        """See `DeskReader`."""
+        return self._session.labels
+
+    @property
+    def height(self) -> int:
+        """See `DeskReader`."""
+        return self._session.ledger.height
+
+    def build_market(self, *, confirmed: bool = False) -> Market:
+        """See `DeskReader`."""
+        chain = self.exchange.now()
+        if confirmed:
+            chain = rewind_to_confirmed(self._session, chain)
+        return build_market_at(self.exchange, chain, self.app.guarded_script)
+
+    def is_open(self, outpoint: OutPoint) -> bool:
+        """See `DeskReader`."""
+        return self._session.ledger.coin(outpoint) is not None
+
+    def iter_open(self, owner: Any) -> Iterator[PlacedOrder]:
+        """See `DeskReader`."""
+        script = None if owner is None else self._session.payee(owner)
+        views = self.app.views(self.app.now())
+        for outpoint, escrow in self.app.escrows().items():
+            if script in (None, escrow.terms.owner_script):
+                yield self._view_escrow(views, outpoint, escrow.terms, escrow.coin.sats)
+
+    def iter_all(self, owner: Any) -> Iterator[PlacedOrder]:
+        """See `DeskReader`."""
+        script = None if owner is None else self._session.payee(owner)
+        views = self.app.views(self.app.now())
+        for tx in self._session.ledger.newest():
+            yield from self._iter_orders_in(views, tx, script)
+
+    def find(self, order: Any) -> PlacedOrder | None:
+        """See `DeskReader`. A receipt or a txid also stands for the fee bumps of its payment."""
+        ledger = self._session.ledger
+        handle = getattr(order, "handle", order)
+        if isinstance(handle, str) and ":" in handle:
+            handle = OutPoint.from_text(handle)
+        if isinstance(handle, OutPoint):
+            txids = {handle.txid}
+        else:
+            txids = self._session.outbox.find_payment_versions([txid_of(handle)])
+        txid = next(filter(ledger.is_live, txids), None)
+        if txid is None or (tx := ledger.ever_seen(txid)) is None:
+            if isinstance(order, str) and not any(map(ledger.ever_seen, txids)):
+                raise self._make_unknown_order_error()  # it may be mistyped
+            return None
+        for placed in self._iter_orders_in(self.app.views(self.app.now()), tx, None):
+            if not isinstance(handle, OutPoint) or placed.handle == handle:
+                return placed
+        raise self._make_unknown_order_error()
+
+    def _iter_orders_in(
+        self, views: CoinViews, tx: Tx, owner_script: bytes | None
+    ) -> Iterator[PlacedOrder]:
+        for vout, note in enumerate(tx.outputs[1:]):
+            # Most outputs fail this test, which is far cheaper than parsing them.
+            if TERMS_PREFIX not in note.script or (owner_script or b"") not in note.script:
+                continue
+            terms = Terms.told(note.script)
+            if terms is None or owner_script not in (None, terms.owner_script):
+                continue
+            output = tx.outputs[vout]
+            is_for_desk = terms.find_output(self._session.context(), self.app.contract, output)
+            if is_for_desk and len(terms.numbers) == 3:
+                placed = self._view_escrow(views, tx.outpoint(vout), terms, output.sats)
+                yield self._add_outcome(placed)
+
+    def _view_escrow(
+        self, views: CoinViews, outpoint: OutPoint, terms: Terms, sats: int
+    ) -> PlacedOrder:
+        height = self._session.ledger.confirmed_at(outpoint.txid)
+        return self._make_order(
+            outpoint,
+            views.owner(script_fe(terms.owner_script)),
+            terms.numbers,
+            charms_at(self._session, outpoint),
+            tip=sats - CARRIER,
+            take_back_at=None if height is None else height + terms.delay,
+        )
+
+    def _add_outcome(self, order: PlacedOrder) -> PlacedOrder:
+        """Return an order with the action that has spent it, and with what that has paid."""
+        ledger = self._session.ledger
+        desk = self.app.contract
+        if (txid := ledger.spender(order.handle)) is None:
+            return order
+        verdict = ledger.verdict(txid)
+        # An owner's take-back may have any spell. Only a correct one can carry the desk's state.
+        is_action = verdict and any(desk.nft in (charms or ()) for charms in verdict.charms)
+        if verdict and is_action and (call := spell.parse(verdict.tx)) and desk in call.x:
+            for row in call.x[desk].rows:
+                if verdict.tx.inputs[row.input].outpoint == order.handle:
+                    [number] = (p.action for p in call.proofs if call.contracts[p.contract] == desk)
+                    action = self.app.description.compiled.bundle.actions[number]
+                    state = STATES_BY_ACTION[action.name.partition(".")[0]]
+                    payout = call.outs[row.output].get(self.pair[1 - order.direction.side], 0)
+                    return replace(order, state=state, amount_out=payout * (state == "filled"))
+        return replace(order, state="taken back")

@@ -1,0 +1,209 @@
+"""A new order for a desk: what the user has asked for, and the limit and expiry that follow."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import astuple, dataclass, replace
+from math import ceil
+from typing import Any, TypedDict
+
+from grail import codec
+from grail.bitcoin.addresses import MAX_RECOVERY
+from grail.client.call_options import read_slippage
+from grail.client.orders.views import Direction
+from grail.contract.app_class.utxo_classes import SATS
+from grail.display import Renderable, amount
+from grail.display.user_input import as_given, limit
+from grail.draft.app_call import MAX_AMOUNT
+from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, SERVICE_MARGIN, check_delay
+from grail.errors import InvalidInput, LimitMissed, WrongArguments
+from grail.payments.prepared_call import PreparedCall
+from grail.protocol.charms.app import App
+from grail.wallet.amount_parser import parse_exchange_rate, read_units
+from grail.wallet.names import Labels
+from grail.wire import read
+
+MARKET_BLOCKS, LIMIT_BLOCKS = 144, 1_008
+"""The default number of blocks in which a market order, and a limit order, can be filled."""
+
+DEFAULT_TIP, MIN_TIP = 1_500, 500
+"""The default sats for an order's keeper, and the fewest for which a keeper works by default."""
+
+REFUND_MARGIN = 2 * SERVICE_MARGIN
+"""The minimum of blocks from an order's expiry to its take-back. Half of them allow a refund."""
+
+
+class OrderOptions(TypedDict, total=False):
+    """The options of `OrderDesk.sell`. None selects the default."""
+
+    min_out: int | str | None
+    price: str | None
+    slippage: int | str | None
+    blocks: int | None
+    tip: int | str | None
+    delay: int | None
+
+
+@dataclass(frozen=True)
+class OrderRequest:
+    """The user's arguments as numbers. They identify a repeat, which has another quote and height.
+
+    A market order has no `min_out`. `blocks` and `delay` are None unless the user has chosen them.
+    """
+
+    amount_in: int
+    min_out: int | None
+    slippage: int
+    tip: int
+    blocks: int | None
+    delay: int | None
+
+    def __post_init__(self) -> None:
+        _check_range("amount", self.amount_in, 1, MAX_AMOUNT)
+        _check_range("tip", self.tip, 0, MAX_AMOUNT)
+        if self.min_out is not None:
+            _check_range("min_out", self.min_out, 1, MAX_AMOUNT)
+        if self.delay is None:
+            _check_range("blocks", self.lifetime, 1, MAX_RECOVERY - DEFAULT_RECOVERY_DELAY)
+        else:
+            check_delay(self.delay)
+            hint = f"an order must expire at least {REFUND_MARGIN} blocks before its delay ends"
+            _check_range("blocks", self.lifetime, 1, self.delay - REFUND_MARGIN, hint)
+
+    @classmethod
+    def from_arguments(
+        cls, labels: Labels, sold: App, bought: App, size: int | str, options: OrderOptions
+    ) -> OrderRequest:
+        """Read the arguments of `OrderDesk.sell`. Raises `InvalidInput`."""
+        limits = [key for key in ("min_out", "price", "slippage") if options.get(key) is not None]
+        if len(limits) > 1:
+            raise InvalidInput(
+                f"got {' and '.join(limits)}, expected one limit",
+                hint="a limit order has a minimum output or a price; a market order has a slippage",
+            )
+        amount_in = read_units(labels, size, sold)
+        min_out = options.get("min_out")
+        if (price := options.get("price")) is not None:
+            min_out = ceil(amount_in * parse_exchange_rate(labels, price, sold, bought))
+        tip = options.get("tip")
+        return cls(
+            amount_in,
+            None if min_out is None else read_units(labels, min_out, bought),
+            read_slippage(options.get("slippage")),
+            DEFAULT_TIP if tip is None else read_units(labels, tip, None),
+            limit(options.get("blocks"), "blocks"),
+            limit(options.get("delay"), "blocks"),
+        )
+
+    @property
+    def lifetime(self) -> int:
+        """The number of blocks that can have the order's fill. A short delay cuts the default."""
+        if self.blocks is not None:
+            return self.blocks
+        default = MARKET_BLOCKS if self.min_out is None else LIMIT_BLOCKS
+        return default if self.delay is None else min(default, self.delay - REFUND_MARGIN)
+
+
+def _check_range(name: str, value: int, low: int, high: int, hint: str = "") -> None:
+    if not low <= value <= high:
+        raise InvalidInput(f"{name}: got {value:,}, expected {low:,} to {high:,}", hint=hint)
+
+
+@dataclass(frozen=True, repr=False)
+class OrderTerms(Renderable):
+    """An order for `wallet.place`, written at the block `height` for the desk `app`."""
+
+    app: Any
+    direction: Direction
+    request: OrderRequest
+    least: int
+    height: int
+
+    @property
+    def expires(self) -> int:
+        """The last block for the order's fill. The order itself takes the next block."""
+        return self.height + 1 + self.request.lifetime
+
+    @property
+    def delay(self) -> int:
+        """The blocks from the order's confirmation until its owner can take it back alone."""
+        return self.request.delay or self.request.lifetime + DEFAULT_RECOVERY_DELAY
+
+    @property
+    def holding(self) -> dict[Any, int]:
+        """What the order's escrow holds."""
+        return {self.direction.token: self.request.amount_in, SATS: self.request.tip}
+
+    @property
+    def fields(self) -> dict[str, int]:
+        """The fields of the order's escrow."""
+        return {"least": self.least, "expires": self.expires}
+
+    @property
+    def identity(self) -> list[object]:
+        """What a repeat of this order has in common with it."""
+        return [bytes(self.app.contract), str(self.direction.token), *astuple(self.request)]
+
+    def with_place_arguments(
+        self, holding: object, fields: Mapping[str, object], delay: int | None
+    ) -> OrderTerms:
+        """Apply the further arguments of `place`. Raises `InvalidInput` for all but `delay`."""
+        if holding is not None or fields:
+            raise WrongArguments(
+                f"got {', '.join(fields) or as_given(holding, 40)}, but the order is complete",
+                hint="give the amount and the limit to desk.sell(..)",
+            )
+        if delay is None:
+            return self
+        return replace(self, request=replace(self.request, delay=limit(delay, "blocks")))
+
+    def check_not_expired(self, height: int) -> None:
+        """Raise `LimitMissed` if no block is left for a fill: placing it would waste the tip."""
+        if height + 1 >= self.expires:
+            raise LimitMissed(
+                "StaleTip",
+                f"the order expires with block {self.expires:,}, and the next is {height + 1:,}",
+                hint="nothing was sent. Make a new order if you accept the present terms",
+            )
+
+    # ---- a watch-only wallet's PSBTs. The terms are their own `QuoteLimit`.
+
+    def encode(self) -> bytes:
+        """Return what a repeat of the request must keep."""
+        return codec.encode([self.least, self.height])
+
+    def with_first_limit(self, first: bytes) -> OrderTerms:
+        """Return these terms with an encoded limit and expiry."""
+        least, height = read(tuple[int, int], codec.decode(first), "an order's limit")
+        return replace(self, least=least, height=height)
+
+    def check(self, first: bytes) -> None:
+        """Raise `LimitMissed` if another program has just prepared the order with another limit."""
+        if first != self.encode():
+            message = "this order has just been prepared with another limit"
+            raise LimitMissed("StaleTip", message)
+
+    def annotate(self, prepared: PreparedCall, height: int) -> PreparedCall:
+        """Add what the signer must know. A later confirmation only postpones the deadline."""
+        cancel_until = height + 1 + self.delay - SERVICE_MARGIN
+        cancel = (
+            f"until block {cancel_until:,}. After that, only a take-back returns the tokens, and "
+            "Bitcoin Core cannot sign one"
+        )
+        rows = *self._rows()[1:], ("you can cancel", cancel)
+        summary = f"{prepared.summary}; {'; '.join(map(' '.join, rows))}"
+        all_rows = *prepared.rows, *rows
+        return replace(prepared, summary=summary, rows=all_rows, deadline=self.expires - 1)
+
+    def _title(self) -> str:
+        kind = "market" if self.request.min_out is None else "limit"
+        return f"{kind} order for {self.app.name}\nNothing is sent until `wallet.place(order)`."
+
+    def _rows(self) -> Sequence[tuple[str, str]]:
+        return (
+            ("sells", amount(self.request.amount_in, self.direction.sold)),
+            ("minimum out", amount(self.least, self.direction.bought)),
+            ("limit price", self.direction.format_price(self.request.amount_in, self.least)),
+            ("order expires", f"with block {self.expires:,}"),
+            ("tip", amount(self.request.tip)),
+        )

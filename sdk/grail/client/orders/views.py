@@ -1,0 +1,206 @@
+"""The orders of a desk as users see them. Amounts are in the smallest units."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from fractions import Fraction
+from typing import Any, Literal, NamedTuple
+
+from grail.display import Cell, Id, Listed, Renderable, amount
+from grail.display.amounts import Denomination, PriceScale
+from grail.display.key_figures import format_decimal_figure
+from grail.draft.escrow import SERVICE_MARGIN
+from grail.errors import InvalidInput
+from grail.protocol.charms.app import App
+from grail.types import OutPoint
+from grail.wallet.named_values import OwnerName, label_owner
+
+State = Literal["open", "filled", "refunded", "cancelled", "taken back", "undone"]
+
+STATES_BY_ACTION: dict[str, State] = {"fill": "filled", "refund": "refunded", "cancel": "cancelled"}
+
+
+class Direction(NamedTuple):
+    """What an order sells and buys. `side` is the index of `token` in the exchange's pair."""
+
+    token: App
+    side: int
+    sold: Denomination
+    bought: Denomination
+
+    def format_price(self, amount_in: int, amount_out: int) -> str:
+        """Format a trade's price in the pair's second token, as the exchange shows its own."""
+        legs = (self.sold, amount_in), (self.bought, amount_out)
+        (base, base_units), (quote, quote_units) = legs[self.side], legs[1 - self.side]
+        if not base_units:
+            return "any"
+        scale = PriceScale.from_pair(base, quote)
+        price = Fraction(quote_units * scale.base.scale, base_units * scale.quote.scale)
+        return f"{format_decimal_figure(price)} {scale.symbol}"
+
+
+class _StatusFields(NamedTuple):
+    state: State
+    amount_out: int = 0
+
+
+class OrderStatus(Renderable, _StatusFields):
+    """A tuple of an order's `state`, and the `amount_out` that its fill has paid.
+
+    The state is "open", "filled", "refunded", "cancelled" or "taken back". It is "undone" if the
+    network no longer has the order's transaction; then `order` is None.
+    """
+
+    order: PlacedOrder | None = None
+
+    def _title(self) -> str:
+        return f"order: {self.order.format_state() if self.order else self.state}"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return self.order._rows() if self.order else ()  # noqa: SLF001 -- a class of this module
+
+
+@dataclass(frozen=True, repr=False)
+class PlacedOrder(Renderable):
+    """An order as it was at the block `height`. Its id is its outpoint, `handle`.
+
+    - `amount_in`, `least`: the units that it sells, and the minimum that it accepts for them.
+    - `expires`: the last block for its fill.
+    - `take_back_at`: the first block for a take-back; None while the order is in no block.
+    - `is_well_formed`: False unless it holds exactly one of the pair's tokens. No fill takes it.
+    """
+
+    handle: OutPoint
+    owner: OwnerName
+    direction: Direction
+    amount_in: int
+    least: int
+    expires: int
+    tip: int
+    take_back_at: int | None
+    is_well_formed: bool
+    height: int = field(compare=False)
+    state: State = "open"
+    amount_out: int = 0
+
+    @property
+    def status(self) -> OrderStatus:
+        """The order's state and output."""
+        status = OrderStatus(self.state, self.amount_out)
+        status.order = self
+        return status
+
+    @property
+    def is_expired(self) -> bool:
+        """Whether the last block for its fill is mined."""
+        return self.expires <= self.height
+
+    @property
+    def cancel_until(self) -> int | None:
+        """The last block for which the operators sign its fill, refund or cancel."""
+        return None if self.take_back_at is None else self.take_back_at - SERVICE_MARGIN
+
+    def is_served(self, height: int) -> bool:
+        """Whether the operators would settle the order while this is the newest block."""
+        return self.cancel_until is not None and height < self.cancel_until
+
+    def needs_take_back(self) -> bool:
+        """Whether a cancel must be a take-back. Raises `InvalidInput` if neither is possible."""
+        if self.state in ("filled", "refunded"):
+            raise InvalidInput(
+                f"this order is no longer open: it was {self.format_state()}",
+                hint="its tokens are in its owner's wallet",
+            )
+        if self.state != "open":  # the same call again, which its idempotency key may recognize
+            return self.state == "taken back"
+        if self.take_back_at is None or self.is_served(self.height):
+            return False
+        if self.height + 1 < self.take_back_at:
+            raise InvalidInput(
+                f"the operators no longer cancel this order, and it can be taken back from height "
+                f"{self.take_back_at:,}; the next block is {self.height + 1:,}",
+                hint="cancel it again then. Nobody can take its tokens meanwhile",
+            )
+        return True
+
+    def format_state(self) -> str:
+        """Describe the state in a few words, such as `filled for 5 USD`."""
+        if self.state == "filled":
+            return f"filled for {amount(self.amount_out, self.direction.bought)}"
+        if self.state != "open":
+            return self.state
+        if self.take_back_at is None:
+            return "open, in no block yet"
+        if self.is_expired:
+            return "open, expired"
+        return "open" if self.is_well_formed else "open, but it does not sell exactly one token"
+
+    def as_dict(self) -> dict[str, Any]:
+        """Plain values, ready for JSON."""
+        numbers = "amount_in", "amount_out", "expires", "tip", "cancel_until", "take_back_at"
+        return {
+            "id": str(self.handle),
+            "owner": str(self.owner),
+            "state": self.state,
+            "sells": self.direction.sold.name,
+            "buys": self.direction.bought.name,
+            "min_out": self.least,
+            **{name: getattr(self, name) for name in numbers},
+        }
+
+    def _title(self) -> str:
+        return f"order: {self.format_state()}"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        rows: list[Sequence[Cell]] = [*zip(_COLUMNS[:-1], _format_row(self), strict=False)]
+        if self.state == "open" and self.take_back_at is not None:
+            rows.append(("cancel", f"until block {self.cancel_until:,}"))
+            rows.append(("take back", f"from block {self.take_back_at:,}"))
+        return [*rows, ("id", Id(str(self.handle)))]
+
+
+_COLUMNS = "owner", "sells", "minimum out", "limit price", "expires", "tip", "state"
+
+
+def _format_row(order: PlacedOrder) -> Sequence[Cell]:
+    return (
+        str(label_owner(order.owner)),
+        amount(order.amount_in, order.direction.sold),
+        amount(order.least, order.direction.bought),
+        order.direction.format_price(order.amount_in, order.least),
+        f"block {order.expires:,}",
+        amount(order.tip),
+        order.format_state(),
+    )
+
+
+def tabulate_orders(title: str, orders: Iterable[PlacedOrder]) -> Listed[PlacedOrder]:
+    """Return a list of orders that displays as a table."""
+    return Listed(title, _COLUMNS, _format_row, orders)
+
+
+class Cancellation(Renderable):
+    """A request to cancel an order of the desk `app`. It warns if no wallet ever gets it."""
+
+    def __init__(self, app: Any, order: object) -> None:
+        self.app = app
+        self._order = order
+        self._is_noticed = False
+
+    def accept(self) -> object:
+        """Return the order as the user gave it, for the wallet that sends the request."""
+        self._is_noticed = True
+        return self._order
+
+    def _title(self) -> str:
+        self._is_noticed = True
+        return "a cancel does nothing until a wallet sends it: alice.use(desk.cancel(order))"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return ()
+
+    def __del__(self) -> None:
+        if not self._is_noticed:
+            warnings.warn(self._title(), RuntimeWarning, stacklevel=2)
