@@ -1,7 +1,7 @@
-"""An exchange of zkBTC and USD in a public web UI, in which visitors sign with their own wallets.
+"""The gallery's Uniswap in a public web UI, in which visitors trade with play wallets.
 
 `python examples/public_web_ui.py` prints its address, and serves it until you press Enter.
-A visitor gets sats from the faucet, pegs them in, and swaps the zkBTC.
+One click gives a visitor a wallet with sats, zkBTC and USD.
 """
 
 from __future__ import annotations
@@ -9,9 +9,12 @@ from __future__ import annotations
 import contextlib
 import threading
 
+from apps.uniswap_v2 import Pair
+
 import grail
 
-BLOCK_SECONDS = 2
+BLOCK_SECONDS = 60
+"""Quicker blocks would expire the PSBTs of visitors who sign with their own wallets."""
 
 
 def mine_until(net: grail.Connection, stop: threading.Event) -> None:
@@ -24,10 +27,17 @@ def main() -> None:
     """Deploy the exchange, and serve it."""
     with grail.local(1, 1, automine=True) as net:
         alice = net.wallet("alice")
-        net.mint(net.zkbtc, 50_000_000, alice)
-        alice.issue("1000000 USD", "USD", decimals=2)
-        alice.create_pool(net.zkbtc, 50_000_000, "USD", "30000 USD", name="POOL")
-        print(net.public_page(faucet=1_000_000))
+        net.mint(net.zkbtc, "11 BTC", alice)
+        usd = alice.issue("1_000_000 USD", "USD", decimals=2).token
+        pair = Pair(token0=net.zkbtc, token1=usd, keeper=alice)
+        alice.deploy(pair, amount0="10 BTC", amount1="600_000 USD", name="POOL")
+        page = net.public_page(
+            play_wallets=True,
+            faucet=1_000_000,
+            faucet_tokens=["0.002 BTC", "100 USD"],
+            faucet_wallet=alice,
+        )
+        print(page)
 
         stop = threading.Event()
         miner = threading.Thread(target=mine_until, args=(net, stop))

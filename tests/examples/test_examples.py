@@ -31,7 +31,7 @@ def test_public_web_ui(tmp_path: Path) -> None:
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with subprocess.Popen(command, text=True, cwd=tmp_path, **pipes) as script:
         url = next(line.split()[-1] for line in script.stdout if line.startswith("address"))
-        assert "Connect wallet" in httpx.get(f"{url}apps/POOL", timeout=120).text
+        assert "Use a play wallet" in httpx.get(f"{url}apps/POOL", timeout=120).text
         script.communicate("\n", timeout=120)
     assert script.returncode == 0
 

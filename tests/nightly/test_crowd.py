@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import class_crowd
+import play_crowd
 import pytest
 from crowd import AGAIN, play
 from harness.scale import scale_count
@@ -15,6 +16,10 @@ SWAPS = scale_count(64, minimum=32)
 
 def test_thirty_follow_the_teaching_page_without_an_error() -> None:
     assert class_crowd.play(30)
+
+
+def test_V9_thirty_play_wallets_swap_and_ten_borrow() -> None:
+    play_crowd.run_on_devnet(scale_count(30, minimum=6))
 
 
 def test_L8_every_swap_of_a_crowd_completes_and_every_sat_is_where_it_should_be() -> None:

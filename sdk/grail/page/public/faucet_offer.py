@@ -11,7 +11,7 @@ from grail.errors import InvalidInput
 from grail.page.api.values import open_local_wallet
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
-from grail.wallet.account import Account, WatchOnlyAccount
+from grail.wallet.account import Account, WatchOnlyAccount, check_name
 from grail.wallet.amount_parser import parse_amount, read_amount_text
 from grail.wallet.names import Labels
 
@@ -53,6 +53,7 @@ async def read_faucet_offer(
             hint='give faucet_tokens=["100 USD"] and faucet_wallet=alice, or --faucet-token and '
             "--faucet-wallet",
         )
+    check_name(wallet_name)
     account = open_local_wallet(session, wallet_name).account
     if isinstance(account, WatchOnlyAccount):
         account.reject("the faucet")

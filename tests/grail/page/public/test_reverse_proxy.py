@@ -87,7 +87,9 @@ def test_V4_a_visitor_pays_through_the_guides_reverse_proxy(tmp_path):
     origin = f"https://localhost:{port}"
     with (
         grail.local(1, 1, proofs=False, automine=True) as net,
-        contextlib.closing(PublicPage(lambda: net, origin=origin, faucet=FAUCET_SATS)) as page,
+        contextlib.closing(
+            PublicPage(lambda: net, origin=origin, faucet=FAUCET_SATS, play_wallets=True)
+        ) as page,
         run_nginx(tmp_path, port, page.port),
     ):
         tls = ssl.create_default_context(cafile=tmp_path / "fullchain.pem")
@@ -109,9 +111,16 @@ def test_V4_a_visitor_pays_through_the_guides_reverse_proxy(tmp_path):
         ):
             assert visitor.http.get("api/network", headers=headers).status_code == status
 
-        # V5: the proxy stops one machine long before it has used up everybody's sign-ins.
-        attempts = range(limits.SIGN_IN_RATE[1] // 2)
-        answers = [visitor.http.post("api/challenge", json={}) for _ in attempts]
+        # A class behind one address opens the page, and takes play wallets.
+        for _ in range(30):
+            student = VisitorClient(page, visitor.key, verify=tls)
+            files = re.findall(r'"(\w+\.(?:js|css))"', student.http.get("apps").text)
+            assert [student.http.get(name).status_code for name in files] == [200, 200]
+            student.play()
+
+        # V5: the proxy stops one machine before it has used up everybody's sign-ins.
+        answers = [visitor.http.post("api/play", json={"secret": ""}) for _ in range(150)]
+        assert not any("its limit" in each.text for each in answers)
         assert any(each.status_code == 503 and "nginx" in each.text for each in answers)
         visitor.post("disconnect")
 
@@ -127,6 +136,8 @@ def test_the_guide_states_the_limits():
             limits.MAX_BROWSERS,
         ),
         *(limits.PROOFS.total, limits.PROOFS.per_visitor),
+        *(limits.PLAY_CALLS.total, limits.PLAY_CALLS.per_visitor, limits.PLAY_PROOFS),
+        limits.WAIT_SECONDS // 60,
         *limits.SEARCH_RATE,
         *(1, 1 / limits.VISITOR_SEARCH_RATE[0], limits.VISITOR_SEARCH_RATE[1]),
         MAX_PREPARED,
