@@ -27,10 +27,10 @@ def main() -> None:
     """Deploy the exchange, and serve it."""
     with grail.local(1, 1, automine=True) as net:
         alice = net.wallet("alice")
-        net.mint(net.zkbtc, "11 BTC", alice)
-        usd = alice.issue("1_000_000 USD", "USD", decimals=2).token
+        net.mint(net.zkbtc, "52 BTC", alice)
+        usd = alice.issue("3_100_000 USD", "USD", decimals=2).token
         pair = Pair(token0=net.zkbtc, token1=usd, keeper=alice)
-        alice.deploy(pair, amount0="10 BTC", amount1="600_000 USD", name="POOL")
+        alice.deploy(pair, amount0="50 BTC", amount1="3_000_000 USD", name="POOL")
         page = net.public_page(
             play_wallets=True,
             faucet=1_000_000,

@@ -74,7 +74,7 @@ function showSwapButton() {
   if (!form) return;
   const [text, isEnabled] = describeSwapButton(form);
   // With `disabled`, the button would lose the keyboard's focus.
-  Object.assign(form.querySelector(".main"), { textContent: text, ariaDisabled: String(!isEnabled) });
+  Object.assign(form.querySelector(".main"), { textContent: text, ariaDisabled: String(!isEnabled), formNoValidate: needsConnection() });
 }
 
 // A live update may arrive just before a click. It must not worsen the swap unnoticed.
