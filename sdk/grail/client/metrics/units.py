@@ -1,4 +1,4 @@
-"""The units in which metrics are shown, and how ratios are rounded."""
+"""The units in which metrics are shown, and how fractions are rounded."""
 
 from __future__ import annotations
 
@@ -32,6 +32,9 @@ class MetricUnit(NamedTuple):
 
 NO_UNIT = MetricUnit()
 PERCENT = MetricUnit("%", Fraction(100))
+
+UNIT_DIGITS = 5
+"""A fraction of a smallest unit is shown up to this many significant digits of its number."""
 
 
 class TokenUnits:
@@ -79,36 +82,76 @@ class TokenUnits:
 
 
 def format_number(
-    value: float, unit: MetricUnit, minimum: float | None = None, *, maximum: float | None = None
+    value: float,
+    unit: MetricUnit,
+    minimum: float | None = None,
+    *,
+    maximum: float | None = None,
+    is_personal: bool = False,
 ) -> str:
-    """Format a result without its unit. Amounts and prices are exact, and ratios are rounded."""
+    """Format a result without its unit. Integers are exact, and rounding never crosses a limit.
+
+    An amount that `is_personal` has no fraction of a unit, so that a call accepts it.
+    """
     if value in (math.inf, -math.inf):
         return "∞" if value > 0 else "-∞"
     if unit.formatter is not None:
-        return unit.formatter.format_number(int(value))  # no call takes a fraction of a unit
+        return _format_units(value, unit.formatter, minimum, maximum, is_personal=is_personal)
     if unit == NO_UNIT and isinstance(value, int):
         return f"{value:,}"
     ratio = _scale_exactly(value, unit)
-    if maximum is not None:
-        digits, decimals = _round_ratio(-ratio, -_scale_exactly(maximum, unit))
-        digits = -digits
-    else:
-        threshold = None if minimum is None else _scale_exactly(minimum, unit)
-        digits, decimals = _round_ratio(ratio, threshold)
+    decimals = max(2, _count_decimals(ratio, significant_digits=2))
+    digits, decimals = _round_beside_limit(value, unit, decimals, minimum, maximum)
     return Denomination("", decimals).format_number(digits)
+
+
+def _format_units(
+    value: float,
+    formatter: Denomination | PriceScale,
+    minimum: float | None,
+    maximum: float | None,
+    *,
+    is_personal: bool,
+) -> str:
+    """Format an amount or a stored price, which may have a fraction of a unit."""
+    units = int(value)
+    if units == value:
+        return formatter.format_number(units)
+    if isinstance(formatter, PriceScale):
+        token, factor = formatter.fine_quote, formatter.base.scale
+    else:
+        token, factor = formatter, 1
+    is_balance = is_personal and isinstance(formatter, Denomination)
+    decimals = 0 if is_balance else _count_decimals(Fraction(value), UNIT_DIGITS)
+    crosses_minimum = minimum is not None and (units < minimum) != (value < minimum)
+    crosses_maximum = maximum is not None and (units > maximum) != (value > maximum)
+    if decimals or crosses_minimum or crosses_maximum:
+        units, decimals = _round_beside_limit(value, NO_UNIT, decimals, minimum, maximum)
+    return Denomination("", token.decimals + decimals).format_number(units * factor)
 
 
 def _scale_exactly(value: float, unit: MetricUnit) -> Fraction:
     return Fraction(str(value)) * unit.factor  # as text, the float 1.15 is not below 1.15
 
 
-def _round_ratio(ratio: Fraction, minimum: Fraction | None) -> tuple[int, int]:
-    """Return digits and their decimals. They never read as 0, and never cross the minimum."""
-    decimals = 2
-    while 0 < abs(ratio) * 10**decimals < 10:
+def _count_decimals(number: Fraction, significant_digits: int) -> int:
+    decimals = 0
+    while 0 < abs(number) * 10**decimals < 10 ** (significant_digits - 1):
         decimals += 1
+    return decimals
+
+
+def _round_beside_limit(
+    value: float, unit: MetricUnit, decimals: int, minimum: float | None, maximum: float | None
+) -> tuple[int, int]:
+    """Return digits and their decimals, of which there are more if a limit needs them."""
+    if maximum is not None:
+        digits, decimals = _round_beside_limit(-value, unit, decimals, -maximum, None)
+        return -digits, decimals
+    number = _scale_exactly(value, unit)
     if minimum is None:
-        return round(ratio * 10**decimals), decimals
-    while math.floor(ratio * 10**decimals) < minimum * 10**decimals <= ratio * 10**decimals:
+        return round(number * 10**decimals), decimals
+    limit = _scale_exactly(minimum, unit)
+    while math.floor(number * 10**decimals) < limit * 10**decimals <= number * 10**decimals:
         decimals += 1
-    return math.floor(ratio * 10**decimals), decimals
+    return math.floor(number * 10**decimals), decimals

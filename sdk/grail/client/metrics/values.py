@@ -155,8 +155,10 @@ class MetricValue:
         """The rounded number without its unit, or a dash."""
         if (value := self._numeric_value) is not None:
             if self.margin is not None and self.margin.is_maximum:
-                return format_number(value, self.scale, maximum=self.maximum)
-            return format_number(value, self.scale, self.minimum)
+                return format_number(
+                    value, self.scale, maximum=self.maximum, is_personal=self.is_personal
+                )
+            return format_number(value, self.scale, self.minimum, is_personal=self.is_personal)
         if isinstance(self.value, bool):
             return "yes" if self.value else "no"
         return DASH if self.value is None else str(self.value)

@@ -27,7 +27,7 @@ from grail.client.metrics.units import NO_UNIT, PERCENT, MetricUnit, format_numb
 from grail.contract.datatypes.declarations.metrics import collect_metrics
 from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.pipeline.pooled_compiler import describe
-from grail.display.amounts import Denomination
+from grail.display.amounts import Denomination, PriceScale
 from grail.errors import InvalidInput
 from grail.simulation import coin_log
 
@@ -364,6 +364,8 @@ def test_a_plot_marks_the_minimum_and_names_its_choices(borrowed):
 
 
 USD = MetricUnit("USD", Fraction(1, 10**6), Denomination("USD", 6))
+IN_SATS = MetricUnit("sats", Fraction(1), Denomination("sats", 0))
+USD_PER_ETH = MetricUnit.from_price_scale(PriceScale(Denomination("ETH", 9), USD.formatter))
 
 
 @pytest.mark.parametrize(
@@ -375,6 +377,13 @@ USD = MetricUnit("USD", Fraction(1, 10**6), Denomination("USD", 6))
         (68_002_524_000, USD, None, "68,002.524"),
         (16_000 * 10**6, USD, None, "16,000.00"),
         (1, USD, None, "0.000001"),
+        (1.9, USD, None, "0.0000019"),
+        (-0.75, IN_SATS, None, "-0.75"),
+        (2.0, IN_SATS, None, "2"),
+        (4 / 3, IN_SATS, None, "1.3333"),
+        (0.9999999, IN_SATS, 1, "0.99999"),
+        (12_345.9, IN_SATS, None, "12,345"),
+        (2.5, USD_PER_ETH, None, "0.000025"),
         (10**30 + 1, NO_UNIT, None, f"{10**30 + 1:,}"),
     ],
 )
@@ -382,7 +391,11 @@ def test_ratios_are_rounded_and_amounts_are_exact(value, unit, minimum, text):
     assert format_number(value, unit, minimum) == text
 
 
-@given(st.floats(-1e9, 1e9), st.floats(-1e-3, 1e-3), st.sampled_from([NO_UNIT, PERCENT]))
+@given(
+    st.floats(-1e9, 1e9),
+    st.floats(-1e-3, 1e-3),
+    st.sampled_from([NO_UNIT, PERCENT, USD, IN_SATS, USD_PER_ETH]),
+)
 def test_rounding_never_crosses_the_minimum_or_reaches_zero(minimum, distance, unit):
     value = minimum + distance
     shown = Fraction(format_number(value, unit, minimum).replace(",", "")) / unit.factor
@@ -390,3 +403,33 @@ def test_rounding_never_crosses_the_minimum_or_reaches_zero(minimum, distance, u
     assert bool(shown) == bool(value)
     shown = Fraction(format_number(value, unit, maximum=minimum).replace(",", "")) / unit.factor
     assert (shown > Fraction(str(minimum))) == (value > minimum)
+
+
+class SharedVault(grail.PooledApp):
+    assets: grail.U64 = 1_900
+
+    @grail.action
+    def take(self, _tx, sats: Annotated[grail.U64, grail.AmountOf("sats")]):
+        self.assets -= sats
+
+    @grail.metric
+    def share_price(self) -> Annotated[float, grail.AmountOf("sats")]:
+        return self.assets / 1_000
+
+    @grail.metric
+    def deposit(self, _who: grail.Owner) -> Annotated[float, grail.AmountOf("sats")]:
+        return self.assets * 2 / 3
+
+
+def test_a_share_price_keeps_its_fraction_and_a_deposit_can_be_typed_back():
+    alice = grail.simulate().wallet("alice")
+    vault = alice.deploy(SharedVault)
+    assert "1.90 sats" in str(vault.metrics())
+    assert "1,266 sats" in str(vault.metrics(alice))
+    alice.use(vault.take("1,266 sats"))
+    assert vault.state.assets == 1_900 - 1_266
+
+
+def test_a_personal_amount_rounds_up_only_to_stay_above_its_maximum():
+    shown = [format_number(n, IN_SATS, maximum=100, is_personal=True) for n in (99.5, 100.5)]
+    assert shown == ["99", "101"]
