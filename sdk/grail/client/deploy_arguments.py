@@ -105,14 +105,18 @@ def _convert_shares(
     return converted
 
 
-def _convert_prices(tokens: AmountTokens, values: Mapping[str, object]) -> Mapping[str, object]:
+def _convert_prices(
+    tokens: AmountTokens, values: Mapping[str, object], name: str | None, decimals: int
+) -> Mapping[str, object]:
     """Convert the written prices, also those in the first entries of maps."""
     description = tokens.description
     deploy = description.method(DEPLOY)
     if not has_number_price(tokens.get_declarations(), DEPLOY):
         return values
     expanded = expand_list_arguments(description, deploy, values)
-    prices = tokens.written_prices.with_tokens(deploy.types, expanded)
+    prices = tokens.written_prices.with_new_token(name, decimals).with_tokens(
+        deploy.types, expanded
+    )
     converted = prices.convert_arguments(deploy, expanded)
     for shape in (shape for shape in description.maps if shape.name in values):
         path = join_path(DEPLOY, shape.name)
@@ -205,7 +209,7 @@ class DeployArguments:
         values = _convert_fee(app, reader, values)
         lists = read_lists(app, description, values, reader.part)
         items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
-        values = _convert_prices(reader.amounts, {**values, **items})
+        values = _convert_prices(reader.amounts, {**values, **items}, options.get("name"), decimals)
         arguments = replace(reader.read(description.method(DEPLOY), (), values), decimals=decimals)
         lists = reader.check_lists(lists, arguments.private)
         return cls(app, description, reader, values, arguments, lists)

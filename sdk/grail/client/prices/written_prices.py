@@ -23,9 +23,13 @@ from grail.display.amounts import AmountText, PriceScale, PriceText
 from grail.display.user_input import split_amount, split_price
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
-from grail.wallet.amount_formatter import Declarations
+from grail.storage.store import MemoryStore
+from grail.wallet.amount_formatter import SHARES, Declarations
 from grail.wallet.amount_parser import make_price_scale, parse_amount, parse_pair_price
 from grail.wallet.names import Labels
+
+_NEW_TOKEN = App("t", b"the new token".ljust(32), bytes(32))
+"""Stands for an app's own token at its deploy, when it has decimals but no id yet."""
 
 
 @dataclass(frozen=True)
@@ -33,13 +37,15 @@ class WrittenPrices:
     """Converts the written prices in users' values. Its methods raise `InvalidInput`.
 
     `get_app_token` returns the token in one of the app's fields. `nearby_tokens` are those that the
-    same call or record names; a deploy has no others.
+    same call or record names; a deploy has no others, except for the token that it creates.
+    `deploy_labels` know that one as `_NEW_TOKEN`.
     """
 
     labels: Labels
     declarations: Declarations
     get_app_token: Callable[[str], App]
     nearby_tokens: Mapping[str, Any] = field(default_factory=dict)
+    deploy_labels: Labels | None = None
 
     def convert_arguments(self, method: Method, values: Mapping[str, object]) -> dict[str, object]:
         """Return a call's arguments, with an integer for each written price."""
@@ -72,6 +78,21 @@ class WrittenPrices:
         """Return a converter that also knows the tokens among these values."""
         tokens = {name: values[name] for name in values if types.get(name) in (TOKEN, APP)}
         return replace(self, nearby_tokens={**self.nearby_tokens, **tokens})
+
+    def with_new_token(self, name: str | None, decimals: int) -> WrittenPrices:
+        """Return a converter that also knows the token that a deploy creates."""
+        self.labels.read()  # another program may have named the pair's other token
+        labels = Labels(MemoryStore(), self.labels.zkbtc)
+        labels.copy_names_from(self.labels)
+        labels.is_issued = self.labels.is_issued
+        labels.decimals = {**labels.decimals, _NEW_TOKEN: decimals}
+        name = name or "shares"
+        with suppress(InvalidInput):  # the deploy reports an invalid name
+            if taken := labels.taken(name):  # as when a cell runs again
+                labels.pass_on(taken[0])
+            labels.give(name, _NEW_TOKEN)
+        tokens = {**self.nearby_tokens, SHARES: _NEW_TOKEN}
+        return replace(self, nearby_tokens=tokens, deploy_labels=labels)
 
     def convert_entries(self, path: str, shape: MapShape, entries: object) -> object:
         """Convert the values of a map that is given as a dict."""
@@ -146,7 +167,9 @@ class WrittenPrices:
         text: PriceText | AmountText | None = split_price(value) or split_amount(value)
         if declared is None or text is None or (isinstance(text, AmountText) and text.is_in_units):
             return None
-        return parse_pair_price(self.labels, str(text), *self._resolve_pair(declared.pair))
+        pair = self._resolve_pair(declared.pair)
+        labels = self.deploy_labels if self.deploy_labels and _NEW_TOKEN in pair else self.labels
+        return parse_pair_price(labels, str(text), *pair)
 
     def _resolve_pair(self, pair: Pair) -> list[App]:
         nearby = self.nearby_tokens

@@ -180,3 +180,46 @@ def test_a_field_with_wrong_names_only_warns(sim):
 
     with pytest.warns(UserWarning, match="PriceOf"):
         sim.wallet("alice").deploy(Typo(usd="USD"))
+
+
+SharePrice = Annotated[U64, PriceOf("own_token", "usd")]
+
+
+class Sale(grail.PooledApp):
+    usd: Token
+    price: SharePrice
+    rate: Annotated[U64, PriceOf("sats", "own_token")]
+    discounts: Map[Owner, SharePrice]
+
+    @action
+    def reprice(self, _tx, price: SharePrice):
+        self.price = price
+
+
+def deploy_sale(net, **changes):
+    values = {"usd": "USD", "price": "2 USD", "rate": 1, "discounts": {"alice": "1 USD"}}
+    return net.wallet("alice").deploy(Sale, **values | changes)
+
+
+@pytest.mark.parametrize("decimals", [0, 6, 8])
+def test_a_deploy_reads_a_price_of_its_own_token_as_a_later_call_does(sim, decimals):
+    alice = sim.wallet("alice")
+    sale = deploy_sale(sim, decimals=decimals)
+    dollar = 10 ** (6 + 8 - decimals)
+    assert (sale.state.price, sale.state.discounts[alice]) == (2 * dollar, dollar)
+    alice.use(sale.reprice("3 USD"))
+    assert sale.state.price == 3 * dollar
+
+
+def test_a_deploys_price_may_name_the_new_token_also_when_it_is_repeated(sim, served):
+    prices = {"price": "2 USD per SALE", "rate": "5 SALE per BTC"}
+    for net in (sim, served.net) * 2:
+        state = deploy_sale(net, name="SALE", decimals=8, once="sale", **prices).state
+        assert (state.price, state.rate) == (2 * 10**6, 5 * 10**8)
+
+
+@pytest.mark.parametrize("price", ["2 ETH", "2 USD per ETH"])
+def test_a_deploy_rejects_a_price_of_another_pair_and_leaves_its_name_free(sim, price):
+    with pytest.raises(InvalidInput, match="USD per SALE"):
+        deploy_sale(sim, name="SALE", price=price)
+    assert deploy_sale(sim, name="SALE", decimals=8).state.price == 2 * 10**6
