@@ -68,3 +68,9 @@ def read_outer_variable(function: FunctionType, name: str) -> Any:
         *function.__code__.co_freevars,
     )
     return source.resolve_name(function, name) if is_outside else None
+
+
+def collect_names(node: ast.AST) -> set[str]:
+    """Return the names of the variables and attributes in an expression."""
+    names = (getattr(child, "attr", getattr(child, "id", "")) for child in ast.walk(node))
+    return {name for name in names if name}

@@ -6,11 +6,15 @@ names. A sender and arguments that are drawn independently rarely match.
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Iterable, Mapping, Sequence
 from random import Random
+from types import FunctionType
 from typing import Any, NamedTuple
 
+from grail.contract.audit.constants import collect_names
 from grail.contract.audit.leaf_classes import flatten_row, flatten_types, get_leaf_classes
+from grail.contract.audit.leaves import get_leaf_name
 from grail.contract.audit.named_values import OWNERS, NamedId, name_hash
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, Value
@@ -18,6 +22,7 @@ from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.maps.declared import Declared
 from grail.contract.datatypes.maps.hashes import Hash
 from grail.contract.datatypes.values import Id, Owner
+from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 
 ENTRY_RATE = 0.7
@@ -54,6 +59,7 @@ class EntryChooser:
             for index, app_map in enumerate(self._maps)
             if app_map.shape.name in names and self._needs_aiming(app_map)
         ]
+        self._key_names = _find_key_names(functions, {each.shape.name for each in self._maps})
 
     def _needs_aiming(self, app_map: Declared) -> bool:
         keys = _list_leaf_classes(app_map.keys)
@@ -91,6 +97,9 @@ class EntryChooser:
         for class_ in dict.fromkeys(class_ for class_, _ in parts):
             numbers = [number for other, number in parts if other is class_]
             paths = [path for path, other in self._parameters.items() if other is class_]
+            key_paths = [path for path in paths if get_leaf_name(path) in self._key_names]
+            if len(key_paths) >= len(numbers):
+                paths = key_paths
             count = min(len(numbers), len(paths))
             positions = sorted(random.sample(range(len(numbers)), count))
             chosen_paths = random.sample(paths, count)
@@ -108,6 +117,16 @@ class EntryChooser:
         value: Value = self._chain.make_argument(class_, number)
         is_unnamed = issubclass(class_, Id) and not isinstance(value, NamedId)
         return None if is_unnamed or (class_ is Owner and value not in OWNERS) else value
+
+
+def _find_key_names(functions: Iterable[FunctionType], map_names: set[str]) -> set[str]:
+    """Return the names in subscripts of maps, such as `number` in `self.jobs[number]`."""
+    key_names = set[str]()
+    for tree in filter(None, map(source.parse_function, functions)):
+        for node in ast.walk(tree):
+            if isinstance(node, ast.Subscript) and collect_names(node.value) & map_names:
+                key_names |= collect_names(node.slice)
+    return key_names
 
 
 def _list_leaf_classes(classes: Iterable[Any]) -> list[Any]:

@@ -61,7 +61,7 @@ class Registry(PooledApp):
         assert self._get_deal(number).buyer == tx.sender
 
     @action
-    def as_judge(self, tx, number: U64):
+    def as_judge(self, tx, fee: U64, tip: U64, refund: U64, number: U64):
         assert self.deals[number].judge == tx.sender
 
     @action
