@@ -68,11 +68,20 @@ def resolve_maps(layout: Layout, removing: Collection[str] | None = None) -> dic
     return resolved
 
 
-def record_trace(app: type[Pooled], runs: Sequence[Recorder]) -> None:
-    """Remember the result of a trace."""
+def list_plain_maps(app: type[Pooled]) -> list[str]:
+    """Return the maps for which only a trace tells whether they remove keys."""
+    shapes = (declaration.shape for declaration in maps_of(app).values())
+    return [shape.name for shape in shapes if not shape.is_set and not shape.removes]
+
+
+def record_trace(
+    app: type[Pooled], runs: Sequence[Recorder], undecided: Collection[str] = ()
+) -> None:
+    """Remember the result of a trace. The maps that it has left `undecided` remove keys."""
     if maps_of(app):
-        removing = find_maps_needing_removal(runs)
-        _trace_results[app] = _list_code_objects(app) if removing else [], removing
+        removing = find_maps_needing_removal(runs).union(undecided)
+        has_deletes = removing or has_soft_deletes(runs)
+        _trace_results[app] = _list_code_objects(app) if has_deletes else [], removing
         _soft_deletes[app] = {
             n: line for run in runs for n, line in run.deletes.items() if n not in removing
         }
@@ -94,11 +103,7 @@ def trace_if_deleting(app: type[Pooled], trace: Callable[[type[Pooled]], object]
 
     If the compiler refuses the class, it has no id to keep, and all its maps remove keys.
     """
-    non_removing = [
-        n
-        for n, declaration in maps_of(app).items()
-        if not declaration.shape.is_set and not declaration.shape.removes
-    ]
+    non_removing = list_plain_maps(app)
     codes = _list_code_if_deleting(collect_app_code(app)) if non_removing else []
     if not codes:
         _trace_results.pop(app, None)

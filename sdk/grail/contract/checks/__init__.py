@@ -31,7 +31,7 @@ Warnings about code that compiles, but probably is a mistake:
 Limits and errors:
 
 - `limits`: the protocol's limits. `size_limits`, `size_bounds`: the size of circuits.
-- `budget`, `limit_forecast`: keep the check at a simulated deploy quick.
+- `budget`, `limit_forecast`, `removal_forecast`: keep the check at a simulated deploy quick.
 - `all_mistakes`: reports all of a class's errors at once.
 - `python_version`: warns of a Python that is newer than the compiler's tests.
 """

@@ -1,0 +1,79 @@
+"""Finds the maps of a large class that remove keys, in a fraction of the time of a compilation.
+
+Like `limit_forecast`, it makes no id, and so traces each method at most once, with merged branches.
+It serves runs as plain Python. A real deploy always uses the compiler's own trace.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from grail.contract.app_class import key_removal
+from grail.contract.app_class.layout import Layout
+from grail.contract.checks.budget import OutOfBudget, limit_work, may_loop_forever
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.maps.recorder import Recorder
+from grail.contract.execution import branches
+from grail.contract.execution.merging.plan import plans_by_layout
+from grail.contract.reflection.instructions import summarize_bytecode
+from grail.display import notebook
+from grail.errors import InvalidInput
+
+EXACT_BUDGET = 400_000
+"""The work that the compiler's own trace gets, before a forecast takes its place."""
+
+FORECAST_BUDGET = 3_000_000
+"""The work of a forecast. `limit_work` has the unit."""
+
+
+def forecast_removal(layout: Layout, methods: Mapping[str, str]) -> None:
+    """Record which maps remove keys. `methods` has the name of each method's function.
+
+    A map that is still undecided at the end of the budget removes keys, as a dict does.
+    """
+    app = layout.app
+    maps = set(key_removal.list_plain_maps(app))
+    deleting = key_removal.find_deleting_methods(layout.code, methods.values())
+    untraced = {name: _find_named_maps(layout.code, methods[name], maps) for name in methods}
+    runs: list[Recorder] = []
+
+    def find_undecided_maps() -> set[str]:
+        deleted = {name for run in runs for name in run.deletes}
+        deleted.update(*(untraced[name] for name in untraced if methods[name] in deleting))
+        still_used = set[str]().union(*untraced.values())
+        return (deleted & still_used) - key_removal.find_maps_needing_removal(runs)
+
+    with (
+        suppress(OutOfBudget),
+        limit_work(app, FORECAST_BUDGET, counts_steps=may_loop_forever(app)),
+    ):
+        for name in sorted(methods, key=lambda name: methods[name] not in deleting):
+            if untraced[name] & find_undecided_maps():
+                runs += _trace_method(layout, name)
+            del untraced[name]
+    undecided = find_undecided_maps()
+    key_removal.record_trace(app, runs, undecided)
+    if undecided:
+        notebook.note(
+            f"{app.__name__} is too large to check whether `del` removes keys from "
+            f"{', '.join(sorted(undecided))} on a network. Here it does. Write Map(removes=True)"
+        )
+
+
+def _find_named_maps(code: AppCode, method: str, maps: set[str]) -> set[str]:
+    """Return those of the maps that a method may use; all, if its code does not tell."""
+    if code.has_dynamic_lookup or code.reaches_library:
+        return maps
+    functions = code.find_called_functions(method, "before")
+    return maps & {name for each in functions for name in summarize_bytecode(each.__code__).names}
+
+
+def _trace_method(layout: Layout, name: str) -> list[Recorder]:
+    branches.enable_merging(layout, name)
+    try:
+        paths = branches.find_execution_paths(layout, name, trial=True)
+    except InvalidInput:  # forking may succeed where merging fails
+        del plans_by_layout[layout][name]
+        paths = branches.find_execution_paths(layout, name, trial=True)
+    return [call.recorder for call in branches.list_successful_calls(paths)]
