@@ -70,6 +70,7 @@ class Member:
         body = {"wallet": "my-wallet", **body}
         answer = self.client.http.post(f"api/{path}", json=body, headers={"Idempotency-Key": name})
         self.seconds[name] = time.monotonic() - start
+        print(f"{name}: {answer.status_code} after {self.seconds[name]:.0f} s", flush=True)
         if name == "swap" and answer.json().get("error") == "LimitMissed":
             return None
         assert answer.is_success, (name, answer.text)

@@ -17,7 +17,9 @@ class ScheduledCall(Protocol):
     """A call of `send`, as far as a scheduler needs it."""
 
     operation: Operation
-    step: Callable[[str], None]
+
+    def step(self, name: str, /) -> None:
+        """Report which step begins."""
 
     @property
     def is_repeat(self) -> bool:
