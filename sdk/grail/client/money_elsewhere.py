@@ -5,21 +5,31 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import Protocol
 
+from grail.client.deposits import PendingDeposit
+from grail.client.holdings import Holdings
 from grail.display import amount
 from grail.display.key_figures import abbreviate_token
 from grail.draft.assembled import Context
 from grail.draft.draft import CARRIER
 from grail.draft.escrow import iter_owned_escrows
 from grail.payments.flow import named
+from grail.payments.send import Payer
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, script_fe
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin
 
-if TYPE_CHECKING:
-    from grail.client.wallet import AsyncWallet
+
+class MoneyOwner(Payer, Protocol):
+    """The part of a wallet that lists its money."""
+
+    async def deposits(self) -> Sequence[PendingDeposit]:
+        """The unspent deposits."""
+
+    def get_known_balance(self) -> Holdings:
+        """The balance as of the last refresh."""
 
 
 @dataclass(frozen=True)
@@ -30,7 +40,7 @@ class MoneyElsewhere:
     text: str
 
 
-async def list_money_elsewhere(wallet: AsyncWallet) -> list[MoneyElsewhere]:
+async def list_money_elsewhere(wallet: MoneyOwner) -> list[MoneyElsewhere]:
     """Return the wallet's unspent deposits, and each app's positions and orders that name it.
 
     This reads only the ledger, and opens no app. So it does not find entries of maps.
@@ -40,7 +50,7 @@ async def list_money_elsewhere(wallet: AsyncWallet) -> list[MoneyElsewhere]:
     if sats := sum(deposit.sats for deposit in await wallet.deposits()):
         found.append(MoneyElsewhere(None, f"{amount(sats)} deposited, and not yet pegged in"))
     coins_by_app: dict[Contract, list[Coin]] = {}
-    for app, coin in _iter_coins_in_apps(session, await session.refresh(), wallet.script):
+    for app, coin in _iter_coins_in_apps(session, await session.refresh(), wallet.account.script):
         coins_by_app.setdefault(app, []).append(coin)
     apps = sorted(coins_by_app, key=lambda app: session.labels.show(app.token))
     found += (MoneyElsewhere(app, _describe_coins(session, coins_by_app[app])) for app in apps)

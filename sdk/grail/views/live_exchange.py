@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from grail.calls.missing_arguments import explain_missing_arguments
 from grail.views.pools import PoolView, Quote
 from grail.wallet.named_values import Gets
 from grail.wallet.names import Token
@@ -16,6 +17,7 @@ class LiveExchange:
 
     take_snapshot: Callable[[], PoolView]
 
+    @explain_missing_arguments
     def quote(
         self, give: Token, amount: int | str | None = None, *, buy: int | str | None = None
     ) -> Quote:

@@ -203,8 +203,8 @@ def test_max_is_rejected_where_no_search_is_safe(app, bob):
         steps.use(app.borrow("max"))
 
 
-def test_the_wallets_own_calls_say_that_they_need_a_number(bob):
-    for call, *arguments in (bob.pay, "max", bob), (bob.transfer, "USD", "max", bob):
+def test_the_wallets_other_calls_say_that_they_need_a_number(bob):
+    for call, *arguments in (bob.deposit, "max"), (bob.issue, "max"):
         with pytest.raises(InvalidInput) as caught:
             call(*arguments)
         assert '"max"' in caught.value.hint

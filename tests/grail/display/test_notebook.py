@@ -18,6 +18,11 @@ LIVES = "beside.mine() - net.height"
 FLOAT = "alice = net.wallet('alice')\n\nalice.deposit(1e6)"
 FUNCTION = "def gift(to):\n    return alice.pay(20_000, to)\n\n\ngift('alcie')"
 FEW = "_ = alice.deposit(2_400)"
+TYPO = "alice.balanse()"
+LIMIT = """
+from grail.client.together.routes import OWN_LIMIT_HINT
+raise grail.errors.LimitMissed("StaleTip", "too little", hint=OWN_LIMIT_HINT)
+"""
 WHOLE = "%xmode Verbose\nalice.deposit(1e6)"
 
 
@@ -26,10 +31,12 @@ def test_cells_as_people_run_them(monkeypatch: pytest.MonkeyPatch) -> None:
     from nbclient import NotebookClient
 
     monkeypatch.setenv("PYDEVD_DISABLE_FILE_VALIDATION", "1")
-    sources = [START, OTHER, START, LIVES, FLOAT, FUNCTION, FEW, WHOLE]
+    sources = [START, OTHER, START, LIVES, FLOAT, FUNCTION, FEW, TYPO, LIMIT, WHOLE]
     book = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(each) for each in sources])
     NotebookClient(book, timeout=120, allow_errors=True, kernel_name="python3").execute()
-    first, _, again, lives, number, function, few, whole = (cell.outputs for cell in book.cells)
+    first, _, again, lives, number, function, few, typo, limit, whole = (
+        cell.outputs for cell in book.cells
+    )
 
     assert first == []
     assert again[0].data["text/plain"] == "False"  # the first network has ended
@@ -49,3 +56,6 @@ def test_cells_as_people_run_them(monkeypatch: pytest.MonkeyPatch) -> None:
     ]
     assert few[0].text.startswith("warning: of 2,400 sats only")  # in its own cell
     assert len("\n".join(whole[-1].traceback).splitlines()) > 20
+    assert typo[-1].text == "hint: did you mean balance?\n"
+    _, message, hint = limit[0].traceback
+    assert (message, "min_out=" in hint, "--" in hint) == ("too little", True, False)

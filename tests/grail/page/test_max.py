@@ -164,3 +164,42 @@ def test_a_limit_has_no_button_and_an_edited_max_is_a_number(served, tab):
     supply.get_by_label("amount").fill("5")
     supply.get_by_role("button", name="Preview").click()
     expect(supply.locator("output dd").first).to_have_text("5.00 USD")
+
+
+def test_a_wallet_leaves_by_max_in_the_api(served):
+    net, alice = served.net, served.net.wallet("alice")
+    net.mint(net.zkbtc, 10**6, alice)
+    alice.create_pool("zkBTC", 10**6, "USD", 200_000, name="POOL")
+    alice.transfer("POOL", 5_000, "bob")
+    payment = {"wallet": "bob", "to": "alice"}
+    assert "77.77 USD" in served.post("max/pay", **payment)["warnings"][0]
+    assert served.post("max/pay", **payment, token="USD")["amount"] == "7777"
+    served.post("swap", wallet="bob", give="USD", pools=["POOL"], amount="max")
+    served.post("apps/POOL/use/remove", wallet="bob", arguments={"shares": "max"})
+    served.post("pay", **payment, token="USD", amount="max", require_units=True)
+    served.post("peg-out", wallet="bob", sats="max")
+    served.post("deposit", 400, wallet="bob", sats="max")
+    expected = served.post("max/pay", **payment)
+    receipt = served.post("pay", key="leave", **payment, amount="max")
+    assert (receipt["gets"], receipt["warnings"]) == ({"sats": f"-{expected['amount']}"}, [])
+    assert not net.wallet("bob").coins()
+    assert served.post("pay", key="leave", **payment, amount="max")["earlier"]
+
+
+@pytest.mark.ext
+def test_max_in_pay_shows_what_stays_before_it_sends(served, tab):
+    def ask(token):
+        form.get_by_label("Token").select_option(label=token)
+        form.get_by_role("button", name="Max").click()
+        form.locator("[name=to]").fill("alice")
+        form.get_by_role("button", name="Pay").click()
+
+    tab.goto(served.url + "wallets/bob")
+    form = open_form(tab, "pay")
+    ask("sats")
+    expect(form.locator("output .bad")).to_contain_text("77.77 USD")
+    for token in ("USD", "sats"):
+        ask(token)
+        form.get_by_role("button", name="Send all").click()
+        expect(form.locator("output.done")).to_be_visible()
+    assert not served.net.wallet("bob").coins()

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from grail.bitcoin.script import dust_limit
 from grail.client.apps.payees import check_plain_payment
 from grail.client.max_amount.remainders import describe_stranded
 from grail.client.max_amount.whole_balance import WholeBalance
-from grail.client.money_elsewhere import list_money_elsewhere
+from grail.client.money_elsewhere import MoneyOwner, list_money_elsewhere
 from grail.display import amount
 from grail.display.key_figures import abbreviate_id, abbreviate_token
 from grail.display.user_input import MAX
@@ -19,9 +18,6 @@ from grail.draft.fee_limit import FeeLimit, at_rate
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.payments.operation import CoinPolicy, Operation, make_intent
 from grail.wallet.coins import INPUT_VSIZE, MOST_COINS, Coin, plain
-
-if TYPE_CHECKING:
-    from grail.client.wallet import AsyncWallet
 
 
 def draft_sweep(context: Context, coins: Sequence[Coin], funding: Purse, payee: bytes) -> Assembled:
@@ -58,7 +54,7 @@ def draft_sweep(context: Context, coins: Sequence[Coin], funding: Purse, payee: 
 
 
 async def plan_sweep(
-    wallet: AsyncWallet, payee: bytes, policy: CoinPolicy, fee_limit: int | None, once: str | None
+    wallet: MoneyOwner, payee: bytes, policy: CoinPolicy, fee_limit: int | None, once: str | None
 ) -> Operation:
     """Return the operation that pays all plain sats to a script."""
     session = wallet.session
@@ -86,7 +82,7 @@ async def plan_sweep(
     )
 
 
-async def _list_other_holdings(wallet: AsyncWallet) -> list[str]:
+async def _list_other_holdings(wallet: MoneyOwner) -> list[str]:
     labels = wallet.labels
     texts = []
     for money in await list_money_elsewhere(wallet):

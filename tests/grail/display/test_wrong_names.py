@@ -1,0 +1,80 @@
+"""In a notebook, a wrong attribute of our objects leads to the right one."""
+
+import re
+
+import pytest
+
+import grail
+from grail.display.wrong_names import explain_attribute_error
+
+
+@pytest.fixture(scope="module", params=["simulation", "chain"])
+def variables(request):
+    is_chain = request.param == "chain"
+    with grail.local(1, 1, proofs=False, automine=True) if is_chain else grail.simulate() as net:
+        wallet = net.wallet("alice")
+        gold, token = (wallet.issue(10**9, name).token for name in ("GOLD", "USD"))
+        receipt = wallet.create_pool(gold, 10**7, token, 10**7)
+        objects = {"net": net, "wallet": wallet, "token": token, "receipt": receipt}
+        yield {**objects, "pool": receipt.pool, "app": net.app(receipt.pool), "grail": grail}
+
+
+def explain(code, variables):
+    with pytest.raises(AttributeError) as caught:
+        eval(code, variables)
+    return explain_attribute_error(caught.value)
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "wallet.balance",
+        "wallet.balance().units",
+        "net.snapshot",
+        "net.balances().to_frame",
+        "receipt.summary",
+        "app.remove",
+        "app.reserves",
+        "app.state.asset_a",
+        "app.history().to_frame",
+        "app.quote(token, 1_000).amount_out",
+        "net.pool(app).price_of",
+        "token.contract",
+        "grail.Wallet.transfer",
+    ],
+)
+def test_a_typo_gets_the_nearest_name(variables, code):
+    name = code.rpartition(".")[2]
+    assert re.search(rf"did you mean (\w+ or )?{name}\b", explain(code[:-2] + code[-1], variables))
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "pool.state",
+        "pool.quote",
+        "receipt.reserves",
+        "wallet.mine",
+        "wallet.sats",
+        "net.swap",
+        "app.add_liquidity",
+        "app.state.history",
+    ],
+)
+def test_the_related_object_has_the_attribute(variables, code):
+    expression = re.search(r"has it: ([^; ]+)", explain(code, variables))[1]
+    assert expression.endswith(code.rpartition(".")[2])
+    assert eval(expression, variables) is not None
+
+
+def test_without_a_similar_name_the_hint_still_leads_on(variables):
+    assert "transfer" in explain("wallet.xyzzy", variables)
+    assert "balance(..).sats" in explain("wallet.balance.sats", variables)
+    assert "net.app" in explain("pool.sell", variables)
+
+
+@pytest.mark.parametrize(
+    "code", ["[].apend", "None.balanse", "__import__('json').load(wallet)", "wallet.bump_fee"]
+)
+def test_others_errors_and_those_with_a_hint_get_nothing(variables, code):
+    assert explain(code, variables) == ""
