@@ -25,12 +25,15 @@ async def attach_events(session: Session, receipts: Iterable[Receipt]) -> None:
     for receipt in receipts:
         with suppress(GrailError):
             tx = await session.known(receipt.txid)
+            tx_spell = spell.readable(tx)
+            actions = list_actions_in_tx(session, tx)
+            if tx_spell is None or not actions:
+                continue
+            callees = find_callers(session, tx, tx_spell)
             events: list[Event] = []
-            if tx_spell := spell.readable(tx):
-                callees = find_callers(session, tx, tx_spell)
-                for contract, _ in list_actions_in_tx(session, tx):
-                    if contract not in callees and _may_emit(session, contract):
-                        events += describe_call_in_tx(session, contract, tx).events
+            for contract, _ in actions:
+                if contract not in callees and _may_emit(session, contract):
+                    events += describe_call_in_tx(session, contract, tx).events
             vars(receipt)["events"] = tuple(events)  # as a field, frames would have it
 
 
