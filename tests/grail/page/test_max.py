@@ -5,6 +5,7 @@ from browsers.tabs import expect, open_form
 from fakes.unreliable_nodes import Nodes
 from sample_apps.max_apps import deploy_credit, deploy_savings
 from scenarios.page_world import Served
+from scenarios.public_world import VisitorClient
 
 import grail
 from grail.page.api import actions
@@ -203,3 +204,23 @@ def test_max_in_pay_shows_what_stays_before_it_sends(served, tab):
         form.get_by_role("button", name="Send all").click()
         expect(form.locator("output.done")).to_be_visible()
     assert not served.net.wallet("bob").coins()
+
+
+def test_a_visitor_is_warned_before_signing_and_leaves_by_max():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        alice.issue(1_000, "USD")
+        page = net.public_page(faucet=100_000, play_wallets=True)
+        payment = {"to": alice.address, "amount": "max"}
+        VisitorClient(page).post("max/pay", 400, wallet="alice", to=alice.address)
+        signer, player = VisitorClient(page).connect(), VisitorClient(page).play()
+        for visitor in (signer, player):
+            visitor.post("faucet")
+            alice.transfer("USD", 400, visitor.address)
+            visitor.post("max/pay", 404, wallet="alice", to=alice.address)
+            assert "400 USD" in visitor.send("max/pay", to=alice.address)["warnings"][0]
+        assert "400 USD" in dict(signer.prepare("pay", "declined", **payment)["rows"])["warning"]
+        for token in ("USD", None):
+            signer.submit(signer.prepare("pay", **payment, token=token))
+            player.send("pay", **payment, token=token)
+        assert signer.read_holdings() == player.read_holdings() == {"sats": 0}
