@@ -1,7 +1,7 @@
 """Each operation on each surface: a simulation, a chain, the shell and the JSON API.
 
 A cell names a member, a command or a route, and optionally one of its parameters. A `Hole` says why
-a surface lacks the operation. `python tests/test_surfaces.py` counts the cells that exist.
+a surface lacks the operation. `python -P tests/test_surfaces.py` counts the cells that exist.
 """
 
 import inspect
