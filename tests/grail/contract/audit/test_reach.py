@@ -130,3 +130,24 @@ def test_a_rule_against_an_outdated_height_is_needed():
     breach = MutantSearch(search).search_without_rule(rule)
     assert isinstance(breach, Violation)
     assert breach.steps[-1].late
+
+
+class Dial(PooledApp):
+    turns: U64 = 0
+
+    @action
+    def turn(self, tx, by: grail.I64 = -2, unit: str = "mm", limit: U64 | None = None):
+        tx.require(by == -2 and unit == "mm" and limit is None, "only the defaults work")
+        self.turns += 1
+
+    @grail.invariant
+    def only_the_defaults_work(self, step):
+        who = step.sender
+        return not step.action or (step.allows(who, "turn") and not step.allows(who, "turn", by=1))
+
+
+def test_step_allows_uses_the_defaults_of_omitted_arguments():
+    alice = grail.simulate(invariants=True).wallet("alice")
+    dial = alice.deploy(Dial)
+    alice.use(dial.turn())
+    assert dial.state.turns == 1
