@@ -63,9 +63,11 @@ class EntryChooser:
 
     def _needs_aiming(self, app_map: Declared) -> bool:
         keys = _list_leaf_classes(app_map.keys)
-        if Owner in _list_leaf_classes(app_map.values):
+        values = _list_leaf_classes(app_map.values)
+        if Owner in values:
             return True
-        if keys == [Owner]:  # there are so few users that random calls find such a key
+        # There are so few users that random calls find their accounts and their allowances.
+        if keys == [Owner] or (keys == [Owner, Owner] and len(values) == 1):
             return False
         return not {Owner, *self._parameters.values()}.isdisjoint(keys)
 

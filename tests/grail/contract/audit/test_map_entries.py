@@ -39,7 +39,7 @@ class Registry(PooledApp):
     bids: Map[U64, Map[Owner, U64]] = Map()
     ranges: Set[tuple[Owner, I64, I64]] = Set()
     seats: Map[Seat, Owner] = Map()
-    allowances: Map[Owner, Map[Owner, U64]] = Map()
+    guests: Map[Owner, Map[Owner, Seat]] = Map()
     claims: Set[tuple[Hash, Owner]] = Set()
     balances: Map[Owner, U64] = Map()
 
@@ -49,7 +49,7 @@ class Registry(PooledApp):
         self.bids[number][other] = 600
         self.ranges.add((tx.sender, I64(number) - 9_000, I64(number)))
         self.seats[Seat(number + 10, number + 20)] = other
-        self.allowances[tx.sender][other] = 700
+        self.guests[tx.sender][other] = Seat(7, 8)
         self.claims.add((grail.hash(number), NOBODY))
         self.balances[other] = 800
 
@@ -87,7 +87,7 @@ class Registry(PooledApp):
 
     @action
     def two_owners(self, tx, owner: Owner):
-        assert self.allowances[owner][tx.sender] > 0
+        assert self.guests[owner][tx.sender].row > 0
 
     @action
     def claim(self, tx, digest: Hash, owner: Owner):
