@@ -193,11 +193,15 @@ def test_each_receipt_of_an_app_has_its_events(any_net):
         assert [event.amount for event in carol.submit(psbt).events] == [800]
 
 
-def test_the_receipt_of_an_earlier_call_has_its_events(net):
-    alice = net.wallet("alice")
+def test_the_receipt_of_an_earlier_call_has_its_events(any_net):
+    alice = any_net.wallet("alice")
     alice.deploy(Exchange(gold="GOLD", usd="USD"), once="key")
     [receipt] = alice.earlier("", once="key")
     assert [event.name for event in receipt.events] == ["Opened"]
+    any_net.mine()
+    alice.swap("EX", "USD", 700, once="swap")
+    [receipt] = alice.earlier("swap", once="swap")
+    assert [event.amount for event in receipt.events] == [700]
 
 
 def test_the_shell_has_the_same_lists(net):
