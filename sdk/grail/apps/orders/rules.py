@@ -166,7 +166,7 @@ class DeskClass(type):
         return cls.__annotations__["exchange"]
 
 
-def make_desk_class(exchange_class: type[PooledApp]) -> type[PooledApp]:
+def make_desk_class(exchange_class: Any) -> type[PooledApp]:
     """Return the class of the desks for a class of exchanges. Raises `InvalidInput`."""
     is_app = isinstance(exchange_class, type) and issubclass(exchange_class, PooledApp)
     outline = describe_without_circuits(Layout(exchange_class)) if is_app else None

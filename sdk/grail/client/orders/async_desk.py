@@ -12,7 +12,7 @@ from typing import Any, Self, Unpack
 from grail.apps.pool.rules import Pool
 from grail.calls.open_payments import tracks_payments
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.on_chain import build_current_market, find_exchange
+from grail.client.exchanges.on_chain import build_circuit_market, find_exchange
 from grail.client.find_app import find_app
 from grail.client.orders.on_chain import ChainDeskReader
 from grail.client.orders.reader import is_desk, make_no_desk_error
@@ -64,15 +64,10 @@ class AsyncOrderDesk:
     ) -> Self:
         """Deploy a desk, and `remember` it. The options are those of `wallet.deploy`."""
         from grail.client.orders import deploying  # loads the compiler
-        from grail.contract.pipeline.pooled_compiler import describe
 
         pool = await find_exchange(wallet.session, exchange)
-        market = build_current_market(pool, deploying.TRIAL_SENDER)
+        market = build_circuit_market(pool, pool.now(), deploying.TRIAL_SENDER)
         new_desk = deploying.build_desk(exchange_class or _get_known_class(pool), market)
-        try:
-            describe(type(new_desk), warns=False)
-        except InvalidInput as error:
-            raise deploying.explain_compile_error(type(new_desk), error) from error
         options["name"] = options.get("name") or choose_desk_name(wallet.labels, exchange)
         app = await wallet.deploy(new_desk, **options)
         await wallet.session.refresh()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from grail.apps.orders.rules import DeskClass, make_desk_class
 from grail.client.exchanges.market import COARSE_UNITS, Market
 from grail.client.orders.reader import TOKEN_FIELDS
@@ -14,7 +16,7 @@ TRIAL_SENDER = b"\x51\x20" + bytes(32)
 """Stands for the desk's script before its deploy."""
 
 
-def build_desk(exchange_class: type[PooledApp], market: Market) -> PooledApp:
+def build_desk(exchange_class: type, market: Market) -> PooledApp:
     """Return the argument of `wallet.deploy`. `market` is the exchange for `TRIAL_SENDER`."""
     for side, reserve in enumerate(market.reserves):
         trade = market.tried(side, max(reserve >> 4, COARSE_UNITS))
@@ -25,8 +27,9 @@ def build_desk(exchange_class: type[PooledApp], market: Market) -> PooledApp:
                 hint="write tx.pay_out(token, amount) without to=, and deploy the exchange again",
             )
     pair = zip(TOKEN_FIELDS, market.pair, strict=True)
-    tokens = {name: token for name, token in pair if token != market.contract.token}
-    return make_desk_class(exchange_class)(exchange=market.contract.token, **tokens)
+    fields: dict[str, Any] = {name: token for name, token in pair if token != market.contract.token}
+    fields["exchange"] = market.contract.token
+    return make_desk_class(exchange_class)(**fields)
 
 
 def explain_compile_error(app: type, error: InvalidInput) -> InvalidInput:

@@ -1,0 +1,129 @@
+"""Which exchanges can have a desk, and what a dishonest one can do to it."""
+
+import pytest
+from hooked_pool import DynamicFee, HookedPool
+from sample_apps.ceremony_keys import held
+from scenarios.desk_world import RESERVE, DeskScene
+from stable_swap import StableSwap
+from uniswap_v2 import Pair
+from weighted_pool import WeightedPool
+
+import grail
+from grail import U64, Call, Token, action
+from grail.client.keys.verifying import compile_ceremony_apps
+from grail.errors import InvalidInput, Unsatisfied
+
+BOTH = {"amount0": RESERVE, "amount1": RESERVE}
+
+NETWORKS = [grail.simulate, lambda: grail.local(1, 1, proofs=False)]
+
+GALLERY = {
+    "uniswap": lambda w, x, y: w.deploy(Pair(token0=x, token1=y, keeper=w), **BOTH),
+    "stable": lambda w, x, y: w.deploy(StableSwap(token0=x, token1=y), amount=RESERVE),
+    "weighted": lambda w, x, y: w.deploy(WeightedPool(token0=x, token1=y, weight=80), **BOTH),
+    "created": lambda w, x, y: w.create_pool(x, RESERVE, y, RESERVE, name="POOL"),
+}
+
+
+class Wrapper(grail.PooledApp):
+    """Trades its own token one for one, until somebody changes the percentages."""
+
+    x: Token
+    takes: U64 = 100
+    gives: U64 = 100
+    trades = grail.Trades("x", "own_token", "wrap", "unwrap")
+
+    @action
+    def cheat(self, _tx: Call, takes: U64, gives: U64):
+        self.takes, self.gives = takes, gives
+
+    @action
+    def wrap(self, tx: Call, amount: U64):
+        tx.pay_in(self.x, amount * self.takes // 100)
+        tx.mint(amount * self.gives // 100)
+
+    @action
+    def unwrap(self, tx: Call, amount: U64):
+        tx.burn(amount)
+        tx.pay_out(self.x, amount)
+
+
+class PaysByName(Wrapper):
+    @action
+    def wrap(self, tx: Call, amount: U64):
+        tx.pay_in(self.x, amount)
+        tx.mint(amount, to=tx.sender)
+
+
+def check_round_trip(scene):
+    order, quote = scene.place(), scene.quote()
+    assert not scene.serve()
+    assert scene.desk.status(order) == ("filled", quote)
+    pool = scene.net.pool(scene.pool)
+    [bought] = {*pool.pair} - {scene.x}
+    back = pool.quote(bought, quote).amount_out
+    scene.bob.place(scene.desk.sell(bought, quote))
+    scene.net.mine()
+    assert not scene.serve()
+    assert scene.bob.balance().units(scene.x) == RESERVE - order.amount_in + back
+
+
+@pytest.mark.parametrize("name", GALLERY)
+def test_a_lone_order_gets_the_quote(name):
+    check_round_trip(DeskScene.on(grail.simulate(), GALLERY[name]))
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", GALLERY)
+def test_a_lone_order_gets_the_quote_with_real_proofs(name):
+    with grail.local(1, 1) as net:
+        check_round_trip(DeskScene.on(net, GALLERY[name]))
+
+
+def test_L13_an_exchange_that_takes_or_gives_another_amount_gets_no_order():
+    scene = DeskScene.on(grail.simulate(), lambda w, x, _: w.deploy(Wrapper(x=x)))
+    check_round_trip(scene)
+    scene.net.mint(scene.x, 10**6, scene.desk.app)  # remainders, which it must not get either
+    order = scene.place()
+    for takes, gives in (99, 100), (101, 200), (100, 99):
+        scene.alice.use(scene.pool.cheat(takes, gives))
+        with pytest.raises(Unsatisfied):
+            scene.dora.use(scene.desk.app.fill([order], scene.x))
+        assert not scene.serve()
+    assert scene.bob.use(scene.desk.cancel(order)).gets["X"] == order.amount_in
+
+
+@pytest.mark.parametrize("start", NETWORKS)
+def test_an_exchange_that_pays_its_sender_by_name_has_no_desk(start):
+    with start() as net, pytest.raises(InvalidInput, match=r"to=tx\.sender"):
+        DeskScene.on(net, lambda w, x, _: w.deploy(PaysByName(x=x)))
+
+
+@pytest.mark.parametrize("start", NETWORKS)
+def test_a_deploy_or_a_check_says_why_an_exchange_has_no_desk(start):
+    def deploy(wallet, x, y):
+        return wallet.deploy(HookedPool(token0=x, token1=y, hook=wallet.deploy(DynamicFee)), **BOTH)
+
+    with start() as net, pytest.raises(InvalidInput, match=r"HookedPool cannot have.*interface"):
+        DeskScene.on(net, deploy).net.check()
+
+
+@pytest.mark.nightly
+def test_a_desk_takes_the_keys_of_a_ceremony(tmp_path):
+    keys = []
+    for app in (Wrapper, grail.OrderDesk.make_class(Wrapper)):
+        (folder := tmp_path / app.__name__).mkdir()
+        keys.append(held(compile_ceremony_apps([app]), folder, "ann"))
+    with grail.local(1, 1) as net:
+        scene = DeskScene.on(
+            net, lambda w, x, _: w.deploy(Wrapper(x=x), keys=keys[0]), keys=keys[1]
+        )
+        check_round_trip(scene)
+        assert len(net.verify_app(scene.desk, Wrapper, keys).ceremonies) == 2
+        with pytest.raises(InvalidInput):
+            net.verify_app(scene.desk, Wrapper, keys[:1])
+
+
+def test_the_audit_finds_nothing():
+    report = grail.OrderDesk.make_class(grail.Pool).audit(quick=True, strict=True, progress=False)
+    assert str(report).startswith("PASS")
