@@ -45,6 +45,7 @@ TREES = {
             "how-to/multi-app-transactions",
             "how-to/exchanges",
             "how-to/compare-exchanges",
+            "how-to/orders",
             "how-to/batch-auctions",
             "how-to/forks",
             "how-to/migrate-an-app",
