@@ -1,10 +1,12 @@
 """Bitcoin Core and BDK sign for watch-only wallets, on a devnet with real proofs."""
 
+import json
 import secrets
 
 import pytest
 from drivers.outside_wallet import ACCOUNT, OutsideWallet
 from sample_apps.pawnshop import open_pawnshop
+from scenarios.public_world import VisitorClient
 
 import grail
 from grail.errors import InvalidInput
@@ -56,7 +58,7 @@ def open_bdk(_net):
     )
     wallet = bdk.Wallet(receiving, change, bdk.Network.REGTEST, bdk.Persister.new_in_memory())
     options = bdk.SignOptions(
-        trust_witness_utxo=True,
+        trust_witness_utxo=False,
         assume_height=None,
         allow_all_sighashes=False,
         try_finalize=False,
@@ -105,3 +107,16 @@ def test_a_real_wallet_signs_a_deposit_a_swap_a_loan_and_a_peg_out(net, open_sig
             carol.recover(unused)
     else:
         confirm("recovery", carol.recover(unused))
+
+
+@pytest.mark.parametrize("open_signer", [open_core, open_bdk])
+def test_a_real_wallet_connects_to_a_public_web_ui(net, open_signer):
+    descriptor, sign = open_signer(net)
+    visitor = VisitorClient(net.public_page())
+    issued = visitor.post("challenge", descriptor=descriptor)
+    signed = sign(issued["psbt"])
+    psbt = signed if isinstance(signed, str) else json.dumps(signed)
+    answer = visitor.post(
+        "connect", descriptor=descriptor, challenge=issued["challenge"], psbt=psbt
+    )
+    assert answer["address"] in issued["message"]

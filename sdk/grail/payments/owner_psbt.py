@@ -22,6 +22,7 @@ from grail.payments.records import Outgoing
 from grail.protocol.requests.evidence import SigningRequest
 from grail.types import XOnlyKey
 from grail.wallet.account import WatchOnlyAccount
+from grail.wallet.descriptors import SEPARATE_ADDRESS_ADVICE
 
 _SIGHASH_ALL = b"\x01"
 
@@ -100,12 +101,15 @@ def read_signed_psbt(answer: object) -> Psbt:
         answer = answer.encode(errors="replace").lstrip()
     if isinstance(answer, bytes) and answer.lstrip().startswith(_JSON_STARTS):
         answer = decode_json_file(answer)
+    hint = "give the signed PSBT in base64, hexadecimal or bytes; for a file, its content"
+    if isinstance(answer, Mapping) and "psbt" not in answer:
+        answer = answer.get("result") or answer  # JSON-RPC's envelope
     if isinstance(answer, Mapping):
+        hint = psbt_file.FINAL_TX_HINT if "hex" in answer else hint
         answer = answer.get("psbt", answer)
     if not isinstance(answer, str | bytes):
         raise InvalidInput(
-            f"got {type(answer).__name__}, expected a signed PSBT: nothing was sent",
-            hint="give the signed PSBT in base64, hexadecimal or bytes; for a file, its content",
+            f"got {type(answer).__name__}, expected a signed PSBT: nothing was sent", hint=hint
         )
     return psbt_file.read(answer)
 
@@ -145,12 +149,14 @@ def _extract_witness(index: int, asked: PsbtInput, signed: PsbtInput) -> Witness
     else:
         signature = signed.tap_key_sig or b""
     if not signature:
+        limitation = f". {SEPARATE_ADDRESS_ADVICE}" if asked.tap_merkle_root else ""
+        if script_path:
+            limitation = ". Bitcoin Core and Sparrow cannot sign a recovery, but BDK can"
         raise InvalidInput(
             f"input {index} of the PSBT has no signature",
             hint="nothing was sent. Sign it with the key of this wallet's descriptor. If the "
             "signer does not find its key, import the descriptor again with its "
-            "[fingerprint/path], and prepare the call again"
-            + (". Bitcoin Core cannot sign a recovery, but BDK can" if script_path else ""),
+            f"[fingerprint/path], and prepare the call again{limitation}",
         )
     if signature[64:] not in (b"", _SIGHASH_ALL):
         raise InvalidInput(

@@ -10,7 +10,8 @@ from generators.sample_psbt import Fields, fields, funded, le, pairs, write
 from grail.bitcoin import psbt_file
 from grail.bitcoin.psbt import MAGIC, Psbt
 from grail.codec import cs
-from grail.errors import DecodeError, TrailingBytes, Truncated
+from grail.errors import DecodeError, InvalidInput, TrailingBytes, Truncated
+from grail.payments.owner_psbt import read_signed_psbt
 
 PSBT = funded()
 RAW = PSBT.serialize()
@@ -58,6 +59,12 @@ UNSAID = {
     "a signature for everything": (1, b"\x03", le(1)),
     "taproot's default": (1, b"\x03", le(0)),
     "who signs with MuSig2": (1, b"\x1a" + bytes(33), bytes(66)),
+    "Sparrow's empty scriptSig": (1, b"\x07", b""),
+    "the message of BIP 322": (0, b"\x09", b"hello"),
+    "an unknown global field": (0, b"\x40key", b"x"),
+    "an unknown field of an input": (1, b"\x40", b"x"),
+    "an unknown field with a long type": (1, b"\xfd\x00\x01", b"x"),
+    "an unknown field of an output": (3, b"\x40", b"x"),
     "the change's key": (3, b"\x02" + bytes(33), bytes(8)),
     "the change's leaves": (3, b"\x06", b"\x00\xc0\x01\x51"),
 }
@@ -79,7 +86,6 @@ LOST = {
     "with a scriptSig": (b"\x07", b"x"),
     "a part of the transaction only": (b"\x03", le(0x83)),
     "round of MuSig2 that is under way": (b"\x1b" + bytes(66), bytes(66)),
-    "field 0x40 is not allowed": (b"\x40", b"x"),
 }
 
 
@@ -115,3 +121,12 @@ def test_an_empty_transaction_of_bitcoin_core_is_refused_in_one_line() -> None:
     """`createpsbt "[]"`, as in bitcoin/bitcoin#13958: there is nothing to sign in it."""
     with pytest.raises(DecodeError):
         psbt_file.read("cHNidP8BACoCAAAAAAFAQg8AAAAAABepFG6Rty1Vk+fUOR4v9E6R6YXDFkHwhwAAAAAAAA==")
+
+
+def test_a_final_transaction_is_recognised() -> None:
+    raw = PSBT.tx.serialize()
+    core = {"hex": raw.hex(), "complete": True}
+    for answer in (raw, raw.hex(), f"{raw.hex()}\n".encode(), core, {"result": core}, "abcd"):
+        with pytest.raises(InvalidInput) as caught:
+            read_signed_psbt(answer)
+        assert (caught.value.hint == psbt_file.FINAL_TX_HINT) == (answer != "abcd")

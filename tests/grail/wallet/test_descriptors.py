@@ -56,10 +56,16 @@ EXPORTS = [
     lambda text: f"# Receive and change descriptor:\n{text}\n\n# Change:\n{write('1')}\n",
     lambda text: json.dumps({"descriptor": text, "blockheight": 0, "label": "bdk"}),
     export_as_core,
+    lambda text: f'{{"result": {export_as_core(text)}, "id": 1}}'.replace("/", "\\/"),
+    lambda text: f"p2tr:\n  importdescriptors '{export_as_core(text)}'\n",
+    lambda text: f'      "desc": "{text}",',
+    lambda text: json.dumps({"bip86": {"desc": text}, "bip48": {"desc": "tr(H,multi_a(M,...))"}}),
+    lambda text: f"Descriptor: {text[:60]}\n{text[60:]}\nLabel: savings (old)",
+    lambda text: f"{text}\nLabel: savings",
 ]
 
 
-@settings(max_examples=40, derandomize=True, deadline=None)
+@settings(max_examples=90, derandomize=True, deadline=None)
 @given(
     text=st.builds(write, st.sampled_from(["0", "<0;1>"]), st.sampled_from("h'")),
     finish=st.sampled_from([str, add_checksum]),
@@ -70,6 +76,21 @@ EXPORTS = [
 def test_every_spelling_gives_the_same_key(text, finish, export, newline, encoding):
     saved = export(finish(text)).replace("\n", newline)
     assert parse_descriptor(saved.encode(encoding) if encoding else saved, REGTEST) == KEY
+
+
+def test_a_known_layout_keeps_its_key_beside_other_descriptors():
+    other = write(wallet=OutsideWallet("dave"))
+    texts = [f"was: {other}\n{write()}", json.dumps({"old": other, "descriptor": write()})]
+    assert [parse_descriptor(text, REGTEST) for text in texts] == [KEY, KEY]
+    change = parse_descriptor(write("1"), REGTEST)
+    assert parse_descriptor(f"{write('1')}\n{write()}", REGTEST) == change
+
+
+@pytest.mark.filterwarnings("error")
+def test_an_accounts_own_key_gets_a_warning_and_an_addresss_key_does_not():
+    with pytest.warns(UserWarning, match=r"/0/\*"):
+        assert parse_descriptor(write().replace("/0/*", ""), REGTEST).key != KEY.key
+    assert parse_descriptor(f"tr({CAROL.keys.xpub('m/86h/1h/0h/0/0')})", REGTEST).key == KEY.key
 
 
 @pytest.mark.parametrize("form", ["02{}", "03{}", "tr({})"])
@@ -86,6 +107,7 @@ def test_X6_digits_that_may_be_a_secret_key_are_rejected_and_not_quoted(form):
 
 @settings(max_examples=60, derandomize=True, deadline=None)
 @given(st.integers(0, len(CAROL.descriptor) + 8), st.text("0aZ'h/*<;>()[],#é ", max_size=2))
+@example(len(CAROL.descriptor) - 3, ") ")
 def test_a_typo_never_gives_another_key(position, typed):
     text = add_checksum(CAROL.descriptor)
     try:
