@@ -20,15 +20,18 @@ from typing import Any, ParamSpec, TypeVar
 
 from grail.calls.tracebacks import shorten_traceback
 from grail.errors import GrailError
+from grail.runtime.web_wording import advice
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 Callback = Callable[[], object]
 
-SAFE_TO_REPEAT_HINT = (
-    "The same call again returns its receipt and pays nothing more. This holds for 144 blocks (a "
-    "day), or for ever if the call has a key (once=, --once)"
+SAFE_TO_REPEAT_HINT = advice(
+    "The same call again returns its receipt and pays nothing more. This holds for 144 "
+    "blocks (a day), or for ever if the call has a key (once=, --once)",
+    web="The same call again returns its receipt and pays nothing more. This holds for 144 "
+    "blocks (a day), or for ever if the call has an Idempotency-Key",
 )
 """The hint for a payment whose result did not reach the user."""
 

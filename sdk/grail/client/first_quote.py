@@ -13,8 +13,14 @@ from typing import Any
 from grail.client.trade_limits import Quoted, Written
 from grail.display.user_input import SLIPPAGE
 from grail.errors import DecodeError
+from grail.runtime.web_wording import advice
 
 CAUSE_SINCE_FIRST_PSBT = "the terms have changed since the call's first PSBT"
+
+_DAMAGED_LIMITS_HINT = advice(
+    "nothing was sent. To forget them, call wallet.give_up(), or `grail give-up`",
+    web="nothing was sent. To forget them, revoke all PSBTs (POST give-up)",
+)
 
 
 @dataclass(frozen=True)
@@ -81,5 +87,5 @@ def _decode_quote(raw: bytes) -> Quoted:
     except (ValueError, TypeError, KeyError) as exc:
         raise DecodeError(
             "the stored limits of this call's first PSBT are damaged",
-            hint="nothing was sent. To forget them, call wallet.give_up(), or `grail give-up`",
+            hint=_DAMAGED_LIMITS_HINT,
         ) from exc

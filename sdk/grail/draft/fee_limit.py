@@ -20,6 +20,8 @@ SHARE = 2
 USUAL_RATE = 100
 """The highest allowed fee rate, in sat/vB, for a transaction that pays no sats, such as a swap."""
 
+_LOWER_RATE_HINT = "choose a lower fee rate, or wait for lower fee rates"
+
 
 @dataclass(frozen=True)
 class FeeLimit:
@@ -44,7 +46,7 @@ class FeeLimit:
             raise InvalidInput(
                 f"the fee is {amount(fee)}{purpose} ({fee / vsize:.0f} sat/vB), expected at most "
                 f"{max_fee:,}",
-                hint=f"wait for lower fee rates, or allow it: fee_limit={fee}, or --fee-limit",
+                hint=f"{_LOWER_RATE_HINT}, or allow it: fee_limit={fee}, or --fee-limit",
             )
 
     def allows(self, fee: int, vsize: int) -> bool:
@@ -63,12 +65,12 @@ def check_worth(what: str, sats: int, fee: int, most: int | None) -> None:
     """
     if fee >= sats:
         raise InvalidInput(
-            f"{what} of {amount(sats)} would cost {amount(fee)}", hint="wait for lower fee rates"
+            f"{what} of {amount(sats)} would cost {amount(fee)}", hint=_LOWER_RATE_HINT
         )
     if most is None and 2 * fee > sats:
         raise InvalidInput(
             f"{what} of {amount(sats)} would cost {amount(fee)}",
-            hint=f"wait for lower fee rates, or allow it: fee_limit={fee}, or --fee-limit",
+            hint=f"{_LOWER_RATE_HINT}, or allow it: fee_limit={fee}, or --fee-limit",
         )
 
 

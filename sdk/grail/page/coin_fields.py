@@ -52,6 +52,11 @@ class CoinChoices:
             [method.name for method in app.description.methods.values() if _is_open(method)],
         )
 
+    @property
+    def own_kinds(self) -> set[str]:
+        """The kinds of which a local wallet owns a coin."""
+        return {coin.view.what for coin in self.coins if coin.sole_owner in self.wallets}
+
     def render_field(self, name: str, label: str, kind: str, *, is_list: bool = False) -> Html:
         """Render a choice among the coins of one kind, the worst first, with none selected."""
         coins = [coin for coin in self.coins if coin.view.what == kind]

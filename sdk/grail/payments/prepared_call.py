@@ -61,6 +61,10 @@ class SignatureNeeded(InvalidInput):
     wallet: str
     prepared: PreparedCall
 
+    # For the web UI: the transaction's name, and `prepared.rows` with zkBTC counted in BTC.
+    action: str = ""
+    btc_rows: tuple[tuple[str, str], ...] = ()
+
     @classmethod
     def of(cls, wallet: str, prepared: PreparedCall) -> SignatureNeeded:
         """Return the error for a call of the wallet with this name."""

@@ -46,6 +46,10 @@ function unitOf(inner) {
   return units.find((unit) => unit.id === choice) ?? units.find((unit) => unit.name === choice);
 }
 
+function isInBtc(unit) {
+  return unit?.name === "zkBTC" && unit.decimals > 0;
+}
+
 // What a bare number counted in each field, when the field was last shown.
 const meanings = new WeakMap();
 

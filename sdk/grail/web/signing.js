@@ -2,8 +2,25 @@
 "use strict";
 
 const MAX_PROMPTS = 3;
-// The rules by which a signed PSBT is rejected after another call of the app, or after new blocks.
-const OUTDATED_RULES = ["InputSpent", "OutpointTaken", "StaleTip", "HeightStale"];
+// The rules by which a signed PSBT is rejected after another call of the app, and after new blocks.
+const OVERTAKEN_RULES = ["InputSpent", "OutpointTaken"];
+const EXPIRED_RULES = ["StaleTip", "HeightStale"];
+// The errors after which the user can hand back the PSBT again.
+const CORRECTABLE_ERRORS = ["InvalidInput", "DecodeError", "Truncated", "TrailingBytes", "NotCanonical", "NotConnected"];
+
+// For each of the two causes: the notice in the next prompt, and the error after the last one.
+const OVERTAKEN = {
+  notice: "Another call came first, so your signature was not used. Check the new result, and sign again.",
+  error: "Refused",
+  message: "Another call came first again.",
+  hint: "send the form again, and sign sooner",
+};
+const EXPIRED = {
+  notice: "New blocks came first, so the last PSBT has expired. Check the new result, and sign again.",
+  error: "Expired",
+  message: "Blocks come too quickly for the time that signing takes.",
+  hint: "send the form again and sign sooner, or ask the network's owner for slower blocks, such as one a minute",
+};
 
 const DECLINED = { error: "NotSigned", message: "You closed the request for a signature.", hint: "send the form again if you still want it" };
 
@@ -86,6 +103,28 @@ document.addEventListener("click", async ({ target }) => {
 
 // ---- a call's signature
 
+// Warnings come first, and then the call's name. `renderExpiry` replaces the row that would go out of date.
+function renderPromptRows(rows) {
+  const select = (wanted) => rows.filter(([label]) => label === wanted);
+  const others = rows.filter(([label]) => !["warning", "app", "action", "expires"].includes(label));
+  return [...warnings({ warnings: select("warning").map(([, text]) => text) }), facts([...select("app"), ...select("action"), ...others])];
+}
+
+// Counts the blocks down, so that nobody signs an expired PSBT.
+function renderExpiry(view, { deadline, rows }, renew) {
+  const status = element("p", { id: "expiry", role: "status", class: "soft" });
+  status.textContent = deadline ? `This PSBT expires ${Object.fromEntries(rows).expires}.` : "This PSBT is valid until one of its coins is spent.";
+  const renewButton = view.renderButton("Get a new PSBT", renew, {});
+  const update = () => {
+    const blocks = deadline - document.getElementById("tip")?.dataset.height;
+    if (blocks > 0) show(status, blocks > 1 ? "soft" : "warn", [`This PSBT expires in ${blocks} block${blocks > 1 ? "s" : ""}, at block ${formatUnits(deadline, 0)}.`]);
+    if (blocks <= 0 && !renewButton.isConnected) show(status, "bad", ["This PSBT has expired: blocks came more quickly than your signature. ", renewButton]);
+  };
+  if (deadline) document.addEventListener("updated", update);
+  view.dialog.addEventListener("close", () => document.removeEventListener("updated", update));
+  return status;
+}
+
 // Resolves to the receipt of the signed PSBT. After a PSBT that the server cannot use, the dialog stays open.
 function askForSignature(needed, wallet, notice) {
   return new Promise((resolve, reject) => {
@@ -97,16 +136,23 @@ function askForSignature(needed, wallet, notice) {
       if (!view.dialog.open || submission) return;
       submission = callOnce("submit", { wallet, psbt });
       const error = await submission.then(() => null, (thrown) => thrown);
-      if (!["InvalidInput", "DecodeError", "Truncated", "TrailingBytes", "NotCanonical"].includes(error?.error)) return view.dialog.close();
+      if (!CORRECTABLE_ERRORS.includes(error?.error)) return view.dialog.close();
       submission = null;
-      throw error;
+      throw error.error === "NotConnected" ? { ...error, hint: "this PSBT was not sent. Close this dialog, press Connect wallet, and send the form again" } : error;
+    };
+    const renew = async () => {
+      if (submission) return;
+      reject({ rule: "StaleTip" });
+      view.dialog.close();
+      view.dialog.remove(); // the next prompt may open before the event "close"
     };
     const browserWallet = findConnectedProvider();
     const exchange = renderPsbtExchange(view, needed.psbt, "Send", send);
     view.setBody(
       notice && element("p", { class: "bad" }, notice),
-      facts(needed.rows),
-      element("p", { class: "soft" }, "Your wallet shows only the sats of this transaction. For its tokens, you rely on the rows above. This server makes the proof, so it sees private arguments."),
+      ...renderPromptRows(needed.rows),
+      renderExpiry(view, needed, renew),
+      element("p", { class: "soft" }, "Your wallet shows no tokens, and may miscount the sats, so you rely on the rows above. This server makes the proof, so it sees private arguments."),
       browserWallet && view.renderButton(`Sign with ${browserWallet.name}`, async () => send(await browserWallet.signPsbt(needed.psbt, needed.inputs))),
       browserWallet ? element("details", {}, element("summary", {}, "Sign in another program"), exchange) : exchange,
     );
@@ -114,17 +160,19 @@ function askForSignature(needed, wallet, notice) {
 }
 
 // Finishes a call if its error asks for a signature. A repeat has the same key and limits.
-async function signAndSend(needed, request, prompts = 1) {
+async function signAndSend(needed, request, prompts = 1, notice = "") {
   if (!needed.psbt) throw needed;
   const { path, body, key } = request;
-  const notice = prompts > 1 && "Another call or a new block came first, so your signature was not used. Check the new result, and sign again.";
   let sent;
   try {
     sent = await askForSignature(needed, body.wallet, notice);
   } catch (error) {
-    if (!OUTDATED_RULES.includes(error.rule)) throw error;
-    if (prompts >= MAX_PROMPTS) throw { ...error, message: `Other calls or new blocks came first, ${MAX_PROMPTS} times.`, hint: "send the form again, and sign sooner" };
-    return callOnce(path, body, key).catch((next) => signAndSend(next, request, prompts + 1));
+    // The user's wallet may have broadcast the PSBT by itself. The repeat then pays nothing.
+    if (error === DECLINED && key && (await fetchOutcome({ key, wallet: body.wallet })).state === "paid") return { ...(await callOnce(path, body, key)), earlier: false };
+    if (![...OVERTAKEN_RULES, ...EXPIRED_RULES].includes(error.rule)) throw error;
+    const cause = EXPIRED_RULES.includes(error.rule) ? EXPIRED : OVERTAKEN;
+    if (prompts >= MAX_PROMPTS) throw cause;
+    return callOnce(path, body, key).catch((next) => signAndSend(next.error === "Expired" ? EXPIRED : next, request, prompts + 1, cause.notice));
   }
   if (["cancel", "give-up"].includes(path)) return { receipt: sent };
   // Only the call's own receipt has an action's result. The repeat pays nothing.

@@ -51,6 +51,32 @@ class Lender(PooledApp):
         return price.of(loan.holds(self.gold)) / (2 * loan.debt)
 
 
+class Club(PooledApp):
+    """It has accounts and a metric, and reads the height. `join` is not its first action."""
+
+    age: U64 = 0
+
+    class Account(Guarded):
+        owner: Owner
+        points: U64 = 0
+
+    def before(self, tx):
+        self.age += tx.blocks_since_last
+
+    @action
+    def credit(self, tx, account: Account, points: U64):
+        tx.require(points > 0, "no points")
+        account.points += points
+
+    @action
+    def join(self, tx):
+        tx.open(self.Account(owner=tx.sender))
+
+    @grail.metric
+    def score(self, account: Account) -> int:
+        return 2 * account.points
+
+
 def deploy_apps(net, confirm=lambda: None):
     """Alice has GOLD and USD, their pool POOL, and the lender LOANS with the oracle olga."""
     alice, olga = net.wallet("alice"), net.wallet("olga")

@@ -139,7 +139,7 @@ def read_signed_message(shape: MessageShape, value: object) -> text.ParsedMessag
     if not isinstance(value, str):
         raise InvalidInput(
             f"got {as_given(value, 60)}, expected a signed {shape.name}",
-            hint="give the result of wallet.sign(app, message), or its text",
+            hint=text.SIGN_HINT,
         )
     content = text.parse_message(value)
     if content.shape != shape:

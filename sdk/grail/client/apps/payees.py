@@ -29,11 +29,17 @@ from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.fact_list import OWN, ZKBTC, AppRef, FieldRef, Name
 from grail.protocol.charms.state import kind_of
+from grail.runtime.web_wording import advice
 from grail.types import TxOut
 from grail.wallet.app_addresses import find_payable_apps
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
 from grail.wallet.payee import owner_here
+
+_NO_OWNER_HINT = advice(
+    "the app's method must test the owner first: if self.leader != grail.NOBODY",
+    web="tell the app's author that this action pays an owner who is not set",
+)
 
 
 def find_payee_script(session: Session, app_name: str, owner: int) -> bytes:
@@ -41,7 +47,7 @@ def find_payee_script(session: Session, app_name: str, owner: int) -> bytes:
     if not owner:
         raise InvalidInput(
             f"{app_name} would pay NOBODY, who has no address",
-            hint="the app's method must test the owner first: if self.leader != grail.NOBODY",
+            hint=_NO_OWNER_HINT,
         )
     if script := session.ledger.owner_script(owner):
         return script

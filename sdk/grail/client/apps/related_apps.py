@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -12,6 +11,7 @@ from typing import cast
 
 import anyio
 
+from grail.calls.user_warnings import warn_once
 from grail.client.apps import lookalikes, old_payments
 from grail.contract import shipped_cache
 from grail.contract.app_class.interfaces.signatures import check_app_offers, get_app_value_fields
@@ -195,7 +195,7 @@ def warn_of_old_callees(session: Session, app: AppOnChain) -> None:
 def warn_of_lookalikes(name: str, app: AppOnChain, session: Session) -> None:
     """Warn if a field may name an app with other rules than those that its author compiled with."""
     for message in lookalikes.iter_lookalike_warnings(session, name, app):
-        warnings.warn(message, stacklevel=2)
+        warn_once(UserWarning(message), stacklevel=2)
 
 
 def get_app_owner_script(session: Session, owner: object) -> bytes | None:

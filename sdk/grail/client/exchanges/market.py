@@ -27,6 +27,7 @@ from grail.display import amount
 from grail.display.amounts import NO_DECIMALS, Denomination, Denominations, PriceScale, short_amount
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
+from grail.runtime import web_wording
 
 PRECISE_UNITS = 1 << 19
 """A trial trade of so many units of both tokens is large enough to show a price."""
@@ -45,6 +46,16 @@ MAX_CARRIER_SATS = 2 * CARRIER
 
 MAX_CACHED_FILLS = 256
 """Maximum number of trades that a market remembers."""
+
+_NOT_A_TRADE_HINT = web_wording.advice(
+    "its action is no plain trade: app.preview(..) shows what it does",
+    web="its action is not a plain trade: preview that action to see what it does",
+)
+
+_OTHER_TOKEN_HINT = web_wording.advice(
+    "check which token it pays out, with app.preview(..)",
+    web="preview its action to see which token it pays out",
+)
 
 
 class Run(NamedTuple):
@@ -261,7 +272,7 @@ class Market:
             raise InvalidInput(
                 f"{self.name} would take more than "
                 f"the {amount(units, self.denomination(side))} offered",
-                hint="its action is no plain trade: app.preview(..) shows what it does",
+                hint=_NOT_A_TRADE_HINT,
             )
         if amount_in < 1 or amount_out < 1:
             message = f"{amount(units, self.denomination(side))} buys nothing at {self.name}"
@@ -274,7 +285,7 @@ class Market:
     def _explain_empty_trade(self, side: int, units: int, run: Run) -> str:
         """Return the hint for an offer that buys nothing."""
         wanted = self.names[1 - side]
-        advice = "check which token it pays out, with app.preview(..)"
+        advice = _OTHER_TOKEN_HINT
         if not run.gets[1 - side]:
             if run.other_tokens:
                 return f"its action pays {' and '.join(run.other_tokens)} but no {wanted}: {advice}"

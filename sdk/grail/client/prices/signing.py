@@ -9,6 +9,7 @@ from grail.client.prices.records import StandingPrice
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.composites import PriceType
 from grail.errors import InvalidInput, NotOnThisNetwork
+from grail.runtime.web_wording import advice
 from grail.storage.store import WALLETS, Store
 from grail.wallet.account import Account
 from grail.wallet.oracle_cache import OracleCache
@@ -19,6 +20,11 @@ if TYPE_CHECKING:
 KEY_PURPOSE = "price oracle"
 """Stands for a class's name in `Account.message_secret`. No class has a space in its name."""
 
+_SIGNED_PRICE_HINT = advice(
+    "use a grail.Oracle, and pass oracle.sign(app, price) to each call",
+    web="paste a price that the oracle has signed into each call",
+)
+
 
 def load_oracle_secret(store: Store, chain: Chain, wallet: str) -> bytes:
     """Return the secret of a stored wallet's oracle. Raises `NotOnThisNetwork`, `InvalidInput`."""
@@ -26,7 +32,7 @@ def load_oracle_secret(store: Store, chain: Chain, wallet: str) -> bytes:
         raise NotOnThisNetwork(
             f"a wallet can be an oracle only on regtest and in simulations, not on {chain.name}: "
             "its standing price would never expire",
-            hint="use a grail.Oracle, and pass oracle.sign(app, price) to each call",
+            hint=_SIGNED_PRICE_HINT,
         )
     account = Account.find(store, f"{WALLETS}/{wallet}.json", chain)
     if account is None:

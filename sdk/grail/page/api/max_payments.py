@@ -14,7 +14,6 @@ from grail.page.api.values import (
     Paying,
     TokenName,
     WalletName,
-    collect_warnings,
     open_local_wallet,
 )
 from grail.payments.operation import CoinPolicy
@@ -43,19 +42,20 @@ async def find_max_payment(call: ApiCall, body: MaxPaymentRequest) -> MaxPayment
     wallet = open_local_wallet(session, body.wallet)
     payee = session.payee(body.to)
     await session.refresh()
-    with collect_warnings() as warnings:
-        if body.token is None:
-            policy = CoinPolicy.UNCONFIRMED | CoinPolicy.OLD
-            sweep = await plan_sweep(wallet, payee, policy, None, None)
-            built = sweep.build(session.purse(wallet.script, fee_rate=body.fee_rate))
-            assert sweep.remainder is not None
-            units = built.tx.outputs[0].sats
-            text = f"{amount(units)}, after a fee of {amount(built.fee)}"
-            warnings.append(sweep.remainder(built))
-        else:
-            token = session.labels.token(body.token)
-            balance = WholeBalance(wallet, token, b"", CoinPolicy.UNCONFIRMED)
-            units = balance.measure()
-            text = amount(units, abbreviate_token(session.labels.denomination(token)))
-            warnings.append(balance.describe_remainder())
-    return MaxPayment(str(units), text, [*filter(None, warnings)])
+    if body.token is None:
+        policy = CoinPolicy.UNCONFIRMED | CoinPolicy.OLD
+        sweep = await plan_sweep(wallet, payee, policy, None, None)
+        built = sweep.build(session.purse(wallet.script, fee_rate=body.fee_rate))
+        assert sweep.remainder is not None
+        units = built.tx.outputs[0].sats
+        text = f"{amount(units)}, after a fee of {amount(built.fee)}"
+        remainder = sweep.remainder(built)
+    else:
+        token = session.labels.token(body.token)
+        balance = WholeBalance(wallet, token, b"", CoinPolicy.UNCONFIRMED)
+        units = balance.measure()
+        text = amount(units, abbreviate_token(session.labels.denomination(token)))
+        remainder = balance.describe_remainder()
+    if remainder:
+        call.warnings.append(remainder)
+    return MaxPayment(str(units), text, warnings=[])

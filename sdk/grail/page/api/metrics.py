@@ -11,7 +11,7 @@ from grail.client.metrics.chain_source import ChainSource
 from grail.client.metrics.values import MetricValue
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.page.api.apps import open_requested_app
-from grail.page.api.values import Input, WalletName, collect_warnings, open_local_wallet
+from grail.page.api.values import Input, WalletName, open_local_wallet
 from grail.web.api import ApiCall
 
 
@@ -108,9 +108,8 @@ async def set_price(call: ApiCall, body: NewPrice) -> StandingPrices:
     """Set a standing price, on regtest only. This sends no transaction, and mines no block."""
     wallet = open_local_wallet(call.session, body.wallet)
     app = await open_requested_app(call)
-    with collect_warnings() as warnings:
-        await wallet.set_price(app, _add_unit(body.price, body.unit))
-    return StandingPrices([*map(_to_api_metric, list_price_values(app))], warnings)
+    await wallet.set_price(app, _add_unit(body.price, body.unit))
+    return StandingPrices([*map(_to_api_metric, list_price_values(app))], warnings=[])
 
 
 def _add_unit(price: str, unit: str) -> str:

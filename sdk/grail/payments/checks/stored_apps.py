@@ -20,11 +20,20 @@ from grail.protocol.requests.apps import FULL
 from grail.quorum import files
 from grail.quorum.app_uploads import AppFiles, HostResults
 from grail.quorum.transport import HostTransport
+from grail.runtime import web_wording
 from grail.types import Txid
 from grail.wallet import family
 from grail.wallet.ledger import Ledger
 
-RESTORE_HINT = "net.app(id, Class, keys=FOLDER, **first_entries) rebuilds an app and uploads it"
+RESTORE_HINT = web_wording.advice(
+    "net.app(id, Class, keys=FOLDER, **first_entries) rebuilds an app and uploads it",
+    web="ask the app's author to upload it again",
+)
+
+_PAY_ANYWAY_HINT = web_wording.advice(
+    f"{RESTORE_HINT}. To pay in anyway, as to repay a loan: net.app(id, own_copy=True)",
+    web="ask the app's author to upload it again, and then repeat the call",
+)
 
 
 def _get_hosts_and_min_copies(session: SendContext) -> tuple[HostTransport, int]:
@@ -116,8 +125,7 @@ async def ensure_apps_stored(session: SendContext, contracts: Iterable[Contract]
         raise Unavailable(
             f"nothing was paid, since you might not get it out again from another machine: "
             f"{_format_shortfall(apps[0].name, hosts, answers, min_copies)}",
-            hint=f"{RESTORE_HINT}. To pay in anyway, as to repay a loan: net.app(id, "
-            "own_copy=True)",
+            hint=_PAY_ANYWAY_HINT,
         )
 
 

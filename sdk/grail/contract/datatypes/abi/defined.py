@@ -31,6 +31,7 @@ from grail.contract.datatypes.abi.types import (
 )
 from grail.errors import InvalidInput
 from grail.markup import is_enum_member
+from grail.runtime.web_wording import advice
 
 PREFIX = "Type_"
 MAX_MEMBERS = 256
@@ -43,6 +44,10 @@ enum_classes: dict[str, type[Enum]] = {}
 
 It serves handles that were opened without their app's class.
 """
+
+_RECORD_FORMS = advice(
+    "give a {title}({fields}), a tuple or a dict", web="give an object with {fields}"
+)
 
 
 def count_words(type_: Scalar) -> int:
@@ -241,9 +246,8 @@ class RecordType(Compound):
         elif isinstance(raw_parts, tuple | list) and len(raw_parts) == len(self.parts):
             raw_parts = dict(zip(getattr(raw_parts, "_fields", self.parts), raw_parts, strict=True))
         if not isinstance(raw_parts, Mapping) or raw_parts.keys() != self.parts.keys():
-            raise self.make_value_error(
-                value, f"give {self.given_as}; as a string, write {self.pasted} or JSON"
-            )
+            forms = _RECORD_FORMS.format(title=self.written, fields=", ".join(self.parts))
+            raise self.make_value_error(value, f"{forms}; as a string, write {self.pasted} or JSON")
         parts = {}
         for name, part in self.parts.items():
             with prefix_errors(name):

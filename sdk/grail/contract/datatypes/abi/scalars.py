@@ -28,6 +28,7 @@ from grail.display.user_input import (
     whole,
 )
 from grail.errors import InvalidInput
+from grail.runtime import web_wording
 from grail.zk.location import centered
 
 _INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
@@ -334,7 +335,10 @@ class _Digits(_Id):
 
 class _Hash(_Digits):
     expected = "a hash"
-    hint = "give the result of grail.hash(..)"
+    hint = web_wording.advice(
+        "give the result of grail.hash(..)",
+        web="paste the hash that grail.hash(..) returns in Python",
+    )
     given_as = "the result of grail.hash(..)"
     pasted = "paste grail.hash(..)"
 
@@ -347,14 +351,17 @@ class _Hash(_Digits):
 
 class _PublicKey(_Digits):
     expected = "a public key"
-    hint = "give wallet.public_key(app)"
+    hint = web_wording.advice(
+        "give wallet.public_key(app)",
+        web="paste the key that wallet.public_key(app) returns in Python",
+    )
     given_as = "wallet.public_key(app)"
     pasted = "paste wallet.public_key(app)"
 
 
 class _OracleKey(_Digits):
     expected = "an oracle's key"
-    hint = "give oracle.key"
+    hint = web_wording.advice("give oracle.key", web="paste the oracle's public key")
     given_as = "an oracle"
     pasted = "paste oracle.key"
     least = 1

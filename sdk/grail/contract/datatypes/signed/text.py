@@ -21,6 +21,7 @@ from grail.crypto import babyjub
 from grail.display.user_input import joined
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.app import script_fe
+from grail.runtime.web_wording import advice
 
 PREFIX = "signed:"
 
@@ -28,6 +29,11 @@ MAX_MESSAGE_LENGTH = 10_000
 """Maximum number of characters of a message. One with two numbers has about 300."""
 
 _PAYLOAD_PATTERN = re.compile(r"[\w.-]+", re.ASCII)
+
+SIGN_HINT = advice(
+    "give the result of wallet.sign(app, message), or of `grail app sign`",
+    web="paste the signed message, which its signer gets from Python or `grail app sign`",
+)
 
 
 class ParsedMessage(NamedTuple):
@@ -99,7 +105,7 @@ def parse_message(text: str) -> ParsedMessage:
     if not compact.startswith(PREFIX):
         raise InvalidInput(
             f"got {text[:30]!r}, expected a signed message, which begins with {PREFIX!r}",
-            hint="give the result of wallet.sign(app, message), or of `grail app sign`",
+            hint=SIGN_HINT,
         )
     try:
         return _decode_and_verify(compact.removeprefix(PREFIX))
