@@ -22,6 +22,7 @@ const EXPIRED = {
   hint: "send the form again and sign sooner, or ask the network's owner for slower blocks, such as one a minute",
 };
 
+const RENEWAL = { rule: "StaleTip" }; // the user has asked for a new PSBT
 const DECLINED = { error: "NotSigned", message: "You closed the request for a signature.", hint: "send the form again if you still want it" };
 
 // ---- dialogs
@@ -142,7 +143,7 @@ function askForSignature(needed, wallet, notice) {
     };
     const renew = async () => {
       if (submission) return;
-      reject({ rule: "StaleTip" });
+      reject(RENEWAL);
       view.dialog.close();
       view.dialog.remove(); // the next prompt may open before the event "close"
     };
@@ -171,7 +172,7 @@ async function signAndSend(needed, request, prompts = 1, notice = "") {
     if (error === DECLINED && key && (await fetchOutcome({ key, wallet: body.wallet })).state === "paid") return { ...(await callOnce(path, body, key)), earlier: false };
     if (![...OVERTAKEN_RULES, ...EXPIRED_RULES].includes(error.rule)) throw error;
     const cause = EXPIRED_RULES.includes(error.rule) ? EXPIRED : OVERTAKEN;
-    if (prompts >= MAX_PROMPTS) throw cause;
+    if (prompts >= MAX_PROMPTS && error !== RENEWAL) throw cause;
     return callOnce(path, body, key).catch((next) => signAndSend(next.error === "Expired" ? EXPIRED : next, request, prompts + 1, cause.notice));
   }
   if (["cancel", "give-up"].includes(path)) return { receipt: sent };

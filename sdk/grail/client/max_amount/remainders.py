@@ -7,11 +7,17 @@ from collections.abc import Sequence
 from grail.display import amount
 from grail.display.amounts import Denomination
 from grail.errors import InsufficientFunds
+from grail.runtime.web_wording import advice
 
 MAX_NAMED = 8
 """Maximum number of holdings in a warning. Anybody can send a wallet more tokens."""
 
 NOT_TAKEN = "that the swap does not take"
+
+_BALANCE_HINT = advice(
+    "look at wallet.balance(): nothing was paid",
+    web="look at the wallet's balance: nothing was paid",
+)
 
 
 def describe_remainder(token: Denomination, units_by_reason: dict[str, int]) -> str:
@@ -34,6 +40,4 @@ def describe_stranded(holdings: Sequence[str]) -> str:
 def make_empty_error(token: Denomination, remainder: str = "", hint: str = "") -> InsufficientFunds:
     """Return the error for a "max" that stands for nothing."""
     message = f'got "max", but the wallet has no {token.symbol} that it can spend now. {remainder}'
-    return InsufficientFunds(
-        message.rstrip(". "), hint=hint or "look at wallet.balance(): nothing was paid"
-    )
+    return InsufficientFunds(message.rstrip(". "), hint=hint or _BALANCE_HINT)

@@ -186,10 +186,11 @@ def _render_table(
         tag("th", format_label(label), title=value.about, class_="number")
         for label, value in zip(labels, rows[0][1], strict=True)
     )
-    lines = (
-        tag("tr", tag("td", name), *(tag("td", render_value(v), class_="number") for v in values))
-        for name, values in rows
-    )
+
+    def render_cell(label: str, value: MetricValue) -> Html:
+        return tag("td", render_value(value), class_="number", data_label=format_label(label))
+
+    lines = (tag("tr", tag("td", name), *map(render_cell, labels, values)) for name, values in rows)
     head = tag("thead", tag("tr", tag("th", subject), *headings))
     table = tag("table", head, tag("tbody", *lines))
     return tag("div", table, class_="metric-table", tabindex=0)  # a keyboard can scroll it
