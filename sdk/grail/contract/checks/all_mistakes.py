@@ -29,6 +29,7 @@ from grail.contract.app_class.utxo_classes import (
 from grail.contract.checks import ignored_code, limits
 from grail.contract.datatypes.list_fields import Several, get_own_annotations
 from grail.contract.execution import syntax
+from grail.contract.execution.debug.printed_errors import blame_print
 from grail.contract.reflection import class_lines, source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
@@ -48,6 +49,7 @@ def attribute_errors_to_method(app: type[Pooled], name: str) -> Iterator[None]:
         yield
     except InvalidInput as error:
         vars(error)["_method"] = app.__name__, name
+        blame_print(collect_app_code(app), error)
         raise
 
 

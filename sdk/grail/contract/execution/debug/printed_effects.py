@@ -78,8 +78,10 @@ _SURE = _Effect.RULE | _Effect.WRITE
 class EffectFinder:
     """The effects of an app's functions. Those of libraries and of the SDK do not count."""
 
-    def __init__(self, code: AppCode) -> None:
+    def __init__(self, code: AppCode, dropped: Collection[ast.AST] = ()) -> None:
+        """The nodes in `dropped` count as free of effects."""
         self._code = code
+        self._dropped = dropped
         self._running: list[tuple[ast.AST, _Parameters]] = []
         """The functions that are being read, each with what its call tells."""
 
@@ -130,11 +132,11 @@ class EffectFinder:
                 return self._combine(function, nodes, in_print=True).weaken()
         if self._has_sure_effect(function, optional_parts):
             return _Effect.RULE  # only the whole expression knows whether they run
-        effect = self._find_node_effect(function, node, in_print=True)
+        effect = self.find_node_effect(function, node, in_print=True)
         return effect.weaken() if self._is_lazy(function, node) else effect
 
     def _is_lazy(self, function: FunctionType, node: ast.expr) -> bool:
-        callees = self._list_members(function, node.func) if isinstance(node, ast.Call) else []
+        callees = self.list_members(function, node.func) if isinstance(node, ast.Call) else []
         return isinstance(node, ast.GeneratorExp) or any(
             each is map
             or each is filter
@@ -145,16 +147,16 @@ class EffectFinder:
     def _combine(
         self, function: FunctionType, nodes: Iterable[ast.AST], *, in_print: bool = False
     ) -> _Effect:
-        effects = (self._find_node_effect(function, node, in_print=in_print) for node in nodes)
+        effects = (self.find_node_effect(function, node, in_print=in_print) for node in nodes)
         return reduce(or_, effects, _Effect.NONE)
 
-    def _find_node_effect(
-        self, function: FunctionType, node: ast.AST, *, in_print: bool
-    ) -> _Effect:
+    def find_node_effect(self, function: FunctionType, node: ast.AST, *, in_print: bool) -> _Effect:
         """Return a node's own effect. In a print, a write to any local variable counts."""
         effect = _Effect.NONE
         targets: list[ast.expr] = []
         match node:
+            case _ if node in self._dropped:
+                return effect
             case ast.Assert() | ast.Raise():
                 return _Effect.RULE
             case ast.Attribute(owner, ctx=ast.Store()) | ast.Subscript(
@@ -163,7 +165,7 @@ class EffectFinder:
                 effect = _Effect.WRITE
                 targets = [owner]
             case ast.Attribute(owner, _, ast.Load()):
-                members = self._list_members(function, node)
+                members = self.list_members(function, node)
                 getters = (each if _is_getter(each) else None for each in members)
                 effect = self._find_common_effect(getters)
                 targets = [owner]
@@ -172,14 +174,14 @@ class EffectFinder:
                 owners = [callee.value] if isinstance(callee, ast.Attribute) else []
                 effect, targets = self._find_call_effect(function, node, owners, inputs)
                 for callback in inputs:  # as in `map(self.check, items)`
-                    members = self._list_members(function, callback)
+                    members = self.list_members(function, callback)
                     functions = [each for each in members if inspect.isroutine(each)]
                     effect |= self._find_common_effect(functions).weaken()
         for method in value_classes.iter_operator_methods(node):
-            effect |= self._find_common_effect(self._list_members(function, method))
+            effect |= self._find_common_effect(self.list_members(function, method))
             targets.append(method.value)
         for method in value_classes.iter_possible_methods(node):
-            effect |= self._find_common_effect(self._list_members(function, method)).weaken()
+            effect |= self._find_common_effect(self.list_members(function, method)).weaken()
             targets.append(method.value)
         if not effect & _WRITES:
             return effect
@@ -196,9 +198,9 @@ class EffectFinder:
         """Return the effect of a call, and the expressions whose values it may change."""
         callee = call.func
         name = _get_name(callee)
-        members = self._list_members(function, callee)
+        members = self.list_members(function, callee)
         if inputs and any(each is dataclasses.replace for each in members):
-            hooks = self._list_members(function, ast.Attribute(inputs[0], "__post_init__"))
+            hooks = self.list_members(function, ast.Attribute(inputs[0], "__post_init__"))
             is_known = self._find_value_class(function, inputs[0]) is not None
             effect = self._find_common_effect(hooks)
             return (effect if is_known else effect.weaken()), []
@@ -214,7 +216,7 @@ class EffectFinder:
         if not members and not owners:  # a variable, an item of a table, or a result of `getattr`
             values = _list_assigned_values(function, name) or [callee]
             values += _list_defaults(function, name)
-            methods = self._list_members(function, ast.Attribute(callee, "__call__"))
+            methods = self.list_members(function, ast.Attribute(callee, "__call__"))
             effect = self._find_common_effect(methods).weaken()
             effect |= self._find_indirect_effect(function, values)
             return effect, [callee, *values, *inputs]
@@ -229,7 +231,7 @@ class EffectFinder:
         if member is helper and isinstance(call.func, ast.Attribute):
             owner = call.func.value
             values = value_classes.list_plain_values(caller, getattr(owner, "id", "")) or [owner]
-            owners = (each for value in values for each in self._list_members(caller, value))
+            owners = (each for value in values for each in self.list_members(caller, value))
             is_bound = not any(isinstance(each, type | ModuleType) for each in owners)
         arguments = option_checks.map_arguments(helper, call, is_bound=is_bound).items()
         constant = (name for name, each in arguments if not each or self._is_constant(caller, each))
@@ -247,7 +249,7 @@ class EffectFinder:
 
     def _is_constant(self, function: FunctionType, argument: ast.expr) -> bool:
         """Return whether an argument has only literals, globals and the function's own options."""
-        values = getattr(argument, "value", None), *self._list_members(function, argument)
+        values = getattr(argument, "value", None), *self.list_members(function, argument)
         if any(isinstance(each, bool) for each in values):
             return False  # a flag such as `allow_debt=False` may switch a rule on
         variables = _list_variables(function) - self._get_parameters(function).options
@@ -259,31 +261,32 @@ class EffectFinder:
     def _find_indirect_effect(self, function: FunctionType, values: list[ast.expr]) -> _Effect:
         """Return the possible effect of calling what these expressions give."""
         nodes = [node for value in values for node in ast.walk(value)]
-        members = [member for node in nodes for member in self._list_members(function, node)]
+        members = [member for node in nodes for member in self.list_members(function, node)]
         for table in (each for each in members[:] if isinstance(each, dict | list | tuple)):
             members += table.values() if isinstance(table, dict) else table
         if any(member is getattr for member in members):
             members += (each for each in self._code.functions if not _is_entry_point(each))
-        effects = map(self._find_member_effect, members)
+        effects = map(self.find_member_effect, members)
         return reduce(or_, effects, self._combine(function, nodes)).weaken()
 
     def _find_common_effect(
         self, members: Iterable[object], bind: _Binder | None = None
     ) -> _Effect:
         """Return the effect of running one of these, where it is unknown which."""
-        effects = [self._find_member_effect(each, bind) for each in members]
+        effects = [self.find_member_effect(each, bind) for each in members]
         combined = reduce(or_, effects, _Effect.NONE)
         return combined if all(effect & _SURE for effect in effects) else combined.weaken()
 
-    def _find_member_effect(self, member: object, bind: _Binder | None = None) -> _Effect:
+    def find_member_effect(self, member: object, bind: _Binder | None = None) -> _Effect:
+        """Return the effect of running a function, a property or a constructor."""
         if isinstance(member, type):  # a constructor writes only to its new object
             constructors = (inspect.getattr_static(member, name, None) for name in _CONSTRUCTORS)
-            return reduce(or_, map(self._find_member_effect, constructors)) & ~_WRITES
+            return reduce(or_, map(self.find_member_effect, constructors)) & ~_WRITES
         function = source.unwrap_function(
             getattr(member, "func", member) if _is_wrapper(member) else member
         )
         wrapped = getattr(function or member, "__dict__", {}).get("__wrapped__")
-        effect = _Effect.NONE if wrapped is None else self._find_member_effect(wrapped)
+        effect = _Effect.NONE if wrapped is None else self.find_member_effect(wrapped)
         if function is None or not self._is_app_function(function):
             return effect
         if (tree := source.parse_function(function)) is None:
@@ -343,7 +346,7 @@ class EffectFinder:
         others = (each for each in self._classes if each not in bases)
         return {source.unwrap_function(member) for each in others for member in vars(each).values()}
 
-    def _list_members(self, function: FunctionType, node: ast.AST) -> list[object]:
+    def list_members(self, function: FunctionType, node: ast.AST) -> list[object]:
         """Return what a name or an attribute may stand for. A local variable gives nothing."""
         match node:
             case ast.Name(name) if name not in _list_variables(function):
@@ -364,7 +367,7 @@ class EffectFinder:
                 return [vars(base)[name] for base in bases if name in vars(base)][:1]
             case ast.Attribute(owner, name):
                 if not _is_variable(function, owner) and (
-                    owners := self._list_members(function, owner)
+                    owners := self.list_members(function, owner)
                 ):
                     return [inspect.getattr_static(each, name, None) for each in owners]
                 return self._list_attributes(function, owner, name)

@@ -68,7 +68,7 @@ class Scope:
                 # In `fee = fee + 1`, the variable stays foreign if all its other values are.
                 return Foreign if name in self.seen else _get_only(self._iter_classes(name))
             case ast.Attribute(inner, name):
-                return _classify_hint(_get_hint(self.find_class(inner), name))
+                return _classify_hint(get_hint(self.find_class(inner), name))
             case ast.Subscript(items, key) if not isinstance(key, ast.Slice):
                 hint = self._get_declared_type(items)
                 is_map = get_origin(hint) is Map
@@ -116,7 +116,7 @@ class Scope:
                     )
         if name in inspect.getargs(self.function.__code__).args:
             is_foreign = name in self.foreign_parameters
-            found.append(Foreign if is_foreign else _classify_hint(_get_hint(self.function, name)))
+            found.append(Foreign if is_foreign else _classify_hint(get_hint(self.function, name)))
         bindings = sum(_binds(node, name) for node in nodes)
         if not bindings:
             found.append(_classify_hint(type(source.resolve_name(self.function, name))))
@@ -124,8 +124,8 @@ class Scope:
 
     def _get_declared_type(self, node: ast.expr) -> Any:
         if isinstance(node, ast.Attribute):
-            return _get_hint(self.find_class(node.value), node.attr)
-        return _get_hint(self.function, node.id) if isinstance(node, ast.Name) else None
+            return get_hint(self.find_class(node.value), node.attr)
+        return get_hint(self.function, node.id) if isinstance(node, ast.Name) else None
 
     def find_item_class(self, items: ast.expr) -> type | None:
         """Return a class that all items of a sequence surely have, or None."""
@@ -148,7 +148,7 @@ class Scope:
         if isinstance(callee, type):
             return _classify_hint(callee)
         helper = source.unwrap_function(callee)
-        if hint := _get_hint(helper or callee, "return"):
+        if hint := get_hint(helper or callee, "return"):
             return _classify_hint(hint)
         if helper is None or helper in self.callers or not source.is_outside_sdk(helper):
             return None
@@ -202,7 +202,8 @@ def _is_record(class_: type) -> bool:
     return is_dataclass(class_) or (issubclass(class_, tuple) and class_ is not tuple)
 
 
-def _get_hint(annotated: object, name: str) -> Any:
+def get_hint(annotated: object, name: str) -> Any:
+    """Return the annotation of a field or a parameter, or None."""
     with suppress(Exception):  # only type checkers may know a helper's annotations
         return resolve_type_hints(annotated).get(name)
     return None

@@ -364,6 +364,9 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
         raise Refusal(DIVISION_BY_ZERO, {"dividend": a, "divisor": b})
     result = op(a, b)
     if result < 0 and not with_sign:
+        call = _get_current_call()
+        if call and call.on_underflow and (allowed := call.on_underflow(result)) is not None:
+            return to_signed(allowed)
         raise Refusal("the difference is below zero", {"left": a, "right": b})
     fits = -LIMIT <= result < LIMIT if with_sign else result <= MAX_UINT
     if not fits:

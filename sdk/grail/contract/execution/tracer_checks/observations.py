@@ -15,7 +15,7 @@ from types import CodeType, FunctionType
 from typing import Any
 
 from grail.contract.app_class.layout import Layout
-from grail.contract.execution import syntax
+from grail.contract.execution import function_syntax
 from grail.contract.execution.debug import printing
 from grail.contract.execution.debug.recompile import (
     build_hook_call,
@@ -129,7 +129,9 @@ class _ProbeInserter(ast.NodeTransformer):
     def __init__(self, tree: ast.FunctionDef, file: str) -> None:
         self._file = file
         self._observed = set(_iter_observed_nodes(tree))
-        self._messages = {part for node in ast.walk(tree) for part in syntax.list_messages(node)}
+        self._messages = {
+            part for node in ast.walk(tree) for part in function_syntax.list_messages(node)
+        }
 
     def visit(self, node: ast.AST) -> Any:
         if isinstance(node, ast.pattern | ast.Constant | ast.Starred):

@@ -1,0 +1,249 @@
+"""Decides whether a printed call that reaches a check is debug code all the same.
+
+It is if the call cannot compile, and constants and types show that none of its checks can fail.
+Both answers err toward keeping the call: dropping one that compiles would change its app's id, and
+dropping a check that can fail would lose a rule.
+"""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import inspect
+import math
+import re
+from collections.abc import Collection, Iterator
+from dataclasses import is_dataclass
+from enum import EnumType
+from functools import partial
+from types import FunctionType
+from typing import Any, get_origin
+
+from grail.contract.app_class.call import Call
+from grail.contract.app_class.utxo_classes import is_action, is_view_method
+from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.maps.declared import Map
+from grail.contract.datatypes.values import Number, Wide
+from grail.contract.execution.debug.printed_effects import EffectFinder
+from grail.contract.execution.debug.static_flow import BoundMethod, Frame, StaticFlow, Visit
+from grail.contract.execution.debug.static_values import Instance, Interval, from_hint, is_constant
+from grail.contract.execution.debug.value_classes import get_hint
+from grail.contract.execution.function_syntax import FunctionChecker
+from grail.contract.reflection import source
+from grail.contract.reflection.instructions import summarize_bytecode
+
+_NUMBER_FORMAT = re.compile(r"[^%]*%[-+ #\d.]*[defgx]")
+
+
+class PrintedChecks:
+    """Judges the expressions in an app's debug code that reach a check.
+
+    `debug_nodes` has all debug code, and `skipped` the part that reaches no check.
+    """
+
+    def __init__(
+        self, code: AppCode, debug_nodes: Collection[ast.AST], skipped: Collection[ast.AST]
+    ) -> None:
+        self._code = code
+        self._debug_nodes = debug_nodes
+        self._skipped = skipped
+        self._finder = EffectFinder(code)
+        self._visits: dict[FunctionType, list[Visit]] = {}
+
+    def can_drop(self, function: FunctionType, node: ast.expr) -> bool:
+        """Return whether an expression cannot compile, and cannot reject a call either."""
+        if not self._make_flow().can_follow(function):
+            return False
+        visits = self._visit_expression(function, node)
+        if any(map(self._may_fail, visits)):
+            return False
+        if any(map(_cannot_compile, visits)):
+            return True
+        # Such a helper runs in a simulation, where its lookups and divisions are rules too.
+        return not any(map(_may_raise, visits)) and self._has_banned_syntax(function, node)
+
+    def find_check(self, function: FunctionType, node: ast.expr) -> tuple[FunctionType, ast.AST]:
+        """Return the check or the write that keeps an expression in the app."""
+        can_follow = self._make_flow().can_follow(function)
+        visits = self._visit_expression(function, node) if can_follow else []
+        suspects = [*filter(self._may_fail, visits), *filter(_may_raise, visits)]
+        checks = [(each.frame.function, each.node) for each in suspects if each.node is not node]
+        for helper in self.list_helpers(function, node):
+            rules = (each for each in _walk(helper) if isinstance(each, ast.Assert | ast.Raise))
+            checks += ((helper, rule) for rule in rules)
+        return next((each for each in checks if hasattr(each[1], "lineno")), (function, node))
+
+    def list_helpers(self, function: FunctionType, node: ast.expr) -> list[FunctionType]:
+        """Return the app's functions that are compiled with an expression."""
+        helpers: list[FunctionType] = []
+        pending = [(function, part) for part in ast.walk(node)]
+        for caller, part in pending:
+            members = [] if part in self._skipped else self._finder.list_members(caller, part)
+            for helper in filter(None, map(source.unwrap_function, members)):
+                if helper in self._code.functions and helper not in helpers:
+                    helpers.append(helper)
+                    pending += ((helper, inner) for inner in _walk(helper))
+        return helpers
+
+    def _has_banned_syntax(self, function: FunctionType, node: ast.expr) -> bool:
+        return function in self._code.named and any(
+            FunctionChecker(helper, tree, self._code, self._skipped, is_strict=True).find_errors()
+            for helper in self.list_helpers(function, node)
+            if helper in self._code.named and (tree := source.parse_function(helper))
+        )
+
+    def _may_fail(self, visit: Visit) -> bool:
+        if visit.helper is not None:
+            return False  # its own nodes have visits
+        if any(self._has_effect(value) for values in visit.operands for value in values):
+            return True  # a function is passed on
+        if isinstance(visit.node, ast.Call) and isinstance(visit.node.func, ast.Subscript):
+            return True
+        return bool(self._finder.find_node_effect(visit.frame.function, visit.node, in_print=False))
+
+    def _has_effect(self, callee: object) -> bool:
+        function = callee.function if isinstance(callee, BoundMethod) else callee
+        return isinstance(function, FunctionType) and bool(
+            self._finder.find_member_effect(function)
+        )
+
+    def _make_flow(self) -> StaticFlow:
+        return StaticFlow(self._code, self._debug_nodes, self._skipped)
+
+    def _visit_expression(self, function: FunctionType, node: ast.expr) -> list[Visit]:
+        flow = self._make_flow()
+        for visit in self._visit_function(function):
+            if visit.node is node:
+                flow.evaluate(node, visit.frame)
+        return flow.visits
+
+    def _visit_function(
+        self, function: FunctionType, callees: tuple[FunctionType, ...] = ()
+    ) -> list[Visit]:
+        """Return the visits of all calls of a function."""
+        if function not in self._visits:
+            flow = self._make_flow()
+            for frame in list(self._iter_starts(function, (*callees, function))) or [None]:
+                flow.run_function(frame or self._make_frame(function, is_entry=False))
+            self._visits[function] = flow.visits
+        return self._visits[function]
+
+    def _iter_starts(
+        self, function: FunctionType, callees: tuple[FunctionType, ...]
+    ) -> Iterator[Frame | None]:
+        """Yield the first frame of each call of a function; None for unknown arguments."""
+        name = function.__name__
+        member: Any = getattr(self._code.app, name, None)
+        is_public = is_action(member) or is_view_method(name, member) or name in source.APP_HOOKS
+        if is_public and inspect.unwrap(member) is function:
+            yield self._make_frame(function, is_entry=_forwards_arguments(member))
+        elif self._code.has_dynamic_lookup or self._has_alias(function):
+            yield None
+        for caller in self._code.functions:
+            nodes = _walk(caller)
+            uses = {n for n in nodes if getattr(n, "attr", getattr(n, "id", "")) == name}
+            calls = {n for n in nodes if isinstance(n, ast.Call) and n.func in uses}
+            is_known = caller not in callees and self._make_flow().can_follow(caller)
+            if not nodes or (uses and not is_known):
+                yield None
+            elif uses:
+                sites = calls | (uses - {call.func for call in calls})
+                for visit in self._visit_function(caller, callees):
+                    is_data = all(isinstance(each, Interval) for each in visit.values)
+                    if visit.node in sites and (visit.helper or not is_data):
+                        is_followed = visit.helper and visit.helper.function is function
+                        yield visit.helper if is_followed else None
+
+    def _has_alias(self, function: FunctionType) -> bool:
+        """Return whether code may call a function without naming it."""
+        name = function.__name__
+        return name.startswith("__") or any(
+            key != name and source.unwrap_function(member) is function
+            for value in self._code.objects
+            for key, member in _iter_references(value)
+        )
+
+    def _make_frame(self, function: FunctionType, *, is_entry: bool) -> Frame:
+        """Only the parameters of an entry point have their annotations enforced."""
+        variables = {}
+        for name in inspect.getargs(function.__code__).args:
+            hint = get_hint(function, name)
+            if name == "self" and self._code.named.get(function) is self._code.app:
+                variables[name] = [Instance(self._code.app)]
+            elif name == "tx":
+                variables[name] = [Instance(Call)]
+            elif is_entry and hint is not None:
+                is_mutable = get_origin(hint) is list or is_dataclass(hint)
+                variables[name] = [from_hint(hint, is_input=True, is_stored=not is_mutable)]
+        return Frame(function, variables)
+
+
+def _walk(function: FunctionType) -> list[ast.AST]:
+    tree = source.parse_function(function)
+    return list(ast.walk(tree)) if tree else []
+
+
+def _iter_references(value: object) -> Iterator[tuple[str, object]]:
+    """Yield what an object refers to, each with its name if it has one."""
+    yield from getattr(value, "__dict__", {}).items()
+    if isinstance(value, FunctionType):
+        names = *summarize_bytecode(value.__code__).globals, *value.__code__.co_freevars
+        yield from ((name, source.resolve_name(value, name)) for name in names)
+    elif isinstance(value, partial):
+        yield "", value.func
+    elif isinstance(value, dict | list | tuple):
+        yield from (("", item) for item in (value.values() if isinstance(value, dict) else value))
+
+
+def _forwards_arguments(method: Any) -> bool:
+    """Return whether a method's decorators only pass its arguments on, as `**kwargs`."""
+    while hasattr(method, "__wrapped__"):
+        arguments = inspect.getargs(method.__code__)
+        nodes = _walk(method)
+        uses = {n for n in nodes if isinstance(n, ast.Name) and n.id == arguments.varkw}
+        passed = {n.value for n in nodes if isinstance(n, ast.keyword) and n.arg is None}
+        if len(arguments.args) > 2 or not uses or uses != passed:
+            return False
+        method = method.__wrapped__
+    return True
+
+
+def _cannot_compile(visit: Visit) -> bool:
+    """Return whether the compiler surely fails here, because a number becomes a float or text."""
+    has_number = any(all(isinstance(v, Interval) for v in values) for values in visit.operands)
+    if not (has_number and visit.frame.is_certain):
+        return False
+    match visit.node, visit.operands:
+        case ast.BinOp(op=ast.Div()), _:
+            return True
+        case ast.BinOp(op=ast.Mod()), [[str(template)], _]:
+            return bool(_NUMBER_FORMAT.match(template))
+        case ast.BinOp(op=ast.Mult()), [[str()], _] | [_, [str()]]:
+            return True
+        case ast.Call(), [[builtins.hex | builtins.bin], _]:
+            return True
+        case ast.BinOp() | ast.Compare(), [[float()], _] | [_, [float()]]:
+            return True
+        case ast.Call(), [
+            [builtins.float | builtins.round | math.sqrt | math.log | math.log10],
+            *_,
+        ]:
+            return True
+    return False
+
+
+def _may_raise(visit: Visit) -> bool:
+    """Return whether an operation rejects some values of the app."""
+    match visit.node, visit.operands:
+        case (ast.BinOp(op=ast.FloorDiv() | ast.Mod()), [dividends, divisors]) | (
+            ast.Call(),
+            [[builtins.divmod], dividends, divisors],
+        ):
+            return not (is_constant(divisors) or all(type(each) is str for each in dividends))
+        case ast.Subscript(slice=key), [tables, keys] if not isinstance(key, ast.Slice):
+            is_map = all(get_origin(getattr(each, "hint", None)) is Map for each in tables)
+            return not (is_map or is_constant(keys))
+        case ast.Call(), [[callee], *arguments]:
+            is_conversion = callee is Number or callee is Wide or isinstance(callee, EnumType)
+            return is_conversion and not is_constant(arguments)
+    return False
