@@ -192,5 +192,11 @@ def _suggest_types(annotation: Any, position: Position) -> str:
         return "give each item a type, as in tuple[U64, U64], and do not mix values with coins"
     if origin is list and position not in {Position.FIELD, Position.PARAMETER}:
         return "use a tuple such as tuple[U64, U64], or keep the list in a field of its own"
+    items = typing.get_args(annotation)
+    if origin is list and any(typing.get_origin(item) is list for item in items):
+        return (
+            "lists cannot be nested. Use one list, as in `list[U64] = [0] * 9` with the index "
+            "row * 3 + column, or a Map[tuple[U64, U64], U64]"
+        )
     hint = f"use {_SINGLE_TYPES}, an enum, a tuple, a dataclass or X | None"
     return f"{hint}; or {_FURTHER_TYPES[position]}" if position in _FURTHER_TYPES else hint

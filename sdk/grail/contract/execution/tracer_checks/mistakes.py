@@ -104,7 +104,25 @@ def _diagnose_error(error: Exception) -> tuple[str, str]:
         subject = "the coin's class" if call[2] == "__init__" else f"{call[2]}()"
         return f"{subject} got other arguments than it takes", hint
     is_about_values = message != str(error) or re.search("'(Owner|Token|Hash|Bytes32)'", message)
-    return (message, hint) if is_about_values else ("", "")
+    return (message, hint) if is_about_values else ("", _suggest_fix(error))
+
+
+def _suggest_fix(error: Exception) -> str:
+    """Return the hint for an error of correct Python that only an app gets, or ""."""
+    if isinstance(error, StopIteration):
+        return (
+            "next() finds nothing in some calls. Give it a default, and reject that: "
+            '`i = next((..), None)`, then `assert i is not None, "why not"`'
+        )
+    if str(error).startswith("__bool__ should return bool"):
+        return "convert the comparison in `__bool__`, as in `return bool(self.size > 0)`"
+    keyword = re.search(r"unexpected keyword argument '(\w+)'", str(error))
+    if keyword and not location.raised_at(error)[0]:  # the SDK has made this call
+        return (
+            f"an action gets its arguments by name, so its decorator's wrapper must name the "
+            f"parameter `{keyword[1]}` too, or take **kwargs"
+        )
+    return ""
 
 
 def _is_app_value(value: object) -> bool:
