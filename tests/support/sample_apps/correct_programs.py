@@ -193,6 +193,42 @@ def print_beside_rules_and_switches(sim):
     assert depot.state.fees == FEE_BPS
 
 
+SCALES = {"interest": 10_000}
+
+
+@dataclass(frozen=True)
+class Tariff:
+    percent: U64
+
+    def charge(self, amount):
+        try:
+            return amount * self.percent // SCALES["fee"]
+        except KeyError:
+            return amount * self.percent // 100
+
+
+class Credit(grail.PooledApp):
+    percent: U64 = 1
+    balance: U64 = 0
+
+    @action
+    def add(self, _tx, amount: U64):
+        self.balance += amount - Tariff(self.percent).charge(amount)
+
+    @action
+    def spend(self, _tx, amount: U64):
+        rest = self.balance - amount
+        self.balance = rest
+
+
+def subtract_as_a_balance_check(sim):
+    alice = sim.wallet("alice")
+    credit = alice.deploy(Credit)
+    alice.use(credit.add(200))
+    alice.use(credit.spend(98))
+    assert credit.state.balance == 100
+
+
 PROGRAMS = [
     commit_to_a_name,
     reveal_a_sealed_bid,
@@ -202,6 +238,7 @@ PROGRAMS = [
     state_a_postcondition,
     move_the_deadline_of_a_base_class,
     print_beside_rules_and_switches,
+    subtract_as_a_balance_check,
 ]
 
 NOTEBOOKS = {

@@ -26,6 +26,7 @@ Warnings about code that compiles, but probably is a mistake:
 - `pitfalls`: issues the warnings that need a trace. `privacy`: arguments that the chain shows.
 - `departures`, `constant_quotients`: rounding and elapsed blocks. `branch_advice`: unsafe `where`.
 - `unsigned_differences`, `signed_targets`, `wrapping_differences`: differences that underflow.
+- `sampled_underflows`: those that only sample calls show. `dead_handlers`: a futile `except`.
 - `function_values`, `earlier_checks`, `inequalities`: what the source shows about such a value.
 
 Limits and errors:

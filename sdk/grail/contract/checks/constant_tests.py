@@ -236,6 +236,8 @@ def _is_always_true(value: Any) -> bool:
     if issubclass(kind, Choice | Enum):
         enum = _get_enum(value)
         return not issubclass(enum, Flag) and all(map(bool, enum))
+    if issubclass(kind, tuple) and getattr(kind, "_fields", None):
+        return not hasattr(kind, "__bool__") and kind.__len__ is tuple.__len__
     has_own_truth = hasattr(kind, "__bool__") or hasattr(kind, "__len__")
     is_record = is_dataclass(kind) and kind is not MaybeNone and not has_own_truth
     is_iterator = issubclass(kind, Iterator) and not has_own_truth

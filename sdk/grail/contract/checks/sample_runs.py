@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple, cast
 
@@ -30,6 +30,7 @@ from grail.contract.execution.plain.around import ResolvedApp
 from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.coins import ESCROW, Coin
 from grail.contract.execution.plain.refusal import AMOUNT_OVERFLOW, Refusal
+from grail.contract.language.failed_operation import BELOW_ZERO
 from grail.errors import AmountTooLarge
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name, pool_facts
 from grail.zk.r1cs import MODULUS
@@ -54,6 +55,9 @@ class PythonRun(NamedTuple):
     lines: Sequence[tuple[str, int]] = ()
     """For a refusal, its line and those of the calls that led there."""
     hint: ComparisonHint | None = None
+    is_underflow: bool = False
+    has_negative_output: bool = False
+    """Whether an allowed underflow may have reached the result or an event, which take any type."""
 
 
 class CircuitRun(NamedTuple):
@@ -65,14 +69,26 @@ class CircuitRun(NamedTuple):
     message: str = ""
 
 
-def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
+def run_as_python(
+    app: SampledApp,
+    method: Method,
+    sample: Sample,
+    on_underflow: Callable[[int], int | None] | None = None,
+) -> PythonRun:
     """Run a sample. Raises `NoSample` if no circuit decides it, and any error of the method."""
     plain = app.plain
     pool, arguments, maps, height, sender, context = sample
     values = [arguments[name] for name in plain.methods[method.name].types]
     try:
         tx = plain.run(
-            method.name, pool, values, maps, height=height, sender=sender, around=context
+            method.name,
+            pool,
+            values,
+            maps,
+            height=height,
+            sender=sender,
+            around=context,
+            on_underflow=on_underflow,
         )
     except Refusal as rejection:
         is_callee_output_rejected = rejection.callers and rejection.message in _OUTPUT_REJECTIONS
@@ -84,7 +100,16 @@ def run_as_python(app: SampledApp, method: Method, sample: Sample) -> PythonRun:
     shape = _classify_acceptance(pool, tx, effects)
     result = _summarize_effects(plain, method, effects)
     result |= _summarize_python_calls(app, sample, tx)
-    return PythonRun(result, shape)
+    is_negative = on_underflow is not None and _has_negative_output(tx)
+    return PythonRun(result, shape, has_negative_output=is_negative)
+
+
+def _has_negative_output(tx: PlainCall) -> bool:
+    numbers = [int(leaf) for leaf in iter_leaves((tx.answer,)) if isinstance(leaf, int)]
+    for shape, row in tx.events:
+        cells = zip(shape.columns, row, strict=True)
+        numbers += (n - BIAS for column, n in cells if column.means == I64.name)
+    return any(number < 0 for number in numbers)
 
 
 def _classify_acceptance(main_utxo: Coin, tx: PlainCall, effects: Effects) -> tuple[int, ...]:
@@ -109,7 +134,9 @@ def _summarize_rejection(rejection: Refusal) -> PythonRun:
     message_end = rejection.message[-12:]
     instruction_offsets = [step.tb_lasti for step in steps]
     shape = (place, message_end, *instruction_offsets)
-    return PythonRun({REJECTED: True}, shape, [place, *call_lines], hint)
+    return PythonRun(
+        {REJECTED: True}, shape, [place, *call_lines], hint, rejection.message == BELOW_ZERO
+    )
 
 
 def run_on_circuits(app: SampledApp, method: Method, sample: Sample) -> CircuitRun:

@@ -40,6 +40,7 @@ from grail.contract.circuits.zkapp import TracedAction
 from grail.contract.compiled import app_bytes, compression
 from grail.contract.compiled.description import Description, ExecutionPath
 from grail.contract.datatypes.maps.journal import Journal
+from grail.contract.language.doubts import Doubt
 from grail.errors import DecodeError, GrailError, InvalidInput, TooLarge
 from grail.runtime.code_origin import (
     OURS,
@@ -62,6 +63,8 @@ MAX_ESTIMATE_SHARE = 0.75
 
 UnreachedGoals = Sequence[tuple[str, str]]
 """The method and the description of each goal that a class's samples have missed."""
+
+SampleFindings = tuple[UnreachedGoals, Sequence[Doubt]]
 
 Retrace = Callable[[], TracedAction]
 """Traces an execution path again, to find the source line of a rule that does not hold."""
@@ -177,7 +180,7 @@ class CachedApp:
     """The methods that have `Plan.is_last_attempt`. Only a whole compilation can tell."""
     warned_classes: WeakKeyDictionary[type, ClassSummary] = field(default_factory=WeakKeyDictionary)
     """Each class as it was when it got its warnings. An edit may leave the trace unchanged."""
-    comparisons: WeakKeyDictionary[type, dict[tuple[ClassSummary, bool], UnreachedGoals]] = field(
+    comparisons: WeakKeyDictionary[type, dict[tuple[ClassSummary, bool], SampleFindings]] = field(
         default_factory=WeakKeyDictionary
     )
     """The results of sample calls, by the class's summary and whether they had a method cache."""
