@@ -11,7 +11,14 @@ from grail.payments.status import CONFIRMED, REPLACED, WAITING, TxStatus
 
 Rows = Sequence[Sequence[Cell]]
 
-WARNING_LABELS = ("resumed", "retry of", "did not sign", "outdated quote")
+WARNING_LABELS = (
+    "resumed",
+    "retry of",
+    "did not sign",
+    "outdated quote",
+    "partial sale",
+    "left over",
+)
 """The rows of a receipt that its card shows as notices."""
 
 

@@ -105,14 +105,13 @@ async function fetchQuote() {
     const [quote, notices] = await Promise.all([call(`quote?${new URLSearchParams(wish)}`), earlierCallNotices(form, attempt)]);
     if (request !== card.requests) return;
     const warning = quote.warning && element("p", { class: "bad" }, quote.warning);
-    const partial = quote.amount_in !== quote.offered && element("p", { class: "bad" }, `The exchange takes only ${formatAmount(quote.amount_in, give)}. You keep the rest.`);
     card.accepted ??= quote;
     if (!hasPriceMoved(quote)) {
       // While the minimum that the user has read can be met, it does not sink with the price.
       if (BigInt(quote.min_out) < BigInt(card.accepted.min_out)) quote.min_out = card.accepted.min_out;
       card.accepted = quote;
     }
-    showOffer(form, { quote, attempt, text, wallet, give, get }, [warning, partial, ...notices]);
+    showOffer(form, { quote, attempt, text, wallet, give, get }, [warning, ...notices]);
   } catch (error) {
     if (request !== card.requests) return;
     const source = error.source && element("p", {}, element("code", {}, error.source));
