@@ -1,10 +1,12 @@
 """The commands that control a devnet's chain, on a real node."""
 
+import pytest
 from drivers.shell import grail, told
 
+pytestmark = [pytest.mark.devnet, pytest.mark.usefixtures("state")]
 
-def test_mining_a_reorg_and_zkbtc_from_the_faucet(tmp_path, monkeypatch):
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+
+def test_mining_a_reorg_and_zkbtc_from_the_faucet():
     assert grail("devnet", "up", "--network", "ci", "--operators", "1").returncode == 0
     try:
         told("address", "--wallet", "alice")
