@@ -23,15 +23,3 @@ document.addEventListener("updated", () => {
     withdraw(output, PRICE_CHANGED);
   }
 });
-
-// An app has any number of metrics, so only the browser knows whether their columns fit.
-function fitMetricTables() {
-  for (const box of document.querySelectorAll(".metric-table")) {
-    box.classList.remove("wrapped");
-    box.classList.toggle("wrapped", box.scrollWidth > box.clientWidth);
-  }
-}
-document.addEventListener("updated", fitMetricTables);
-document.addEventListener("change", fitMetricTables); // a tab shows its table
-window.addEventListener("resize", fitMetricTables);
-fitMetricTables();

@@ -90,6 +90,7 @@ def test_a_prompt_counts_zkbtc_as_the_form_does(net, visitor):
     net.mine(6)
     alice.peg_in(deposit)
     alice.transfer("zkBTC", 200_000, visitor.address)
+    assert alice.balance().carriers == 1_000
     for in_btc, text in ((True, "0.001 BTC"), (False, "100,000 sats")):
         needed = visitor.prepare("peg-out", sats="100000", in_btc=in_btc)
         assert dict(needed["rows"])["you pay"].startswith(text)
