@@ -101,7 +101,7 @@ async function fetchQuote() {
     const { wallet, ...wish } = fields;
     const give = unitOf(form.elements.give);
     const get = unitOf(form.elements.get);
-    wish.in_btc = [give, get].some((unit) => unit.name === "zkBTC" && unit.decimals);
+    wish.in_btc = [give, get].some(isInBtc);
     const [quote, notices] = await Promise.all([call(`quote?${new URLSearchParams(wish)}`), earlierCallNotices(form, attempt)]);
     if (request !== card.requests) return;
     const warning = quote.warning && element("p", { class: "bad" }, quote.warning);
@@ -200,7 +200,7 @@ async function followSteps(offer, response, onStep) {
 
 async function sendSwap(form, offer) {
   const { quote, attempt, wallet, give, get } = offer;
-  const body = { wallet, give: give.id, amount: quote.amount_in, pools: quote.pool_ids, tokens: quote.token_ids, min_out: quote.min_out };
+  const body = { wallet, give: give.id, amount: quote.amount_in, pools: quote.pool_ids, tokens: quote.token_ids, min_out: quote.min_out, in_btc: [give, get].some(isInBtc) };
   const summary = `${formatAmount(quote.amount_in, give)} → at least ${formatAmount(quote.min_out, get)}`;
   const typed = form.elements.amount.value;
   const isRepeat = attempt.wasSent;

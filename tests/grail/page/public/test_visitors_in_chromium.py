@@ -64,6 +64,7 @@ def test_two_visitors_trade_and_borrow_at_once(new_tab):
             tab.goto(f"{page.url}apps/POOL")
             form = quote_swap(tab, "2100", "USD")
             form.get_by_role("button", name="Swap 2,100.00 USD").click()
+            expect(tab.locator("#signing dd")).to_contain_text(["POOL", "swap"])
             expect(tab.locator("#signing dl")).to_contain_text("2,100.00 USD")
             expect(tab.locator("#signing dl")).to_contain_text("1.0457 GOLD")
             expect(tab.locator("#signing")).to_contain_text("it sees private arguments")
