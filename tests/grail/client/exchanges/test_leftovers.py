@@ -88,6 +88,17 @@ def test_the_part_of_an_offer_that_would_buy_nothing_is_stated(net):
     assert f"keep {(25_000 - route.amount_in) / 100:.2f} USD" in route.warning
 
 
+def test_a_signer_reads_the_notes_before_signing(chain):
+    generator = "0279be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798"
+    carol = chain.import_wallet("carol", generator)
+    chain.faucet(carol, 500_000)
+    for token in "EUR", "USD":
+        chain.wallet("alice").transfer(token, 20_000, carol)
+    assert UNSOLD in dict(carol.prepare.swap("SHOP", "USD", 12_345).rows)["warning"]
+    assert LEFT_OVER in carol.prepare.swap(["FX", "SHOP"], "EUR", 5_300).summary
+    assert "warning" not in dict(carol.prepare.swap("SHOP", "USD", 100).rows)
+
+
 def test_the_web_ui_gets_the_notes(chain):
     with Served(chain) as served:
         quote = served.http.get("quote?give=EUR&get=GOLD&amount=5300").json()
