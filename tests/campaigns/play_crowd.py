@@ -1,6 +1,6 @@
 """A class with play wallets uses the gallery's Uniswap and lending market at once.
 
-    make nightly ONLY=thirty_play_wallets
+    python -m pytest -s -m nightly tests/nightly/test_crowd.py -k thirty_play_wallets
 
 `grail page` serves a devnet with ten-second blocks and real proofs. Each visitor keeps a live view
 open, gets funds and swaps. A third of them then supply and borrow, and all peg out.
@@ -11,7 +11,7 @@ import threading
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import httpx
@@ -65,12 +65,17 @@ class Member:
             for _ in view.iter_lines():
                 pass
 
-    def send(self, name, path, **body):
+    @contextmanager
+    def measure(self, name):
         start = time.monotonic()
-        body = {"wallet": "my-wallet", **body}
-        answer = self.client.http.post(f"api/{path}", json=body, headers={"Idempotency-Key": name})
+        yield
         self.seconds[name] = time.monotonic() - start
-        print(f"{name}: {answer.status_code} after {self.seconds[name]:.0f} s", flush=True)
+
+    def send(self, name, path, **body):
+        body = {"wallet": "my-wallet", **body}
+        headers = {"Idempotency-Key": name}
+        with self.measure(name):
+            answer = self.client.http.post(f"api/{path}", json=body, headers=headers)
         if name == "swap" and answer.json().get("error") == "LimitMissed":
             return None
         assert answer.is_success, (name, answer.text)
@@ -79,14 +84,16 @@ class Member:
         return answer.json()
 
     def swap(self, give, get, units):
-        minimum = self.client.get("quote", give=give, get=get, amount=units)["min_out"]
+        with self.measure("quote"):
+            minimum = self.client.get("quote", give=give, get=get, amount=units)["min_out"]
         order = {"give": give, "pools": ["POOL"], "amount": units, "min_out": minimum}
         if receipt := self.send("swap", "swap", **order):
             assert int(receipt["gets"][get]) >= int(minimum)
             self.tokens.update({give: -units, get: int(receipt["gets"][get])})
 
     def use_market(self, action, **arguments):
-        preview = self.client.send(f"apps/MARKET/preview/{action}", arguments=arguments)
+        with self.measure(f"preview of {action}"):
+            preview = self.client.send(f"apps/MARKET/preview/{action}", arguments=arguments)
         self.send(action, f"apps/MARKET/use/{action}", arguments=arguments, preview=preview["id"])
 
     def borrow(self):

@@ -46,19 +46,21 @@ _in_use: WeakValueDictionary[tuple[bytes, bytes], Description] = WeakValueDictio
 
 _lock = Lock()
 
+_parse_lock = Lock()
+"""Keeps a server's threads from parsing the same app at once, which can take gigabytes."""
+
 
 def parse_description(packed: bytes, bundle: bytes) -> Description:
     """Parse an app's compressed description and its serialized bundle. Raises `DecodeError`."""
     key = (packed, bundle)
     entry = _parsed.get(key)
     if entry is None:
-        description = _in_use.get(key) or app_bytes.parse(
-            compression.unpack(packed), Bundle.parse(bundle)
-        )
-        entry = (
-            _in_use.setdefault(key, description),
-            len(packed) + app_cache.estimate_app_size(description),
-        )
+        with _parse_lock:
+            description = _in_use.get(key) or app_bytes.parse(
+                compression.unpack(packed), Bundle.parse(bundle)
+            )
+            _in_use[key] = description
+        entry = description, len(packed) + app_cache.estimate_app_size(description)
     with _lock:
         _parsed.pop(key, None)
         capacity = memory.get_quota_bytes(memory.PARSED_SHARE)

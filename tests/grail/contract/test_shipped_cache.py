@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from grail.apps.pool.rules import Pool
+from grail.apps.shipped import shipped
 from grail.apps.token.rules import Token
 from grail.contract import shipped_cache
 from grail.contract.circuits.compiler import compile_app
@@ -52,3 +55,21 @@ def test_descriptions_that_are_too_large_together_do_not_all_stay_in_memory(monk
     other = compression.zstd.compress(compression.unpack(about), 1)
     assert shipped_cache.parse_description(other, bundle.serialize()).name == "Pool"
     assert [*shipped_cache._parsed] == [(other, bundle.serialize())]
+
+
+def test_threads_that_open_one_app_parse_it_once(monkeypatch):
+    apps = shipped()
+    key = apps.pool_about, apps.pool.serialize()
+    description = shipped_cache.parse_description(*key)
+    shipped_cache.clear_cache()
+    parsed = []
+
+    def parse_slowly(raw, _bundle):
+        parsed.append(raw)
+        time.sleep(0.1)
+        return description
+
+    monkeypatch.setattr(shipped_cache.app_bytes, "parse", parse_slowly)
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(lambda _: shipped_cache.parse_description(*key), range(4)))
+    assert len(parsed) == 1
