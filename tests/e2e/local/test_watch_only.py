@@ -934,7 +934,8 @@ def test_a_command_prints_a_psbt_and_submit_reads_the_signed_file(net, paid, tmp
     (tmp_path / "export.txt").write_text(f"# Receive:\n{keys.descriptor}\n", encoding="utf-16")
     imported = shell.told("wallet", "import", "export.txt", *dave)
     assert shell.told("wallet", "import", keys.descriptor, *dave) == imported
-    assert "Pay sats" in shell.grail("wallet", "import", "export.txt", *dave).stderr
+    notes = shell.grail("wallet", "import", "export.txt", *dave).stderr
+    assert all(word in notes for word in ("Pay sats", "Sparrow", "--shared"))
     net.faucet(imported["address"], 50_000)
     printed = shell.grail("pay", "5000", "bob", *dave)
     assert (printed.returncode, paid()) == (0, 0)
