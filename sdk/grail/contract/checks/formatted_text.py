@@ -20,7 +20,7 @@ from grail.contract.execution.tracer_checks.observations import (
     iter_tests,
     list_inputs,
 )
-from grail.contract.language.texts import SYMBOLIC_MARK
+from grail.contract.language.texts import is_formatted
 from grail.contract.reflection import source
 from grail.errors import InvalidInput
 from grail.zk import location
@@ -51,11 +51,6 @@ def check_formatted_text(code: AppCode, observations: Observations) -> None:
             )
 
 
-def _is_formatted(value: object) -> bool:
-    """A list field has no mark, but the default `repr` of the compiler's class."""
-    return isinstance(value, str) and (SYMBOLIC_MARK in value or "<grail.contract." in value)
-
-
 def _has_formatted(value: object, depth: int = 0) -> bool:
     """Return whether a value is such a string, or has one as an item, a key or a field."""
     if isinstance(value, _CONTAINERS):
@@ -63,7 +58,7 @@ def _has_formatted(value: object, depth: int = 0) -> bool:
     elif dataclasses.is_dataclass(type(value)):
         parts = list(source.get_instance_attributes(value).values())
     else:
-        return _is_formatted(value)
+        return is_formatted(value)
     return depth < _MAX_DEPTH and any(_has_formatted(part, depth + 1) for part in parts)
 
 
@@ -175,7 +170,7 @@ class _FunctionUses:
         return is_assignment and all(self._is_unobserved(call.func) for call in calls)
 
     def _is_formatted(self, node: ast.expr) -> bool:
-        return any(map(_is_formatted, self._list_values(node)))
+        return any(map(is_formatted, self._list_values(node)))
 
     def _has_formatted(self, node: ast.expr) -> bool:
         return any(map(_has_formatted, self._list_values(node)))
@@ -187,7 +182,7 @@ class _FunctionUses:
             return False
         # Two dicts compare their values too, while `in` looks only at keys.
         compares_dicts = all(any(isinstance(each, dict) for each in side) for side in values)
-        has_text = _has_formatted_value if compares_dicts else _is_formatted
+        has_text = _has_formatted_value if compares_dicts else is_formatted
         return any(_has_formatted(each) or has_text(each) for side in values for each in side)
 
     def _looks_up(self, items: ast.expr, key: ast.expr) -> bool:
@@ -205,7 +200,7 @@ class _FunctionUses:
         """Return whether code without probes turns such a string into anything but a message."""
         inputs = [value for node in list_inputs(call) for value in self._list_values(node)]
         in_sets = (item for each in inputs if isinstance(each, set | frozenset) for item in each)
-        if not any(map(_is_formatted, (*inputs, *in_sets))) or not self._is_unobserved(call.func):
+        if not any(map(is_formatted, (*inputs, *in_sets))) or not self._is_unobserved(call.func):
             return False
         results = self._list_values(call)
         is_plain = any(isinstance(each, int | float | str | bytes | None) for each in results)

@@ -44,6 +44,8 @@ REJECTED = "the call is refused"
 _OUTPUT_REJECTIONS = AMOUNT_OVERFLOW, rejections.NO_SUCH_TOKEN, rejections.OWN_SHARES
 """The refusals that only an app's own outputs show, and so not the circuit of its caller."""
 
+_MESSAGE_END = 12
+
 _make_fact = lru_cache(4096)(Fact)
 
 
@@ -55,9 +57,11 @@ class PythonRun(NamedTuple):
     lines: Sequence[tuple[str, int]] = ()
     """For a refusal, its line and those of the calls that led there."""
     hint: ComparisonHint | None = None
-    is_underflow: bool = False
-    has_negative_output: bool = False
-    """Whether an allowed underflow may have reached the result or an event, which take any type."""
+
+    @property
+    def is_underflow(self) -> bool:
+        """Whether a negative unsigned difference has rejected the call."""
+        return isinstance(self.shape, tuple) and BELOW_ZERO[-_MESSAGE_END:] in self.shape
 
 
 class CircuitRun(NamedTuple):
@@ -95,13 +99,14 @@ def run_as_python(
         if is_reentry_message(rejection.message) or is_callee_output_rejected:
             raise NoSample(rejection.message) from None
         return _summarize_rejection(rejection)
+    if on_underflow is not None and _has_negative_output(tx):
+        raise NoSample("a result or an event is negative")  # no declared type would reject it
     effects = python_records.record_acceptance(tx).effects
     assert effects is not None
     shape = _classify_acceptance(pool, tx, effects)
     result = _summarize_effects(plain, method, effects)
     result |= _summarize_python_calls(app, sample, tx)
-    is_negative = on_underflow is not None and _has_negative_output(tx)
-    return PythonRun(result, shape, has_negative_output=is_negative)
+    return PythonRun(result, shape)
 
 
 def _has_negative_output(tx: PlainCall) -> bool:
@@ -131,12 +136,10 @@ def _summarize_rejection(rejection: Refusal) -> PythonRun:
     sides = list(map(int, operands))
     hint = (sides[0], sides[1]) if len(sides) == 2 else None
     # A message may begin with an id, which differs from sample to sample.
-    message_end = rejection.message[-12:]
+    message_end = rejection.message[-_MESSAGE_END:]
     instruction_offsets = [step.tb_lasti for step in steps]
     shape = (place, message_end, *instruction_offsets)
-    return PythonRun(
-        {REJECTED: True}, shape, [place, *call_lines], hint, rejection.message == BELOW_ZERO
-    )
+    return PythonRun({REJECTED: True}, shape, [place, *call_lines], hint)
 
 
 def run_on_circuits(app: SampledApp, method: Method, sample: Sample) -> CircuitRun:

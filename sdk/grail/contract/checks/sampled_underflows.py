@@ -85,7 +85,7 @@ class UnderflowSearch:
         return sum(
             1 << self._lines.index(line)
             for line, underflows in self._underflows.items()
-            if line in self._lines and self._is_mistake(underflows)
+            if line in self._lines and self._is_mistake(underflows) and not self._is_declared(line)
         )
 
     def list_warnings(self, mask: int) -> list[Doubt]:
@@ -120,22 +120,33 @@ class UnderflowSearch:
             return run_as_python(self._app, self._method, underflow.sample, subtraction)
 
         python_run = run_with(None)
-        if REJECTED in python_run.result or python_run.has_negative_output:
+        if REJECTED in python_run.result:
             return False
         others = (run_with(value).result for value in (0, 1, 1 << 62))
         return self._is_in_text(line) or any(result != python_run.result for result in others)
 
+    def _walk_file(self, file: str) -> Iterator[ast.AST]:
+        for function in self._app.plain.layout.code.functions:
+            if function.__code__.co_filename == file:
+                yield from walk_source(function)
+
     def _is_in_text(self, line: SourceLine) -> bool:
         """Return whether a line subtracts inside a message, which changes no result."""
-        functions = self._app.plain.layout.code.functions
         return any(
             isinstance(part, ast.BinOp) and isinstance(part.op, ast.Sub) and part.lineno == line[1]
-            for function in functions
-            if function.__code__.co_filename == line[0]
-            for node in walk_source(function)
+            for node in self._walk_file(line[0])
             for text in ([node] if isinstance(node, ast.JoinedStr) else list_messages(node))
             for part in ast.walk(text)
         )
+
+    def _is_declared(self, line: SourceLine) -> bool:
+        """Return whether a line has `U64(a) - b`, which says that the result is never negative."""
+        for node in self._walk_file(line[0]):
+            match node:
+                case ast.BinOp(ast.Call(ast.Name(name) | ast.Attribute(attr=name)), ast.Sub()):
+                    if node.lineno == line[1] and name in {Number.__name__, Wide.__name__}:
+                        return True
+        return False
 
     def _is_reachable(self, underflow: _Underflow) -> bool:
         """Return whether an argument decides one operand alone, or time raises the right one.

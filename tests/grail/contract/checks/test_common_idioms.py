@@ -188,6 +188,13 @@ def test_syntax_that_would_lose_a_rule_stays_an_error(body):
         trace_rules(app)
 
 
+@pytest.mark.parametrize("text", ["f'{self.total} sats'", "str(self.slots)"])
+def test_a_view_that_returns_a_formatted_value_is_an_error_at_its_line(text):
+    app, [place] = write_app("self.total = n", "", f"{HELPERS}def label(self): #!\n return {text}")
+    with pytest.raises(InvalidInput, match=f"^{place}: "):
+        trace_rules(app)
+
+
 COUNT = "self.total = sum(x == 3 for x in (n, self.total))"
 WRAPPER = """
 def limited(method):
