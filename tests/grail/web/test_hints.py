@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 import grail
+from grail.client.together.routes import OWN_LIMIT_HINT, SLIPPAGE_HINT
+from grail.contract.datatypes.signed.text import SIGN_HINT
 from grail.display.user_input import _suggest_integer
 from grail.payments.hints import OUTDATED_HINT, WAIT_FOR_BLOCK_HINT
 from grail.web.hints import rewrite_hint_for_api
@@ -28,6 +30,8 @@ from grail.web.hints import rewrite_hint_for_api
         ("pay to it: alice.pay(1, address). Then it works", "pay to it. Then it works"),
         ("paste what Python prints for dict(secret)", "paste what Python prints for dict(secret)"),
         ("give a Job(title, pay), a tuple or a dict", "give an object with title, pay"),
+        ("give the result of make(), or its text", ""),
+        ("give a list, not a row or a slice[a=1]; then wait", "then wait"),
         ("it has: sell, buy or add", "it has: sell, buy or add"),
     ],
 )
@@ -59,3 +63,12 @@ def test_no_hint_of_a_payment_reaches_a_client_with_a_python_call():
     assert len(hints) > 5
     assert not re.search("grail (retry|give-up)", " ".join(map(rewrite_hint_for_api, hints)))
     assert [hint for hint in hints if call.search(rewrite_hint_for_api(hint))] == []
+
+
+def test_a_web_wording_is_found_inside_a_longer_hint():
+    assert rewrite_hint_for_api(f"not sent; {SIGN_HINT}").startswith("not sent; paste")
+
+
+def test_a_longer_web_wording_wins_over_its_part():
+    assert SLIPPAGE_HINT in OWN_LIMIT_HINT
+    assert '"max_in"' in rewrite_hint_for_api(OWN_LIMIT_HINT)

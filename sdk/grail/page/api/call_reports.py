@@ -42,7 +42,7 @@ def add_call_report(route: Endpoint | Stream) -> Endpoint | Stream:
             raise
         report = answer.receipt if isinstance(answer, Cancellation) else answer
         if report is not None:
-            report.warnings += dict.fromkeys(map(name_web_controls, call.warnings))
+            report.warnings.extend(dict.fromkeys(map(name_web_controls, call.warnings)))
         return answer
 
     return replace(route, handle=handle)
