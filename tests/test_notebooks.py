@@ -24,10 +24,13 @@ if TYPE_CHECKING:
 AMM = FOLDER / "04_your_own_amm.ipynb"
 """Its whole run is long, so it has tests of its own."""
 
-NOTEBOOKS = sorted({*FOLDER.glob("*.ipynb")} - {AMM})
+V3 = FOLDER / "06_uniswap_v3.ipynb"
+"""It has only a simulation, and so no keys that it could show."""
+
+NOTEBOOKS = sorted({*FOLDER.glob("*.ipynb")} - {AMM, V3})
 
 
-@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3], ids=lambda path: path.stem)
 def test_outputs_are_there_and_tell_nothing_of_the_machine(path: Path) -> None:
     book = json.loads(path.read_text())
     cells = [cell for cell in book["cells"] if cell["cell_type"] == "code"]
@@ -39,7 +42,7 @@ def test_outputs_are_there_and_tell_nothing_of_the_machine(path: Path) -> None:
         assert "<script" not in shown
 
 
-@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3], ids=lambda path: path.stem)
 def test_stored_pictures_need_no_inline_svg(path: Path) -> None:
     assert not has_inline_pictures(json.loads(path.read_text())), "run `make notebooks`"
 
@@ -67,8 +70,10 @@ class Run:
         """Run it in this folder."""
         kept = folder / "kept"
         book = await executed(path, folder, kept)
-        secrets = secrets_in(kept)
-        shutil.rmtree(kept)
+        secrets = []
+        if path != V3:
+            secrets = secrets_in(kept)
+            shutil.rmtree(kept)
         outputs, errors = dict[str, str](), list[str]()
         for output in (each for cell in book.cells for each in cell.get("outputs", [])):
             if output.get("name") == "stderr":
@@ -210,6 +215,13 @@ def test_each_cell_of_the_four_parts_runs_twice_and_leaves_no_devnet(tmp_path: P
     book.cells = [nbformat.v4.new_code_cell(source) for source in sources]
     resources = {"metadata": {"path": str(tmp_path)}}
     NotebookClient(book, timeout=300, kernel_name="python3", resources=resources).execute()
+
+
+@pytest.mark.docs
+def test_uniswap_v3(tmp_path: Path) -> None:
+    run = asyncio.run(Run.of(V3, tmp_path))
+    assert not run.errors
+    assert_holds(V3, run)
 
 
 def amm_with(trades: int, folder: Path) -> Run:

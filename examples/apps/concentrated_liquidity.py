@@ -1,8 +1,12 @@
-"""Concentrated liquidity, as in Uniswap v3: each position trades only within its range of prices.
+"""A small pool with concentrated liquidity: each position trades only within its range of prices.
 
 Tick t stands for the price 1.0001^t of token0 in token1. A "root" is the square root of a price,
 times 2^96. Between two ticks, the pool is a constant product with the liquidity of all positions
-whose range has the price. A swap crosses at most two ticks, and takes only what it has used.
+whose range has the price.
+
+For Uniswap's results, copy uniswap_v3.py. This pool has smaller proofs, but a swap stops after two
+ticks, even those of closed positions, and takes only what it has used. It has one fee tier, and no
+exact output, price limit or average price. A position cannot change, and pays fees at its close.
 """
 
 import math

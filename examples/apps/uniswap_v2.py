@@ -2,6 +2,8 @@
 
 Traders pay 0.3 % to the liquidity providers. If the keeper switches the protocol fee on, he gets a
 sixth of that, as new shares. There is no flash swap, because `wallet.together()` does its job.
+The protocol fee starts and stops at once; at Uniswap, with the next change of liquidity. Copy this
+file for a constant product, and uniswap_v3.py for ranges of prices.
 
 As in the original, `remove` must pay some of each token. If a crash has drained one reserve, sell
 a little of that token to the pair first.

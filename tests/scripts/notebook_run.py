@@ -47,7 +47,7 @@ KEEP = """
 import pathlib, shutil
 if "devnet" in globals():
     _ = shutil.copytree(devnet.file.folder, {to!r}, ignore=shutil.ignore_patterns("node", "run", "hosts", "image", "rogue"))
-else:
+elif "net" in globals():  # a simulation has no secrets
     for name in ["faucet.json", *("wallets/" + each for each in net.session.store.names("wallets"))]:
         _ = (path := pathlib.Path({to!r}, name)).parent.mkdir(parents=True, exist_ok=True)
         _ = path.write_bytes(net.session.store.read(name))

@@ -11,9 +11,21 @@ NO_PROMISE_NEEDS = {
     "average_price_lender": ["self.min_debt = min_debt"],
 }
 
+ANY_COST = {"liquidity": 10**9, "max0": 2**64 - 1, "max1": 2**64 - 1}
+V3_EXAMPLES = [  # these ticks fit most spacings
+    ("mint", {"lower": -252_000, "upper": 252_000, **ANY_COST}),
+    ("mint", {"lower": -126_000, "upper": 0, **ANY_COST}),
+    ("sell", {"amount": 10**12, "limit": 0}),
+    ("buy", {"amount": 10**6, "limit": 0}),
+    ("increase", {"position": 1, **ANY_COST}),
+    ("decrease", {"position": 2, "liquidity": 10**9, "min0": 0, "min1": 0}),
+]
+
 
 def get_audit_options(name):
-    """Random calls find no Merkle path, so the vote needs examples."""
+    """Random calls find no Merkle path, and seldom cross a tick or close a position."""
+    if name == "uniswap_v3":
+        return {"examples": V3_EXAMPLES}
     if name != "merkle_vote":
         return {}
     notes = [grail.Note(1234), grail.Note(5678)]

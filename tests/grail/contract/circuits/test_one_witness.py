@@ -19,6 +19,9 @@ import grail
 from grail.contract.datatypes.maps import entries
 from grail.errors import InvalidInput
 
+GALLERY = [  # v3 has 850,000 constraints, of gadgets that the other apps use too
+    pytest.param(name, marks=[pytest.mark.nightly] * (name == "uniswap_v3")) for name in NAMES
+]
 SHIPPED = (
     "grail.apps.batch.rules",
     "grail.apps.lending.rules",
@@ -34,7 +37,7 @@ def app_with(*lines):
 
 
 @pytest.mark.parametrize("merged", [False, pytest.param(True, marks=pytest.mark.nightly)])
-@pytest.mark.parametrize("module", [*NAMES, *SHIPPED])
+@pytest.mark.parametrize("module", [*GALLERY, *SHIPPED])
 def test_Z1_the_gallery_and_the_shipped_apps_have_one_witness(module, merged):
     apps = [
         each
