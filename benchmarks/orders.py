@@ -11,6 +11,7 @@ Uniswap's formula.
 from __future__ import annotations
 
 import argparse
+import gc
 import os
 import random
 import statistics
@@ -18,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import timeit
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -196,7 +198,7 @@ def run_devnet(count: int, operators: int) -> None:
 
 
 def run_rounds(net: Any, counts: Sequence[int]) -> None:
-    """Print the CPU time of a round in which no order meets its limit."""
+    """Print the median CPU time of a round in which no order meets its limit."""
     _, desk = deploy_desk(net)
     alice = net.wallet("alice")
     for count in counts:
@@ -206,12 +208,12 @@ def run_rounds(net: Any, counts: Sequence[int]) -> None:
                 net.mine()
         net.mine()
         with desk.serve(net.wallet("dora").keep()) as keeper:
-            keeper.step()  # fills the caches
-            start = time.process_time()
-            keeper.step()
-            seconds = time.process_time() - start
+            times = timeit.repeat(keeper.step, gc.enable, time.process_time, repeat=7, number=1)
         assert (len(desk.orders()), keeper.errors) == (count, [])
-        print(f"{net.name}, {count:,} open orders: {1_000 * seconds:,.0f} ms", flush=True)
+        print(
+            f"{net.name}, {count:,} open orders: {1_000 * statistics.median(times):,.0f} ms",
+            flush=True,
+        )
 
 
 def main() -> None:

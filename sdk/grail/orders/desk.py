@@ -238,7 +238,8 @@ class OrderDesk(Renderable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         orders = self.orders()
         rows = []
-        for side, token in enumerate(map(self._reader.labels.denomination, self._reader.pair)):
+        for side in (0, 1):
+            token = self._reader.get_direction(side).sold
             selling = [order for order in orders if order.direction.side == side]
             total = amount(sum(order.amount_in for order in selling), token)
             rows.append((token.name, len(selling), total, sum(o.is_expired for o in selling)))

@@ -9,6 +9,7 @@ from scenarios.keeper_world import example, killed_at
 import grail
 from grail import SATS
 from grail.errors import InvalidInput, LimitMissed, Unavailable, Unsatisfied
+from grail.payments.prepared_call import SignatureNeeded
 
 
 def test_L13_an_order_gets_its_limit_to_the_unit(scene):
@@ -132,6 +133,14 @@ def test_L16_an_order_that_is_prepared_again_keeps_its_limit_and_is_placed_once(
 
     carol.submit(sign(carol.prepare.place(desk.sell(scene.x, 100_000)).psbt))
     assert desk.orders()[1].least < terms.least
+
+
+def test_the_web_uis_rows_have_the_terms_too_and_end_with_the_fee(chain):
+    carol, _ = chain.import_carol()
+    with pytest.raises(SignatureNeeded) as caught:
+        carol.place(chain.desk.sell(chain.x, 100_000))
+    assert caught.value.btc_rows == caught.value.prepared.rows
+    assert caught.value.btc_rows[-1][0] == "miners' fee"
 
 
 def test_an_order_that_is_signed_too_late_is_not_sent(scene):

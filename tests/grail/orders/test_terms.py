@@ -93,6 +93,7 @@ def test_a_desk_and_its_orders_display_and_pickle(market):
         for result in (terms, status, status.order, desk.orders()):
             for text in (repr(result), result._repr_html_()):
                 assert "60,000.00 USD per BTC" in text
+                assert "0.01 BTC" in text
         assert "600.00 USD" in repr(desk)
         assert json.loads(json.dumps(status.order.as_dict()))["min_out"] == 10**6
         copy, receipt, status = pickle.loads(pickle.dumps((net, receipt, status)))

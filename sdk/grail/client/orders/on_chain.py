@@ -33,6 +33,7 @@ class ChainDeskReader(DeskReader):
 
     def __init__(self, app: AsyncDeployedApp) -> None:
         self._session = app.session
+        self._escrow_terms: dict[OutPoint, Terms] = {}
         chain = app.now()
         names = [name for name, _ in app.description.main_utxo.fields]
         if (peer := chain.peers.get(names.index("exchange"))) is None:
@@ -64,10 +65,19 @@ class ChainDeskReader(DeskReader):
     def iter_open(self, owner: Any) -> Iterator[PlacedOrder]:
         """See `DeskReader`."""
         script = None if owner is None else self._session.payee(owner)
-        views = self.app.views(self.app.now())
-        for outpoint, escrow in self.app.escrows().items():
-            if script in (None, escrow.terms.owner_script):
-                yield self._view_escrow(views, outpoint, escrow.terms, escrow.coin.sats)
+        chain = self.app.now()
+        views = self.app.views(chain)
+        holders = map(self._session.ledger.holders, chain.known_tokens())
+        coins = {coin.outpoint: coin for token_coins in holders for coin in token_coins}
+        # Checking an escrow's address would be most of a keeper's round, so it is done only once.
+        terms = {at: known for at, known in self._escrow_terms.items() if at in coins}
+        terms |= {
+            at: new.terms for at, new in self.app.escrows(coins.keys() - terms.keys()).items()
+        }
+        self._escrow_terms = terms
+        for at in sorted(terms, key=lambda at: (coins[at].height or self.height + 1, at)):
+            if script in (None, terms[at].owner_script):
+                yield self._view_escrow(views, at, terms[at], coins[at].sats)
 
     def iter_all(self, owner: Any) -> Iterator[PlacedOrder]:
         """See `DeskReader`."""

@@ -132,7 +132,7 @@ class DeskReader(ABC):
                 f"got {self.labels.show(sold)}, expected {' or '.join(market.names)}",
                 hint=f"{self.app.name} trades only these two tokens",
             )
-        direction = self._get_direction(market.side(sold))
+        direction = self.get_direction(market.side(sold))
         request = OrderRequest.from_arguments(self.labels, sold, market.other(sold), size, options)
         least = request.min_out or self._quote_limit(market, direction, request)
 
@@ -172,9 +172,11 @@ class DeskReader(ABC):
             )
         return max(trade.taken * (SCALE - request.slippage) // SCALE, 1)
 
-    def _get_direction(self, side: int) -> Direction:
-        sold, bought = self.pair[side], self.pair[1 - side]
-        return Direction(sold, side, *map(self.labels.denomination, (sold, bought)))
+    def get_direction(self, side: int) -> Direction:
+        """Return the direction of the orders that sell one token of the pair."""
+        names = [self.labels.show(self.pair[index]) for index in (side, 1 - side)]
+        tokens = self.labels.denominations.for_display(names)
+        return Direction(self.pair[side], side, *tokens.of_pair(*names))
 
     def _make_order(
         self,
@@ -193,7 +195,7 @@ class DeskReader(ABC):
         return PlacedOrder(
             outpoint,
             owner,
-            self._get_direction(side),
+            self.get_direction(side),
             amount_in=units[side],
             least=least,
             expires=expires,

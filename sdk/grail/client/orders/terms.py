@@ -192,7 +192,8 @@ class OrderTerms(Renderable):
         )
         rows = *self._rows()[1:], ("you can cancel", cancel)
         summary = f"{prepared.summary}; {'; '.join(map(' '.join, rows))}"
-        all_rows = *prepared.rows, *rows
+        *amounts, fee = prepared.rows
+        all_rows = *amounts, *rows, fee
         return replace(prepared, summary=summary, rows=all_rows, deadline=self.expires - 1)
 
     def _title(self) -> str:

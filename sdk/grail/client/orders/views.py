@@ -9,7 +9,7 @@ from fractions import Fraction
 from typing import Any, Literal, NamedTuple
 
 from grail.display import Cell, Id, Listed, Renderable, amount
-from grail.display.amounts import Denomination, PriceScale
+from grail.display.amounts import Denomination, Denominations, PriceScale
 from grail.display.key_figures import format_decimal_figure
 from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput
@@ -29,6 +29,12 @@ class Direction(NamedTuple):
     side: int
     sold: Denomination
     bought: Denomination
+
+    def with_btc(self) -> Direction:
+        """Count zkBTC in BTC."""
+        tokens = Denominations({token.name: token.decimals for token in (self.sold, self.bought)})
+        sold, bought = tokens.with_btc().of_pair(self.sold.name, self.bought.name)
+        return self._replace(sold=sold, bought=bought)
 
     def format_price(self, amount_in: int, amount_out: int) -> str:
         """Format a trade's price in the pair's second token, as the exchange shows its own."""
