@@ -55,6 +55,20 @@ class PaysByName(Wrapper):
         tx.mint(amount, to=tx.sender)
 
 
+class Basket(grail.PooledApp):
+    tokens: list[Token] = [...] * 3
+    trades = grail.Trades("tokens", "exchange")
+
+    def start(self, tx: Call):
+        for token in self.tokens:
+            tx.pay_in(token, RESERVE)
+
+    @action
+    def exchange(self, tx: Call, give: Token, get: Token, amount: U64):
+        tx.pay_out(get, self.holds(get) * amount // (self.holds(give) + amount))
+        tx.pay_in(give, amount)
+
+
 def check_round_trip(scene):
     order, quote = scene.place(), scene.quote()
     assert not scene.serve()
@@ -78,6 +92,13 @@ def test_a_lone_order_gets_the_quote(name):
 def test_a_lone_order_gets_the_quote_with_real_proofs(name):
     with grail.local(1, 1) as net:
         check_round_trip(DeskScene.on(net, GALLERY[name]))
+
+
+def test_a_desk_trades_the_first_two_of_three_tokens():
+    def deploy(wallet, x, y):
+        return wallet.deploy(Basket(tokens=[x, y, wallet.issue(RESERVE, "Z").token]))
+
+    check_round_trip(DeskScene.on(grail.simulate(), deploy))
 
 
 def test_L13_an_exchange_that_takes_or_gives_another_amount_gets_no_order():

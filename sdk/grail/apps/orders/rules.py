@@ -218,17 +218,27 @@ def _define_desk_class(
             token1 = self.exchange.own_token if is_own[1] else self.token1
             return token0, token1
 
-        def _sell(self, tx: Call, token: Token, amount: U64, is_first: bool) -> None:
-            if direction is None:
+        # Each form of `Trades` has its own method, or an audit would report the others' dead rules.
+        if direction is None:
+
+            def _sell(self, tx: Call, token: Token, amount: U64, is_first: bool) -> None:  # noqa: ARG002
                 if is_first:
                     tx.call(getattr(self.exchange, actions[0])(**{amounts[0]: amount}))
                 else:
                     tx.call(getattr(self.exchange, actions[1])(**{amounts[1]: amount}))
-                return
-            arguments = {amounts[0]: amount, direction: token if is_by_token else is_first}
-            if wanted is not None:
+
+        elif wanted is None:
+
+            def _sell(self, tx: Call, token: Token, amount: U64, is_first: bool) -> None:
+                arguments: Any = {amounts[0]: amount, direction: token if is_by_token else is_first}
+                tx.call(getattr(self.exchange, actions[0])(**arguments))
+
+        else:
+
+            def _sell(self, tx: Call, token: Token, amount: U64, is_first: bool) -> None:
                 token0, token1 = self._get_pair()
-                arguments[wanted] = token1 if is_first else token0
-            tx.call(getattr(self.exchange, actions[0])(**arguments))
+                other = token1 if is_first else token0
+                arguments: Any = {amounts[0]: amount, direction: token, wanted: other}
+                tx.call(getattr(self.exchange, actions[0])(**arguments))
 
     return OrderDesk
