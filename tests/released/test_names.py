@@ -92,12 +92,19 @@ def test_the_surface_of_a_release(release: str) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+def count_offered_names(release):
+    """Count by source. An exported name counts once: after a move, it has no second entry."""
+    offered = read_offered(release)
+    return Counter(
+        entry["offered"]
+        for name, entry in offered.items()
+        if entry["offered"] == "exported" or f"grail:{name.partition(':')[2]}" not in offered
+    )
+
+
 def test_the_last_record_has_the_names_of_the_reference_and_the_manual() -> None:
     """A recorder that looks for pages in the wrong folder finds no names, and raises no error."""
-    last, previous = (
-        Counter(each["offered"] for each in read_offered(release).values())
-        for release in RELEASES[:2]
-    )
+    last, previous = map(count_offered_names, RELEASES[:2])
     for source in ("exported", "imported", "reference"):
         assert last[source] > 0.9 * previous[source], source
 
