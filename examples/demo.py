@@ -1,165 +1,142 @@
-"""Bitcoin goes in, is traded, and comes out again.
+"""Bitcoin goes in, is traded in an app, and comes out again.
 
     python examples/demo.py --local   on a network in this process: `make demo`
     python examples/demo.py           on a Bitcoin node and real processes: `make demo-devnet`
-    python examples/demo.py 16 12     with 16 operators, 12 of whom must sign, in place of 4 and 3
+    python examples/demo.py 4 3       with 4 operators, 3 of whom must sign, in place of 16 and 12
 
-Runs one scenario with two attempted thefts, and shows the final balances. The exit code is 0
-only when every operator refused both attempts and the books add up to the sat.
+The exit code is 0 only if every operator rejects both thefts, and the balances add up to the sat.
 """
 
-from __future__ import annotations
-
+import inspect
 import sys
+import textwrap
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-
-from rich.console import Console
 
 import grail
 import grail_devnet
-from grail.commands.terminal import errors_in_one_line
-from grail.connection.connection import Connection, Wallet, connect
-from grail.display import Cell, text_table
-from grail.payments.receipt import Receipt
-from grail.protocol.charms.app import App
-from grail.quorum.transport import Transport
-from grail.thefts import attacks
-from grail.thefts.attacks import Attack
-from grail.views.views import PoolView
-from grail_devnet.local.operators import EnclavesHere
-from grail_devnet.network.enclave_socket import SocketTransport
+from grail import U64, Call, PooledApp, Token, action
 
-GIVEN = 2_000_000
-"""Sats that Alice begins with."""
+INITIAL_SATS = 50_000_000
+ISSUED_CENTS = 2_000_000
 
-ISSUED = 1_000_000
-"""Units of Alice's own token, TOK."""
-
-console = Console(highlight=False, soft_wrap=True)
+NEXT_STEPS = """
+Try next:
+  charge a fee in Exchange.sell, and run this again   examples/demo.py
+  write your own app                                  docs/tutorials/first-app.md
+  trade in a browser                                  .venv/bin/python examples/public_web_ui.py"""
 
 
-@contextmanager
-def step(text: str) -> Iterator[list[Receipt]]:
-    """Print what is done, how long it took, and which transactions it made."""
-    begun, made = time.monotonic(), list[Receipt]()
-    with console.status(text):
-        yield made
-    ids = ", ".join(str(receipt.txid)[:8] for receipt in made)
-    seconds = f"{time.monotonic() - begun:5.1f} s"
-    console.print(f"{seconds}  {text}" + (f"  [dim]tx {ids}[/]" if ids else ""))
+class Exchange(PooledApp):
+    """Trades two tokens, and keeps the product of its reserves."""
+
+    btc: Token
+    usd: Token
+    trades = grail.Trades("btc", "usd", "sell")
+
+    def start(self, tx: Call, coins: U64, dollars: U64) -> None:
+        """Take the first reserves from the deployer."""
+        tx.pay_in(self.btc, coins)
+        tx.pay_in(self.usd, dollars)
+
+    @action
+    def sell(self, tx: Call, token: Token, amount: U64) -> None:
+        """Sell one token for the other."""
+        other = self.usd if token == self.btc else self.btc
+        tx.pay_out(other, self.holds(other) * amount // (self.holds(token) + amount))
+        tx.pay_in(token, amount)
 
 
-def refused(net: Connection, operators: Transport, count: int, attack: Attack) -> bool:
-    """Send an attack to each operator's enclave. Returns whether all refuse it by its rule."""
-    verdict = net.portal.call(attacks.ask, net.session, attack, operators, count)
-    refusals = len(verdict.refusals)
-    mark = "[green]refused[/]" if verdict.refused else "[red]NOT REFUSED[/]"
-    console.print(f"{mark}  {attack.title}: {attack.rule} ({refusals} of {count} operators)")
-    return verdict.refused and refusals == count
+def run_scenario(net: grail.Connection) -> bool:
+    """Return whether every operator rejected both thefts, and the balances add up."""
+    alice = net.wallet("alice")
+    bob = net.wallet("bob")
+    net.faucet(alice, INITIAL_SATS)
+    first_receipt = len(net.receipts)
+    alice.pay("0.001 BTC", bob)  # for miners' fees
+
+    print("\n1. Alice locks 0.3 BTC with the operators, and gets the token zkBTC.")
+    deposit = alice.deposit("0.3 BTC")
+    net.mine(6)  # a peg-in needs six confirmations
+    deposit_theft = bob.steal(deposit, "half")
+    print_headline(deposit_theft)
+    print_headline(alice.peg_in(deposit))
+    net.mine()
+
+    print(f"\n2. She deploys an app, which is one Python class.\n\n{inspect.getsource(Exchange)}")
+    usd = alice.issue(ISSUED_CENTS, "USD", decimals=2).token
+    exchange = alice.deploy(
+        Exchange(btc=net.zkbtc, usd=usd), coins="0.2 BTC", dollars="13_000 USD", name="EX"
+    )
+    alice.transfer(usd, "650 USD", bob)
+    net.mine()
+
+    print("3. Bob trades. The operators sign only with a proof that the class allows it.")
+    print_headline(bob.swap(exchange, usd, "650 USD"))
+    net.mine()
+    exchange_theft = bob.steal(exchange)
+    print_headline(exchange_theft)
+
+    print("\n4. Bob redeems his zkBTC for bitcoin.")
+    print_headline(bob.peg_out("max"))
+    net.mine()
+
+    fees = sum(receipt.fee for receipt in net.receipts[first_receipt:])
+    is_balanced = print_balance_sheet(net, fees) == 0
+    thefts = deposit_theft, exchange_theft
+    return is_balanced and all(theft.refused_by == list(theft.answers) for theft in thefts)
 
 
-def balance_sheet(
-    wallets: Sequence[Wallet], pool: PoolView, vault: int, fees: int, tokens: Sequence[App]
-) -> tuple[str, int]:
-    """Who has what, as a table, and the difference between the sums and what they must be."""
-    lines: dict[str, list[int]] = {}
-    for wallet in wallets:
-        held = wallet.balance()
-        lines[wallet.name.capitalize()] = [
-            held.sats + held.balance.carriers,
-            *(held.units(token) for token in tokens),
-        ]
-    lines["the pool"] = [pool.port.coin.sats, *(pool.reserves[token] for token in tokens)]
-    lines["the operators' vault"] = [vault, *(0 for _ in tokens)]
-    lines["miners (fees)"] = [fees, *(0 for _ in tokens)]
-    sums = [sum(column) for column in zip(*lines.values(), strict=True)]
-    due = [GIVEN, vault, ISSUED]  # what Alice began with; a sat in the vault for each zkBTC
-    rows: list[list[Cell]] = [[who, *(has or None for has in line)] for who, line in lines.items()]
-    rows += [["total", *sums], ["expected", *due]]
-    difference = sum(abs(has - must) for has, must in zip(sums, due, strict=True))
-    return text_table(["", "sats", "sats of zkBTC", "TOK"], rows), difference
+def print_headline(result: object) -> None:
+    """Print the first line of a result. `print(result)` has the details."""
+    headline = str(result).partition("\n")[0]
+    print(textwrap.fill(headline, 100, initial_indent="   ", subsequent_indent="     "))
 
 
-def story(net: Connection, operators: Transport, count: int) -> bool:
-    """Run the scenario. Returns whether the operators refused both thefts, and the books add up."""
-    call, session = net.portal.call, net.session
-    alice, bob = net.wallet("alice"), net.wallet("bob")
-    net.faucet(alice, GIVEN)
-    before = len(net.receipts)
+def print_balance_sheet(net: grail.Connection, fees: int) -> int:
+    """Print who holds what. Return by how much the totals differ from what must exist."""
+    rows = {
+        held.name: [held.sats + held.carriers, held.units(net.zkbtc), held.units("USD")]
+        for held in net.balances("alice", "bob")
+    }
+    reserves = net.app("EX").reserves
+    books = net.books()
+    rows["the exchange"] = [books.port_sats, reserves[net.zkbtc], reserves["USD"]]
+    rows["the vault"] = [books.vault, 0, 0]
+    rows["miners (fees)"] = [fees, 0, 0]
+    totals = [sum(column) for column in zip(*rows.values(), strict=True)]
+    expected = [INITIAL_SATS, books.vault, ISSUED_CENTS]  # the vault backs each sat of zkBTC
+    rows |= {"total": totals, "expected": expected}
 
-    with step("Alice deposits 1,000,000 sats at an address that the operators control"):
-        deposit = alice.deposit(1_000_000)
-        net.mine(6)  # a peg-in needs six confirmations
-    held = refused(net, operators, count, call(attacks.inflated_mint, session, deposit))
-    with step(
-        "peg in: the deposit moves to the vault, and Alice gets zkBTC 1:1, less the fee"
-    ) as made:
-        made.append(alice.peg_in(deposit))
-        net.mine()
-    with step("Alice sends Bob 200,000 sats of zkBTC, and 20,000 sats for fees") as made:
-        made.append(alice.transfer(net.zkbtc, 200_000, bob))
-        made.append(alice.pay(20_000, bob))
-        net.mine()
-    with step("Alice issues a token, TOK, and creates a TOK/zkBTC pool") as made:
-        token = alice.issue(ISSUED, "TOK")
-        opened = alice.create_pool(net.zkbtc, 500_000, token.token, 500_000, name="POOL")
-        made += [token, opened]
-        net.mine()
-    with step("swap: Bob sells 100,000 sats of zkBTC for TOK") as made:
-        made.append(bob.swap(opened.pool, net.zkbtc, 100_000, min_out=80_000))
-        net.mine()
-    theft = call(attacks.greedy_swap, session, bob.inner.account, opened.pool, net.zkbtc, 10_000)
-    held = refused(net, operators, count, theft) and held
-    with step("peg out: Bob redeems his other 100,000 sats of zkBTC for bitcoin") as made:
-        made.append(bob.peg_out(100_000))
-        net.mine()
-
-    fees = sum(receipt.fee for receipt in net.receipts[before:])
-    pool, vault = net.pool(opened.pool), net.books().vault
-    table, difference = balance_sheet([alice, bob], pool, vault, fees, [net.zkbtc, token.token])
-    console.print(f"\n{table}\n", markup=False)
-    console.print(f"difference {difference} sat")
-    return held and difference == 0
+    print(f"\n{'sats':>30}{'sats of zkBTC':>15}{'USD':>15}")
+    for name, (sats, zkbtc, cents) in rows.items():
+        print(f"{name:15}{sats:15,}{zkbtc:15,}{cents / 100:15,.2f}")
+    difference = sum(abs(total - due) for total, due in zip(totals, expected, strict=True))
+    print(f"difference {difference} sat")
+    return difference
 
 
-@contextmanager
-def in_this_process(operators: int, quorum: int) -> Iterator[tuple[Connection, Transport]]:
-    """A network in this process, and the way to its enclaves past their hosts."""
-    with grail.local(operators, quorum, funds=0) as net:
-        yield net, EnclavesHere(sorted(net.network.operators, key=lambda operator: operator.key))
-
-
-@contextmanager
-def on_a_devnet(operators: int, quorum: int) -> Iterator[tuple[Connection, Transport]]:
-    """The same with a Bitcoin node and real processes."""
-    with console.status("starting") as status:
-        devnet = grail_devnet.Devnet(
-            operators=operators,
-            quorum=quorum,
-            progress=lambda what: status.update(f"starting: {what}"),
-        )
-    with devnet, connect(devnet.name, progress=False) as net:
-        enclaves = sorted(devnet.file.operators, key=lambda operator: operator.key)
-        yield net, SocketTransport([each.socket for each in enclaves])
-
-
-def main(operators: int = 4, quorum: int = 3, *, local: bool = False) -> int:
-    """Run the demo; the exit code says whether everything held."""
-    begun = time.monotonic()
-    with (in_this_process if local else on_a_devnet)(operators, quorum) as (net, enclaves):
-        chain = "a chain in memory" if local else "a Bitcoin node"
-        console.print(
-            f"{time.monotonic() - begun:5.1f} s  {chain} and {operators} operators are up, "
-            f"{quorum} of whom must sign"
-        )
-        held = story(net, enclaves, operators)
-    console.print(f"{time.monotonic() - begun:.1f} s total")
-    return 0 if held else 1
+def main(operators: int = 16, quorum: int = 12, *, local: bool = False) -> int:
+    """Start a network, run the scenario, and return the exit code."""
+    start = time.monotonic()
+    chain = "a chain in memory" if local else "a Bitcoin node"
+    print(f"Starting {chain} and {operators} operators, {quorum} of whom must sign.")
+    if local:
+        with grail.local(operators, quorum, funds=0) as net:
+            has_passed = run_scenario(net)
+    else:
+        devnet = grail_devnet.Devnet(operators=operators, quorum=quorum, progress=print_headline)
+        with devnet, grail.connect(devnet.name) as net:
+            has_passed = run_scenario(net)
+    print(f"{time.monotonic() - start:.1f} s total")
+    print(NEXT_STEPS)
+    return 0 if has_passed else 1
 
 
 if __name__ == "__main__":
     sizes = [int(word) for word in sys.argv[1:] if word != "--local"]
-    with errors_in_one_line():
+    try:
         sys.exit(main(*sizes[:2], local="--local" in sys.argv))
+    except grail.GrailError as error:
+        sys.exit(f"error: {error}")
+    except KeyboardInterrupt:
+        sys.exit(130)

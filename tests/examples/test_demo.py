@@ -10,7 +10,6 @@ from types import ModuleType
 import pytest
 
 import grail
-from grail_devnet.local.operators import EnclavesHere
 
 pytestmark = pytest.mark.docs
 
@@ -26,19 +25,13 @@ def demo(monkeypatch: pytest.MonkeyPatch) -> Iterator[ModuleType]:
     del sys.modules["demo"]
 
 
-def play(demo: ModuleType, *, proofs: bool = True) -> bool:
-    """The story, on four operators."""
-    with grail.local(funds=0, proofs=proofs) as net:
-        operators = sorted(net.network.operators, key=lambda operator: operator.key)
-        return bool(demo.story(net, EnclavesHere(operators), len(operators)))
-
-
 def test_the_books_add_up_in_100_columns(
     demo: ModuleType, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert demo.main(local=True) == 0
     shown = capsys.readouterr().out
-    assert shown.count("refused  ") == 2
+    assert shown.count("refused by 16 of 16") == 2
+    assert "class Exchange(PooledApp):" in shown
     assert "difference 0 sat" in shown
     assert max(map(len, shown.splitlines())) <= 100
 
@@ -48,5 +41,15 @@ def test_a_sat_that_is_missing_is_seen(
 ) -> None:
     paid = grail.Connection.faucet
     monkeypatch.setattr(grail.Connection, "faucet", lambda net, to, sats: paid(net, to, sats - 1))
-    assert not play(demo, proofs=False)
+    with grail.local(1, 1, funds=0, proofs=False) as net:
+        assert not demo.run_scenario(net)
     assert "difference 1 sat" in capsys.readouterr().out
+
+
+def test_one_operator_who_agrees_to_a_theft_is_seen(demo, capsys):
+    with grail.local(4, 3, funds=0, proofs=False) as net:
+        net.corrupt(1)
+        assert not demo.run_scenario(net)
+    shown = capsys.readouterr().out
+    assert "refused by 3 of 4" in shown
+    assert "difference 0 sat" in shown

@@ -57,12 +57,12 @@ def test_swap(on_devnet: bool, tmp_path: Path, request: pytest.FixtureRequest) -
 
 
 @pytest.mark.parametrize(
-    "size", [(), pytest.param(("16", "12"), marks=pytest.mark.nightly)], ids=["small", "whole"]
+    "size", [("4", "3"), pytest.param((), marks=pytest.mark.nightly)], ids=["small", "whole"]
 )
 def test_demo(tmp_path: Path, size: tuple[str, ...]) -> None:
     done = run("demo.py", tmp_path, *size)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.count("refused  ") == 2
+    assert done.stdout.count("refused by") == 2
     assert "difference 0 sat" in done.stdout
 
 
