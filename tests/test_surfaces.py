@@ -122,6 +122,18 @@ TABLE = [
     ),
     Row("place an escrow", "wallet.place", "app place", "POST apps/{app}/place"),
     Row("take it back", "wallet.take_back", "app take-back", "POST apps/{app}/take-back"),
+    Row(
+        "place an order",
+        "desk.sell price=",
+        "order place --price",
+        "POST apps/{app}/orders/place price=",
+    ),
+    Row("open orders", "desk.orders owner=", "order list --wallet", "GET apps/{app}/orders owner="),
+    Row("finished orders", "desk.history", "order list --all", "GET apps/{app}/orders finished="),
+    Row("cancel an order", "desk.cancel", "order cancel", "POST apps/{app}/orders/cancel"),
+    Row("deploy a desk", "desk.deploy", "order deploy --class", RUNS_CODE),
+    Row("trust a desk", "desk.remember", "order remember", SETUP),
+    Row("fill orders", "desk.serve min_tip=", "order keep --min-tip", SETUP),
     Row("set a price", "wallet.set_price", "app set-price", "POST apps/{app}/price"),
     Row("keeper", "wallet.keep", "keep", RUNS_CODE),
     Row("sign a message", "wallet.sign", "app sign", KEYS),
@@ -206,7 +218,7 @@ class Exchange(grail.PooledApp):
 def make_objects(net):
     wallet = net.wallet("alice")
     app = wallet.deploy(Exchange(gold=net.zkbtc, usd=wallet.issue(1_000).token))
-    return {"net": net, "wallet": wallet, "app": app}
+    return {"net": net, "wallet": wallet, "app": app, "desk": grail.OrderDesk}
 
 
 @contextmanager

@@ -24,7 +24,7 @@ from grail.display.user_input import as_given
 from grail.errors import WrongArguments
 from grail.keeper.keeper import Keeper
 from grail.keeper.orders import DeskHandlers
-from grail.protocol.charms.app import Contract
+from grail.protocol.charms.app import App, Contract
 from grail.simulation.network import Simulation
 from grail.simulation.orders import SimulatedDeskReader, deploy_desk
 from grail.wallet.amount_parser import read_sats
@@ -121,6 +121,11 @@ class OrderDesk(Renderable):
         """The desk's id, by which other machines open it."""
         contract: Contract = self.app.contract
         return contract
+
+    @property
+    def pair(self) -> tuple[App, App]:
+        """The two tokens that the desk trades."""
+        return self._reader.pair
 
     def remember(self) -> None:
         """Trust this desk: this machine's programs and web UI then use it for its exchange.

@@ -6,7 +6,6 @@ chain for one.
 
 from __future__ import annotations
 
-from hashlib import sha256
 from typing import Any, Self, Unpack
 
 from grail.apps.pool.rules import Pool
@@ -22,9 +21,10 @@ from grail.client.wallet import AsyncWallet
 from grail.contract.pooled_app import PooledApp
 from grail.display import Listed
 from grail.errors import InvalidInput
+from grail.payments.desk_choice import make_choice_path, read_remembered_desk
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
-from grail.storage.store import APPS, MemoryStore
+from grail.storage.store import MemoryStore
 from grail.wallet.names import NAME, Labels, Token
 
 
@@ -77,7 +77,7 @@ class AsyncOrderDesk:
 
     def remember(self) -> None:
         """Make this the desk that this machine uses for its exchange."""
-        path = _make_choice_path(self.exchange.contract)
+        path = make_choice_path(self.exchange.contract)
         self.app.session.store.write(path, str(self.app.contract.token).encode(), lasting=True)
 
     async def sell(
@@ -114,8 +114,7 @@ async def find_chosen_desk(session: Session, exchange: Contract) -> Contract | N
     """
     labels = session.labels
     labels.read()  # another program may have deployed it
-    choice = session.store.read(_make_choice_path(exchange)) or b""
-    remembered = labels.known(choice.decode(errors="replace"))
+    remembered = read_remembered_desk(labels, exchange)
     for token in (remembered, labels.own.get(format_desk_name(labels, exchange))):
         # Its deploy may be undone, and the exchange's name may have passed to a newer exchange.
         if token is not None and session.ledger.holders(token.contract.nft, 0):
@@ -136,10 +135,6 @@ def choose_desk_name(labels: Labels, exchange: Contract) -> str | None:
     if NAME.fullmatch(name) and (isinstance(labels.store, MemoryStore) or not labels.taken(name)):
         return name
     return None
-
-
-def _make_choice_path(exchange: Contract) -> str:
-    return f"{APPS}/{sha256(bytes(exchange)).hexdigest()}.desk"
 
 
 def _get_known_class(exchange: AsyncDeployedApp) -> Any:

@@ -10,7 +10,7 @@ from typing import Any
 
 from grail.calls.user_warnings import redirect_warnings
 from grail.page.api.pending import Cancellation
-from grail.page.api.values import Paying, format_app_name, resolve_contract
+from grail.page.api.values import format_app_name, resolve_contract
 from grail.payments.prepared_call import SignatureNeeded
 from grail.web.api import ApiCall, Endpoint, Stream
 from grail.web.hints import name_web_controls
@@ -33,7 +33,7 @@ def add_call_report(route: Endpoint | Stream) -> Endpoint | Stream:
             with redirect_warnings(lambda warning: call.warnings.append(str(warning))):
                 answer = await route.handle(call, *inputs)
         except SignatureNeeded as needed:
-            in_btc = any(isinstance(body, Paying) and body.in_btc for body in inputs)
+            in_btc = any(getattr(body, "in_btc", False) for body in inputs)
             # Clients find the amounts in the first rows, and the fee in the last.
             *amounts, fee = needed.btc_rows if in_btc else needed.prepared.rows
             rows = [*amounts, *_iter_prompt_rows(call, needed), fee]

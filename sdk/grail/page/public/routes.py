@@ -33,6 +33,7 @@ _READING = {
     "apps/{app}/events",
     "apps/{app}/maps/{map}",
     "apps/{app}/ask/{question}",
+    "apps/{app}/orders/preview",
 }
 """The paths that need no wallet."""
 
@@ -44,6 +45,7 @@ _WITH_WALLET = {
     "max/pay",
     "apps/{app}/max/{action}",
     "apps/{app}/preview/{action}",
+    "apps/{app}/orders",
     "submit",
     "retry",
     "dismiss",
@@ -61,6 +63,8 @@ _PROVING = {
     "apps/{app}/use/{action}",
     "apps/{app}/place",
     "apps/{app}/take-back",
+    "apps/{app}/orders/place",
+    "apps/{app}/orders/cancel",
 }
 """The paths that build a transaction, and may make a proof."""
 

@@ -13,7 +13,16 @@ from grail.wallet import names
 VISITORS = "visitors"
 """The subfolder of a network's folder that has a store for each visitor, named by their address."""
 
-_SHARED_SUFFIXES = ".amounts", ".class", ".defaults", ".edition", ".lines", ".types", ".verified"
+_SHARED_SUFFIXES = (
+    ".amounts",
+    ".class",
+    ".defaults",
+    ".desk",
+    ".edition",
+    ".lines",
+    ".types",
+    ".verified",
+)
 """The files in `apps/` that say how to show and call an app. Prices and maps are not among them."""
 
 

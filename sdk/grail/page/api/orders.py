@@ -1,0 +1,214 @@
+"""The API's endpoints for an exchange's market and limit orders.
+
+Each path names the exchange and never a desk, since a lookalike could keep the tokens (threat L17).
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from itertools import islice
+from typing import Annotated
+
+from msgspec import Meta, Struct
+
+from grail.client.find_app import find_app
+from grail.client.orders.async_desk import AsyncOrderDesk, find_chosen_desk
+from grail.client.orders.terms import OrderTerms
+from grail.client.orders.views import PlacedOrder, State
+from grail.display import amount
+from grail.errors import GrailError
+from grail.page.api.values import (
+    Amount,
+    AmountInput,
+    InBtc,
+    Input,
+    Payee,
+    Paying,
+    Receipt,
+    RequireUnits,
+    Slippage,
+    TokenName,
+    WalletName,
+    format_app_name,
+    open_local_wallet,
+    parse_amount_field,
+    resolve_contract,
+    to_api_receipt,
+)
+from grail.payments.session import Session
+from grail.protocol.charms.app import App, Contract
+from grail.web.api import ApiCall, NotFound
+
+FINISHED_ORDERS = 10
+"""The default number of finished orders in a list."""
+
+
+class OrderWish(Input):
+    """A sale of `amount` of the token `give`, for the exchange's other token.
+
+    Its limit is `min_out`, a `price` such as "70000 USD", or else `slippage` below the quote.
+    It can be filled for `blocks`, and taken back after `delay`. The keeper gets `tip` sats.
+    """
+
+    give: TokenName
+    amount: AmountInput
+    min_out: AmountInput | None = None
+    price: Annotated[str, Meta(max_length=400)] | None = None
+    slippage: Slippage | None = None
+    blocks: int | None = None
+    delay: int | None = None
+    tip: AmountInput | None = None
+    require_units: RequireUnits = False
+    in_btc: InBtc = False
+
+
+class NewOrder(OrderWish, kw_only=True):
+    """An `OrderWish` that a wallet pays. `fee_rate` is in sats per virtual byte."""
+
+    wallet: WalletName
+    fee_rate: int | None = None
+
+
+class OrderPreview(Struct):
+    """An order's limit and last block. `amount_out` is what the exchange would pay for it now."""
+
+    min_out: Amount
+    amount_out: Amount
+    expires: int
+    warnings: list[str] = []
+
+
+class OrdersQuery(Input):
+    """The owner, by default everybody, and the number of finished orders to list."""
+
+    owner: Payee = ""
+    finished: Annotated[int, Meta(ge=0, le=1_000)] = FINISHED_ORDERS
+
+
+class DeskOrder(Struct):
+    """An order. `amount_out` is what its fill has paid, and `expires` the last block for one.
+
+    The heights `cancel_until` and `take_back_at` are null while the order is in no block.
+    """
+
+    id: str
+    owner: str
+    state: State
+    sells: str
+    buys: str
+    amount_in: Amount
+    min_out: Amount
+    amount_out: Amount
+    tip: Amount
+    expires: int
+    cancel_until: int | None
+    take_back_at: int | None
+
+
+class OfOrder(Paying):
+    """One of the wallet's orders, by its id."""
+
+    wallet: WalletName
+    order: str
+
+
+async def _find_desk(session: Session, exchange: Contract) -> AsyncOrderDesk | None:
+    desk = await find_chosen_desk(session, exchange)
+    return None if desk is None else AsyncOrderDesk(await find_app(session, desk))
+
+
+async def find_usable_desk(session: Session, exchange: Contract) -> AsyncOrderDesk | None:
+    """Return this machine's desk for an exchange. One that fails to open must not stop swaps."""
+    with suppress(GrailError):
+        return await _find_desk(session, exchange)
+    return None
+
+
+async def _open_requested_desk(call: ApiCall) -> AsyncOrderDesk:
+    await call.session.refresh()
+    exchange = resolve_contract(call.session, call.path_params["app"])
+    if (desk := await _find_desk(call.session, exchange)) is None:
+        raise NotFound(
+            f"{format_app_name(call.session, exchange)} has no order desk here",
+            hint="name an exchange for which this server's user has deployed or remembered a desk",
+        )
+    return desk
+
+
+async def _write_order(desk: AsyncOrderDesk, wish: OrderWish) -> OrderTerms:
+    labels = desk.app.labels
+    parse = partial(parse_amount_field, labels, require_units=wish.require_units)
+
+    def parse_optional(name: str, value: str | int | None, token: App | None) -> int | None:
+        return None if value is None else parse(name, value, [token])
+
+    sold = labels.token(wish.give)
+    bought = next(token for token in desk.pair if token != sold)
+    terms = await desk.sell(
+        sold,
+        parse("amount", wish.amount, [sold]),
+        min_out=parse_optional("min_out", wish.min_out, bought),
+        price=wish.price,
+        slippage=wish.slippage,
+        blocks=wish.blocks,
+        delay=wish.delay,
+        tip=parse_optional("tip", wish.tip, None),
+    )
+    return replace(terms, direction=terms.direction.with_btc()) if wish.in_btc else terms
+
+
+async def preview_order(call: ApiCall, body: OrderWish) -> OrderPreview:
+    """The limit and the warnings that an order would have. Nothing is sent."""
+    desk = await _open_requested_desk(call)
+    terms = await _write_order(desk, body)
+    trade = desk.reader.build_market().tried(terms.direction.side, terms.request.amount_in)
+    amount_out = trade.taken if trade and trade.paid == trade.offered else 0
+    return OrderPreview(str(terms.least), str(amount_out), terms.expires)
+
+
+async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
+    """Place an order, which a keeper fills later. The receipt's `escrow` is the order's id."""
+    wallet = open_local_wallet(call.session, body.wallet)
+    desk = await _open_requested_desk(call)
+    terms = await _write_order(desk, body)
+    receipt = await wallet.place(terms, once=call.once, fee_rate=body.fee_rate)
+    api_receipt = await to_api_receipt(wallet, receipt)
+    with suppress(GrailError):  # it has paid, so it must get its receipt
+        # A repeat has the first call's limit, and not that of `terms`.
+        if (order := (await desk.status(receipt)).order) is not None:
+            sold = amount(order.amount_in, terms.direction.sold)
+            bought = amount(order.least, terms.direction.bought)
+            api_receipt.summary = f"an order to sell {sold} for at least {bought}"
+            expiry = f"with block {order.expires:,}"
+            api_receipt.rows[:0] = [("expires", expiry), ("tip", amount(order.tip))]
+    return api_receipt
+
+
+def collect_orders(desk: AsyncOrderDesk, owner: str | None, finished: int) -> list[PlacedOrder]:
+    """Return all open orders and then some finished ones, each with the newest first."""
+    open_orders = [*desk.reader.iter_open(owner)]
+    finished_orders = (order for order in desk.reader.iter_all(owner) if order.state != "open")
+    return [*reversed(open_orders), *islice(finished_orders, finished)]
+
+
+async def list_orders(call: ApiCall, query: OrdersQuery) -> list[DeskOrder]:
+    """An exchange's open orders and then the finished ones, each with the newest first."""
+    desk = await _open_requested_desk(call)
+    return [*map(_to_api_order, collect_orders(desk, query.owner or None, query.finished))]
+
+
+def _to_api_order(order: PlacedOrder) -> DeskOrder:
+    fields = order.as_dict()
+    for name in ("amount_in", "min_out", "amount_out", "tip"):
+        fields[name] = str(fields[name])
+    return DeskOrder(**{name: fields[name] for name in DeskOrder.__struct_fields__})
+
+
+async def cancel_order(call: ApiCall, body: OfOrder) -> Receipt:
+    """Get an order's tokens and tip back. After its delay, this needs no operators."""
+    wallet = open_local_wallet(call.session, body.wallet)
+    desk = await _open_requested_desk(call)
+    receipt = await wallet.use(desk.cancel(body.order), once=call.once, fee_rate=body.fee_rate)
+    return await to_api_receipt(wallet, receipt, in_btc=body.in_btc)

@@ -1,0 +1,146 @@
+"""Orders through the JSON API, for the author and for visitors, and through `grail order`."""
+
+import json
+from contextlib import closing, nullcontext
+
+import pytest
+from drivers.outside_wallet import OutsideWallet
+from drivers.shell import grail as shell
+from drivers.shell import told
+from scenarios.public_world import VisitorClient
+
+import grail
+from grail.errors import Refused
+from grail.keeper.keeper import Keeper
+from grail.payments.desk_choice import make_choice_path
+
+POOL = "A-LONG-POOL-NAME"
+ORDERS = f"apps/{POOL}/orders"
+
+
+@pytest.fixture
+def api(chain):
+    with closing(chain.net.page()) as page:
+        yield VisitorClient(page)
+
+
+@pytest.fixture(autouse=True)
+def _connect_shell(chain, monkeypatch):
+    monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(chain.net))
+    yield
+    chain.desk.remember()
+
+
+def forget_desk(chain):
+    chain.net.session.store.remove(make_choice_path(chain.pool.contract))
+
+
+def fund(chain, address):
+    chain.net.faucet(address, 100_000)
+    chain.alice.transfer(chain.x, 10**6, address)
+    chain.net.mine()
+
+
+def test_the_api_places_once_lists_and_cancels(chain, api):
+    wish = {"wallet": "bob", "give": "X", "amount": "100000"}
+    limit = api.post(f"{ORDERS}/place", **wish, price="1.5 Y")["escrow"]
+    chain.net.mine()
+    quote = chain.quote()
+    market = api.post(f"{ORDERS}/place", key="market", **wish)
+    chain.net.mine()
+    chain.serve()
+    chain.alice.swap(chain.pool, chain.x, 10**8)
+    chain.net.mine()
+    repeat = api.post(f"{ORDERS}/place", key="market", **wish)
+    assert (repeat["escrow"], repeat["summary"]) == (market["escrow"], market["summary"])
+
+    resting, filled = api.get(ORDERS, owner="bob")
+    assert (resting["id"], resting["state"], resting["min_out"]) == (limit, "open", "150000")
+    assert (filled["state"], filled["amount_out"]) == ("filled", str(quote))
+    assert api.get(ORDERS, finished=0) == [resting]
+    assert api.get(ORDERS, owner="alice") == []
+
+    api.post(f"{ORDERS}/cancel", 400, wallet="bob", order="no id")
+    assert api.post(f"{ORDERS}/cancel", wallet="bob", order=limit)["gets"]["X"] == "100000"
+    assert chain.states(limit) == ["cancelled"]
+
+
+def test_a_preview_warns_of_a_far_limit_and_rejects_bad_input(chain, api):
+    wish = {"give": "X", "amount": "100000"}
+    preview = api.post(f"{ORDERS}/preview", **wish, price="0.1 Y per X")
+    assert (preview["min_out"], preview["amount_out"]) == ("10000", str(chain.quote()))
+    assert len(preview["warnings"]) == 1
+    for mistake in ({"price": ""}, {"price": "0 Y"}, {"blocks": 0}, {"give": "zkBTC"}):
+        api.post(f"{ORDERS}/preview", 400, **wish | mistake)
+
+
+def test_visitors_use_the_authors_desk_with_both_kinds_of_wallet(chain):
+    with closing(chain.net.public_page(play_wallets=True)) as page:
+        signer = VisitorClient(page).connect()
+        player = VisitorClient(page).play()
+        fund(chain, signer.address)
+        fund(chain, player.address)
+        needed = signer.prepare(f"{ORDERS}/place", give="X", amount="100000")
+        assert {"minimum out", "order expires", "tip"} <= dict(needed["rows"]).keys()
+        resting = player.send(f"{ORDERS}/place", give="X", amount="100000", price="2 Y")["escrow"]
+        chain.alice.swap(chain.pool, chain.x, 10_000)
+        chain.net.mine(30)
+        slow = signer.submit(needed)["escrow"]
+        chain.net.mine()
+        chain.serve()
+        assert [order["id"] for order in player.get(ORDERS, owner="my-wallet")] == [resting]
+        player.send(f"{ORDERS}/cancel", order=resting)
+        assert chain.states(slow, resting) == ["filled", "cancelled"]
+
+
+def test_L17_the_page_uses_only_a_desk_that_the_user_has_chosen(chain, api):
+    def list_offers():
+        quote = api.get("quote", give="X", get="Y", amount="100000")
+        return ["order_blocks" in quote, api.http.get(f"api/{ORDERS}").is_success]
+
+    forget_desk(chain)
+    assert not any(list_offers())
+    desk = str(chain.desk.contract)
+    path = f"apps/{desk.replace('/', ':')}/orders/place"
+    api.post(path, 404, wallet="bob", give="X", amount="100000")
+    told("order", "remember", desk)
+    assert all(list_offers())
+
+
+@pytest.mark.parametrize("has_desk", [True, False])
+def test_a_slow_signer_is_advised_an_order_only_if_there_is_a_desk(chain, has_desk):
+    keys = OutsideWallet()
+
+    def sign_slowly(psbt):
+        chain.alice.swap(chain.pool, chain.x, 10_000)
+        chain.net.mine()
+        return keys.sign(psbt)
+
+    erin = chain.net.import_wallet(f"erin{has_desk:d}", keys.descriptor, signer=sign_slowly)
+    fund(chain, erin)
+    if not has_desk:
+        forget_desk(chain)
+    with pytest.raises(Refused) as rejection:
+        erin.swap(chain.pool, chain.x, 100_000)
+    assert ("order" in rejection.value.hint) == has_desk
+
+
+def test_the_shell_deploys_places_fills_lists_and_cancels(chain, monkeypatch):
+    desk = told("order", "deploy", POOL, "-w", "alice")
+    assert desk["contract"] == str(grail.OrderDesk(chain.net, POOL).contract)
+    assert desk["contract"] != str(chain.desk.contract)
+    place = "order", "place", POOL, "X", "100000", "-w", "bob"
+    market = told(*place)["id"]
+    chain.net.mine()
+    limit = told(*place, "--min-out", "150000 Y", "--tip", "2000")["id"]
+    chain.net.mine()
+
+    monkeypatch.setattr(Keeper, "run", lambda keeper, _log: keeper.step())
+    log = shell("order", "keep", POOL, "-w", "dora", "--json").stdout
+    assert json.loads(log.splitlines()[-1])["text"] == "stopped"
+    [resting] = told("order", "list", POOL)
+    assert (resting["id"], resting["min_out"], resting["tip"]) == (limit, 150_000, 2_000)
+    assert limit in shell("order", "list", POOL).stdout
+    told("order", "cancel", POOL, limit, "-w", "bob")
+    states = {order["id"]: order["state"] for order in told("order", "list", POOL, "--all")}
+    assert states == {market: "filled", limit: "cancelled"}
