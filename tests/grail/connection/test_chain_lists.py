@@ -204,6 +204,49 @@ def test_the_receipt_of_an_earlier_call_has_its_events(any_net):
     assert [event.amount for event in receipt.events] == [700]
 
 
+@pytest.mark.parametrize("path", [["EX", "EX2"], ["EX2", "EX"]])
+def test_the_receipts_of_a_network_have_their_events(any_net, path):
+    alice = any_net.wallet("alice")
+    swap = alice.swap(path, "USD", 600, min_out=590)
+    assert any_net.receipts[-1].events == swap.events
+    alice.use(any_net.app("EX").sell("USD", 700))
+    amounts = [event.amount for receipt in any_net.receipts for event in receipt.events]
+    assert amounts == [10**6, 10**6, 600, 599, 700]
+    assert "events" not in any_net.receipts.to_frame()
+
+
+def test_the_receipts_of_a_fork_have_their_own_events(net):
+    net.wallet("alice").swap("EX", "USD", 600)
+    net.mine()
+    fork = grail.simulate(fork=net)
+    for amount in (700, 800):
+        fork.wallet("alice").use(fork.app("EX", Exchange).sell("USD", amount))
+    assert [event.amount for receipt in fork.receipts for event in receipt.events] == [700, 800]
+
+
+def test_a_list_contains_a_receipt_and_its_txid(net):
+    bob = net.wallet("bob")
+    receipt = net.wallet("alice").pay(5_000, bob)
+    forms = receipt, receipt.txid, str(receipt.txid), net.mempool()[0]
+    for form in forms:
+        assert form in net.mempool()
+        assert form not in net.block()
+    net.mine()
+    for form in forms:
+        assert form not in net.mempool()
+        assert form in net.block()
+        assert form in bob.history()
+    with pytest.raises(InvalidInput):
+        _ = bob in net.mempool()
+
+
+def test_a_block_that_is_not_given_by_height_gets_a_call_that_works(net):
+    for wrong in ("latest", net.block().hash, str(net.block().hash)):
+        with pytest.raises(WrongArguments) as caught:
+            net.block(wrong)
+        assert "net.block()" in caught.value.hint
+
+
 def test_the_shell_has_the_same_lists(net):
     bob = net.wallet("bob")
     txid = str(net.wallet("alice").transfer("USD", 150, bob).txid)

@@ -1,22 +1,25 @@
-"""Gives `events` to the receipts of `submit`, `retry` and `earlier`, which have planned no call."""
+"""Gives `events` to receipts without a plan: of `submit`, `retry`, `earlier`, `net.receipts`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
 
+from grail.bitcoin.tx import Tx
+from grail.calls.sync_calls import read_only
 from grail.client.apps.callees import describe_call_in_tx
 from grail.client.apps.past_calls import find_callers
 from grail.client.apps.related_apps import load_description
 from grail.client.maps.views import Event
 from grail.client.tracing.from_chain import list_actions_in_tx
-from grail.errors import GrailError
+from grail.errors import GrailError, Unavailable
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract
 
 
+@read_only
 async def attach_events(session: Session, receipts: Iterable[Receipt]) -> None:
     """Read the events of the sender's own calls from each receipt's transaction.
 
@@ -25,16 +28,24 @@ async def attach_events(session: Session, receipts: Iterable[Receipt]) -> None:
     for receipt in receipts:
         with suppress(GrailError):
             tx = await session.known(receipt.txid)
-            tx_spell = spell.readable(tx)
-            actions = list_actions_in_tx(session, tx)
-            if tx_spell is None or not actions:
-                continue
-            callees = find_callers(session, tx, tx_spell)
-            events: list[Event] = []
-            for contract, _ in actions:
-                if contract not in callees and _may_emit(session, contract):
-                    events += describe_call_in_tx(session, contract, tx).events
-            vars(receipt)["events"] = tuple(events)  # as a field, frames would have it
+            vars(receipt)["events"] = _read_events(session, tx)  # as a field, frames would have it
+
+
+def _read_events(session: Session, tx: Tx) -> tuple[Event, ...]:
+    tx_spell = spell.readable(tx)
+    if tx_spell is None:
+        return ()
+    for proof in tx_spell.proofs:
+        contract = tx_spell.contracts[proof.contract]
+        if session.ledger.bundles.get(contract.vk) is None:
+            raise Unavailable(f"this machine lacks the description of {contract}")
+    emitters = [app for app, _ in list_actions_in_tx(session, tx) if _may_emit(session, app)]
+    # A spell sorts its proofs by app id. Its outputs are in the order of the steps.
+    charms = [charm for output in tx_spell.outs for charm in output]
+    emitters.sort(key=lambda app: charms.index(app.nft))
+    callees = find_callers(session, tx, tx_spell) if emitters else ()
+    calls = (describe_call_in_tx(session, app, tx) for app in emitters if app not in callees)
+    return tuple(event for call in calls for event in call.events)
 
 
 def _may_emit(session: Session, contract: Contract) -> bool:

@@ -5,14 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from numbers import Number
 from typing import Any
 
 from grail.bitcoin.tx import Tx
 from grail.client.transactions.summaries import NamedFlows, compute_fee, describe_transaction
 from grail.display import Cell, Id, Renderable, Table, frame
-from grail.display.user_input import whole
-from grail.errors import Unavailable
+from grail.display.user_input import as_given, whole
+from grail.errors import Unavailable, WrongArguments
 from grail.payments.block_state import charms_at
+from grail.payments.receipt import txid_of
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN
 from grail.types import BlockHash, OutPoint, Txid
@@ -64,11 +66,15 @@ def _format_cells(tx: ListedTransaction) -> Sequence[Cell]:
 
 
 class Transactions(Table, list[ListedTransaction]):
-    """A table of transactions, the oldest first."""
+    """A table of transactions, the oldest first. `in` takes a receipt or a txid."""
 
     def __init__(self, transactions: Iterable[ListedTransaction], subject: str = "list") -> None:
         super().__init__(transactions)
         self._subject = subject
+
+    def __contains__(self, transaction: Any) -> bool:
+        txid = txid_of(transaction)
+        return any(tx.txid == txid for tx in self)
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""
@@ -123,6 +129,11 @@ async def list_mempool(session: Session) -> Transactions:
 
 async def list_block(session: Session, height: int | None) -> BlockTransactions:
     """Return all transactions of a block, by default of the newest. Raises `InvalidInput`."""
+    if not isinstance(height, Number | None):
+        raise WrongArguments(
+            f"got {as_given(height, 80)}, expected a block's height",
+            hint="write net.block(130), or net.block() for the newest block",
+        )
     await session.refresh()
     ledger = session.ledger
     height = ledger.height if height is None else whole(height, "blocks")
