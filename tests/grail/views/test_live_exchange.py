@@ -32,6 +32,20 @@ class Hidden(grail.PooledApp):
         self.positions[tx.sender] = 1
 
 
+class Counted(grail.PooledApp):
+    name: U64 = 1
+    height: U64 = 2
+    positions: U64 = 0
+
+    class Seat(grail.Guarded):
+        owner: Owner
+
+    @action
+    def enter(self, tx):
+        tx.open(self.Seat(owner=tx.sender))
+        self.positions += 1
+
+
 @pytest.fixture(scope="module", params=["simulation", "chain"])
 def net(request):
     is_chain = request.param == "chain"
@@ -107,3 +121,11 @@ def test_a_member_that_hides_a_field_warns(net):
         assert net.wallet("alice").deploy(Hidden(), name="NAMED").name == "NAMED"
         for name in names:
             getattr(net.app("POOL"), name)
+
+
+def test_a_correct_read_of_a_member_that_hides_a_field_is_silent(net):
+    with warnings.catch_warnings(action="error", category=AppWarning):
+        app = net.wallet("alice").deploy(Counted(), name="Counted")
+        assert app.name == "Counted"
+        assert len(app.positions) == app.state.positions == 0
+        assert "height" in dict(inspect.getmembers(app))
