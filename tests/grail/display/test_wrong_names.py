@@ -5,7 +5,8 @@ import re
 import pytest
 
 import grail
-from grail.display.wrong_names import explain_attribute_error
+from grail.client.maps.views import Event
+from grail.display.wrong_names import EQUIVALENTS, explain_attribute_error
 
 
 @pytest.fixture(scope="module", params=["simulation", "chain"])
@@ -78,3 +79,38 @@ def test_without_a_similar_name_the_hint_still_leads_on(variables):
 )
 def test_others_errors_and_those_with_a_hint_get_nothing(variables, code):
     assert explain(code, variables) == ""
+
+
+@pytest.mark.parametrize("variables", ["chain"], indirect=True)
+def test_an_advised_expression_has_the_value_that_the_user_wanted(variables):
+    net, receipt = variables["net"], variables["receipt"]
+    first_block = net.block()
+    assert receipt in first_block
+    net.mine()
+    variables = {**variables, "block": net.block(), "txid": receipt.txid}
+
+    def follow(code):
+        return eval(explain(code, variables).removeprefix("write "), variables)
+
+    assert follow("receipt.height") == first_block.height
+    assert follow("block.previous_hash") == first_block.hash
+    assert follow("app.balance")["GOLD"] == 10**7
+    assert follow("net.transaction").confirmations == 2
+    inputs, outputs = follow("receipt.inputs"), follow("receipt.outputs")
+    assert sum(coin.sats for coin in inputs) - sum(coin.sats for coin in outputs) == receipt.fee
+    for expressions in EQUIVALENTS.values():
+        for expression in expressions.values():
+            assert eval(expression, variables) is not None
+
+
+def test_no_hint_leads_to_an_unrelated_value_of_the_same_name(variables):
+    assert "app.history()" in explain("event.height", {"event": Event("Paid", {})})
+    assert "net.height" not in explain("app.quote(token, 1_000).height", variables)
+    assert "wallet.address" not in explain("token.address", variables)
+    assert "wallet.balance" not in explain("app.balance", variables)
+    assert "net.height" in explain("wallet.height", variables)
+
+
+def test_a_table_leads_to_its_frame_and_not_to_the_methods_of_lists(variables):
+    assert ".to_frame().to_csv" in explain("app.history().to_csv", variables)
+    assert "append" not in explain("net.apps().xyzzy", variables)
