@@ -215,6 +215,16 @@ def test_what_is_no_whole_number_is_answered_with_what_to_write(number: str, wri
     assert hint.startswith(f"  hint: {write} for example grail pay")
 
 
+@pytest.mark.parametrize(
+    ("guess", "command"),
+    [("mine", "devnet mine"), ("wallet balance", "balance"), ("wallet create", "address")],
+)
+def test_an_unknown_command_leads_to_the_one_that_does_its_job(guess, command):
+    done = run(*guess.split())
+    assert done.returncode == 2
+    assert f"grail {command}" in done.stderr
+
+
 def test_the_version_is_that_of_the_package() -> None:
     assert run("--version").stdout == f"grail {version('grail-pro')}\n"
     assert grail.__version__ == version("grail-pro")
