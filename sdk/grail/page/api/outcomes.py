@@ -9,6 +9,7 @@ from msgspec import Struct
 from grail.page.api.pending import summarize_call
 from grail.page.api.values import Input, WalletName, open_local_wallet
 from grail.payments.operation import get_idempotency_key, make_keyed_intent, parse_idempotency_key
+from grail.payments.outbox import make_key_lock
 from grail.payments.pending_calls import CallState, is_dropped, list_pending_calls
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
@@ -40,7 +41,9 @@ async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
     session = call.session
     key = parse_idempotency_key(query.key)
     payer = session.faucet() if query.wallet is None else open_local_wallet(session, query.wallet)
-    if query.key in call.running_keys:
+    # A call that has outlived an earlier server still has its lock.
+    is_locked = make_key_lock(payer.script, key) in session.outbox.locks.locked()
+    if is_locked or query.key in call.running_keys:
         return Outcome("running")
     await session.refresh()
     for pending in list_pending_calls(session):

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 from grail.storage.private_files import private_folder
-from grail.storage.store import APPS, FOLDERS, WALLETS, DiskStore, MemoryStore, Store
+from grail.storage.store import APPS, CLAIMS, FOLDERS, WALLETS, DiskStore, MemoryStore, Store
 from grail.wallet import names
 
 VISITORS = "visitors"
@@ -56,8 +56,10 @@ class VisitorStore:
 
     def delete_if_unused(self) -> None:
         """Delete the folder if it has only the wallet's file, which the next visit writes again."""
+        # A call that is being proved outlives the server, and its repeat must find its records.
+        has_running_call = self._own.read(CLAIMS) is not None
         has_records = any(self._own.names(folder) for folder in FOLDERS if folder != WALLETS)
-        if self._folder is None or has_records:
+        if self._folder is None or has_running_call or has_records:
             return
         if self._in_memory is None:
             shutil.rmtree(self._folder, ignore_errors=True)

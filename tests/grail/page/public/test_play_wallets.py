@@ -82,6 +82,21 @@ def wait_until_stalled(visitors, calls):
             pass
 
 
+def delay_next_proof(monkeypatch):
+    """Return the event that the proof sets, and the one for which it then waits."""
+    started, may_finish = threading.Event(), threading.Event()
+    prove = steps.prove_transaction
+
+    async def prove_first_slowly(*args, **kwargs):
+        if not started.is_set():
+            started.set()
+            await anyio.to_thread.run_sync(may_finish.wait, 120)
+        return await prove(*args, **kwargs)
+
+    monkeypatch.setattr(steps, "prove_transaction", prove_first_slowly)
+    return started, may_finish
+
+
 # ---- the key
 
 
@@ -214,16 +229,7 @@ def test_V9_a_wait_ends_with_its_server(net, page, open_page, threads):
 def test_V9_a_slow_call_holds_up_only_its_app_until_a_timeout(net, page, threads, monkeypatch):
     slow, queued = arrive(page), arrive(page)
     net.mine()
-    started, may_finish = threading.Event(), threading.Event()
-    prove = steps.prove_transaction
-
-    async def prove_first_slowly(*args, **kwargs):
-        if not started.is_set():
-            started.set()
-            await anyio.to_thread.run_sync(may_finish.wait, 120)
-        return await prove(*args, **kwargs)
-
-    monkeypatch.setattr(steps, "prove_transaction", prove_first_slowly)
+    started, may_finish = delay_next_proof(monkeypatch)
     first = threads.submit(slow.send, "swap", **SWAP)
     try:
         assert started.wait(60)
@@ -254,6 +260,24 @@ def test_V9_a_call_of_two_apps_holds_neither_while_it_waits():
 
     anyio.run(run)
     assert order == ["b", "ab", "a"]
+
+
+def test_V9_a_first_call_that_outlives_its_server_pays_once(
+    net, page, open_page, threads, monkeypatch
+):
+    visitor = arrive(page)
+    net.mine()
+    started, may_finish = delay_next_proof(monkeypatch)
+    threads.submit(visitor.send, "swap", "key", **SWAP)
+    try:
+        assert started.wait(60)
+        page.close()
+        returned = VisitorClient(open_page()).play(visitor.secret)
+        assert returned.get("outcome", key="key", wallet="my-wallet")["state"] == "running"
+    finally:
+        may_finish.set()
+    assert returned.send("swap", "key", **SWAP)["earlier"]
+    assert returned.read_holdings()["USD"] == 90_000
 
 
 def test_a_visitor_is_told_that_only_the_author_mines(page, monkeypatch):
