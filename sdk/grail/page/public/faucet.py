@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Protocol, TypeVar
 
+from grail.apps.token.transactions import draft_transfer
 from grail.calls.open_payments import detach_context
 from grail.calls.sync_calls import Portal
 from grail.client.wallet import AsyncWallet
@@ -17,8 +18,11 @@ from grail.errors import ChainFull, InsufficientFunds, Unavailable
 from grail.page.public import limits
 from grail.page.public.faucet_offer import FaucetOffer
 from grail.page.public.waiting import POLL_SECONDS, TURN, Wait
+from grail.payments.coin_selection import has_locked_coins
+from grail.payments.operation import get_idempotency_key
 from grail.payments.receipt import Receipt
 from grail.payments.recovery import has_paid
+from grail.payments.send import retry_while_coins_locked
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
 
@@ -113,12 +117,39 @@ class Faucet:
         session = self._connection.session
         account = self.offer.account
         assert account is not None
-        key = f"{address}-{token.fe:x}"
+        key = _make_token_key(address, token)
         if has_paid(session, account.script, key):  # perhaps another amount, before a restart
             return False
+        await self._check_cancels_nothing(account.script, token, key)
         if session.automine:
             session = copy.copy(session)  # everybody else's transactions still get their blocks
             session.node = session.node.without_automine()
         wallet = AsyncWallet(session, account, shown=False)
         await wallet.transfer(token, self.offer.tokens[token], address, once=key)
         return True
+
+    async def _check_cancels_nothing(self, script: bytes, token: App, key: str) -> None:
+        """Raise `InsufficientFunds` if a transfer needs the coins of the author's pending calls.
+
+        It would cancel them. It may cancel the faucet's own, which a visitor can ask for again.
+        """
+        session = self._connection.session
+        own_suffixes = tuple(_make_token_key("", offered) for offered in self.offer.tokens)
+
+        async def check() -> None:
+            await session.refresh()
+            jobs = session.outbox.find_pending(script)
+            pending_keys = [get_idempotency_key(job.intent) or "" for job in jobs]
+            if key in pending_keys:  # the transfer has its coins already
+                return
+            has_authors_calls = any(not other.endswith(own_suffixes) for other in pending_keys)
+            if has_authors_calls or has_locked_coins(session, script):
+                funding = session.purse(script, unconfirmed=True)
+                units = self.offer.tokens[token]
+                draft_transfer(session.context(), funding, token, units, to=script)
+
+        await retry_while_coins_locked(session, script, check)
+
+
+def _make_token_key(address: str, token: App) -> str:
+    return f"{address}-{token.fe:x}"

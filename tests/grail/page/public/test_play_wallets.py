@@ -16,7 +16,7 @@ from scenarios.public_world import FAUCET_SATS, VisitorClient, deploy_apps
 
 import grail
 from grail.bitcoin.network import SIGNET
-from grail.errors import InvalidInput
+from grail.errors import InvalidInput, QuorumNotReached
 from grail.page.public import limits
 from grail.page.public.play_wallets import derive_play_account
 from grail.page.public.server import PublicPage
@@ -322,6 +322,23 @@ def test_V6_with_automine_the_faucet_mines_one_block_for_a_visitor():
         first.send("pay", token="USD", amount="50", to=alice.address)
         assert not second.post("faucet")["warnings"]
         assert second.read_holdings() == {"sats": FAUCET_SATS, "USD": 100, "zkBTC": 1_000_000}
+
+
+def test_V6_the_faucet_cancels_no_pending_call_of_the_author(net, open_page):
+    carol = net.wallet("carol")
+    net.wallet("alice").transfer("USD", "5000 USD", carol)
+    net.mine()
+    visitor = VisitorClient(open_page(faucet_wallet="carol", faucet_tokens=["10 USD"])).play()
+    net.network.kill("operator-01/host")
+    try:
+        with pytest.raises(QuorumNotReached):
+            carol.swap("POOL", "USD", "100 USD")
+    finally:
+        net.network.restart("operator-01")
+    assert visitor.post("faucet")["warnings"]
+    assert len(carol.retry()) == 1
+    visitor.post("faucet")
+    assert visitor.read_holdings() == {"sats": FAUCET_SATS, "USD": 1_000}
 
 
 @pytest.mark.parametrize(
