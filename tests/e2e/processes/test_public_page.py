@@ -37,3 +37,17 @@ def test_a_visitors_prepared_call_survives_a_restart_of_the_server(fresh_devnet)
             assert visitor.read_holdings()["USD"] == 170_000
         imported = net.import_wallet("returned", visitor.key.descriptor)
         assert imported.address == visitor.address
+
+
+def test_visitors_go_on_after_a_revert_has_removed_their_folders(fresh_devnet):
+    devnet = fresh_devnet(operators=1, quorum=1)
+    with grail.connect(devnet.name) as net:
+        page = net.public_page(play_wallets=True, faucet=50_000)
+        with net.undo():
+            visitors = VisitorClient(page).play(), VisitorClient(page).connect()
+            visitors[0].post("faucet")
+            VisitorClient(page).play()  # this one still has no folder when the page closes
+        for visitor in visitors:
+            assert visitor.read_holdings() == {"sats": 0}
+            visitor.post("faucet")
+            assert visitor.read_holdings() == {"sats": 50_000}

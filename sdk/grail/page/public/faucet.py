@@ -59,7 +59,7 @@ class Faucet:
 
         Returns the receipt of the sats, and a warning for each token that is used up.
         """
-        if address in self._receipts:
+        if address in self._receipts and self._has_paid_all(address):  # a revert undoes payments
             return replace(self._receipts[address], earlier=True), []
         used_up = Unavailable("the faucet is used up", hint="ask the site's author for sats")
         with self._hold_turn(wait), detach_context():
@@ -77,6 +77,16 @@ class Faucet:
             if not warnings:
                 self._receipts[address] = receipt
             return receipt, warnings
+
+    def _has_paid_all(self, address: str) -> bool:
+        session = self._connection.session
+        payments = [(session.faucet(), self._make_sats_key(address))]
+        if (account := self.offer.account) is not None:
+            payments += [(account, _make_token_key(address, token)) for token in self.offer.tokens]
+        return all(has_paid(session, payer.script, key) for payer, key in payments)
+
+    def _make_sats_key(self, address: str) -> str:
+        return f"{address}-{self.offer.sats}"
 
     @contextmanager
     def _hold_turn(self, wait: Wait) -> Iterator[None]:
@@ -97,8 +107,8 @@ class Faucet:
                 self._connection.portal.call(wait.wait_for_block, session.node, height)
 
     def _pay_sats(self, address: str) -> Receipt:
-        sats = self.offer.sats
-        return self._connection._faucet_without_block(address, sats, once=f"{address}-{sats}")  # noqa: SLF001
+        key = self._make_sats_key(address)
+        return self._connection._faucet_without_block(address, self.offer.sats, once=key)  # noqa: SLF001
 
     def _pay_tokens(self, address: str, wait: Wait) -> tuple[bool, list[str]]:
         has_new_tokens = False

@@ -48,14 +48,21 @@ class VisitorStore:
         if folder is not None and in_memory is not None:
             self._own = in_memory.setdefault(folder, MemoryStore())
         elif folder is not None:
-            private_folder(folder.parent)
-            private_folder(folder)
-            self._own = DiskStore.open(folder)
+            self._own = _open_folder(folder)
         self._caches = MemoryStore()  # for files that can be made again
         self._cached_folders = {APPS, WALLETS} if has_secret_key else {APPS}
 
+    def restore_folder(self) -> None:
+        """Create the folder again, if the devnet has returned to a state from before this visit."""
+        folder = self._folder
+        if folder is None or self._in_memory is not None or folder.exists():
+            return
+        if folder.parents[1].exists():  # otherwise a revert is replacing the network's folder
+            _open_folder(folder)
+
     def delete_if_unused(self) -> None:
         """Delete the folder if it has only the wallet's file, which the next visit writes again."""
+        self.restore_folder()
         # A call that is being proved outlives the server, and its repeat must find its records.
         has_running_call = self._own.read(CLAIMS) is not None
         has_records = any(self._own.names(folder) for folder in FOLDERS if folder != WALLETS)
@@ -99,3 +106,8 @@ class VisitorStore:
 
     def _choose_store(self, name: str) -> Store:
         return self._caches if name.partition("/")[0] in self._cached_folders else self._own
+
+
+def _open_folder(folder: Path) -> DiskStore:
+    private_folder(folder.parent)
+    return DiskStore.open(private_folder(folder))

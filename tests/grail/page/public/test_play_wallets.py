@@ -341,6 +341,20 @@ def test_V6_the_faucet_cancels_no_pending_call_of_the_author(net, open_page):
     assert visitor.read_holdings() == {"sats": FAUCET_SATS, "USD": 1_000}
 
 
+def test_a_revert_undoes_visitors_calls_and_the_faucets_payments(net, page):
+    early = arrive(page)
+    net.mine()
+    early.send("swap", "kept", **SWAP)
+    with net.undo():
+        early.send("swap", "undone", **SWAP)
+        late_visitors = arrive(page), VisitorClient(page).connect()
+    assert early.send("swap", "kept", **SWAP)["earlier"]
+    assert early.read_holdings()["USD"] == 90_000
+    for visitor in late_visitors:
+        visitor.post("faucet")
+        assert visitor.read_holdings() == FUNDS
+
+
 @pytest.mark.parametrize(
     "options",
     [
