@@ -100,8 +100,8 @@ class _Ticket:
 class TurnQueue:
     """Gives each resource, such as an app, to one request at a time. Use it from one event loop.
 
-    The oldest request goes first. One that needs several resources holds none until all are free,
-    so a slow app delays no other.
+    The oldest request goes first. One that needs several resources holds none while older requests
+    keep it waiting, so one app's queue delays no other. Then it reserves them, or it could starve.
     """
 
     def __init__(self) -> None:
@@ -132,6 +132,13 @@ class TurnQueue:
             if held.isdisjoint(ticket.resources):
                 held |= ticket.resources
                 ticket.granted.set()
+            elif self._is_oldest(ticket):
+                held |= ticket.resources
             lengths = (queue_lengths[resource] for resource in ticket.resources)
             ticket.wait.calls_ahead = max(lengths, default=0)
             queue_lengths.update(ticket.resources)
+
+    def _is_oldest(self, ticket: _Ticket) -> bool:
+        """Whether no older request needs one of the ticket's resources."""
+        older = (other for other in self._tickets if other.wait.started < ticket.wait.started)
+        return all(ticket.resources.isdisjoint(other.resources) for other in older)

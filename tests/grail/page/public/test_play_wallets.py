@@ -280,6 +280,28 @@ def test_V9_a_first_call_that_outlives_its_server_pays_once(
     assert returned.read_holdings()["USD"] == 90_000
 
 
+def test_V9_a_call_of_two_apps_gets_a_turn_though_one_is_always_busy():
+    queue = TurnQueue()
+    order = []
+
+    async def take_turn(apps, started, may_finish):
+        async with queue.hold(apps, Wait("", threading.Event(), time.monotonic() + started)):
+            order.append(apps)
+            await may_finish.wait()
+
+    async def run():
+        events = [anyio.Event() for _ in range(5)]
+        async with anyio.create_task_group() as tasks:
+            for index, apps in enumerate(("a", "ab", "b", "a", "b")):
+                tasks.start_soon(take_turn, apps, 100 * index, events[index])
+            for event in events:
+                await anyio.wait_all_tasks_blocked()
+                event.set()
+
+    anyio.run(run)
+    assert order[:3] == ["a", "b", "ab"]
+
+
 def test_a_visitor_is_told_that_only_the_author_mines(page, monkeypatch):
     monkeypatch.setattr(limits, "WAIT_SECONDS", 0)
     visitor = arrive(page)
