@@ -202,6 +202,14 @@ document.addEventListener("click", ({ target, detail }) => {
   if (target.dataset.dismiss && detail < 2) closeAttempt(target.dataset.dismiss, true);
 });
 document.addEventListener("updated", showOutcomes);
+// A play wallet's tabs share their attempts, since any tab may be closed before its answer.
+window.addEventListener("storage", ({ key, newValue }) => {
+  if (!isPlayWallet() || !key?.startsWith(STORAGE_PREFIX)) return;
+  const attemptKey = key.slice(STORAGE_PREFIX.length);
+  if (!newValue) unansweredAttempts.delete(attemptKey);
+  else if (!unansweredAttempts.has(attemptKey)) unansweredAttempts.set(attemptKey, JSON.parse(newValue));
+  showOutcomes();
+});
 // After Back, a browser may bring back a view that has missed the calls of later views.
 window.addEventListener("pageshow", (event) => {
   if (event.persisted) loadAttempts();

@@ -60,6 +60,8 @@ def test_V9_a_waiting_call_outlives_its_tab_and_the_wallet_its_server(new_tab):
         check_screen(first, "5-dialog")
         first.locator("#connecting").get_by_role("button", name="Use a play wallet").click()
         expect(first.locator("#holds")).to_contain_text("1,000,000 sats")
+        already_open = first.context.new_page()
+        already_open.goto(f"{page.url}apps/POOL")
         quote_swap(first, "100", "USD").get_by_role("button", name="Swap 100").click()
         expect(first.locator("#waiting")).to_contain_text(ONLY_AUTHOR_MINES)
         check_screen(first, "6-waiting")
@@ -71,8 +73,12 @@ def test_V9_a_waiting_call_outlives_its_tab_and_the_wallet_its_server(new_tab):
         net.mine()
         expect(second.locator("#unanswered")).to_contain_text("has paid")
         expect(second.locator("#waiting")).to_be_empty()
+        repeat = quote_swap(already_open, "100", "USD").get_by_role("button", name="Send again")
+        expect(repeat).to_be_visible()
         quote_swap(second, "100", "USD").get_by_role("button", name="Send again").click()
         expect(second.locator("#last-swap")).to_contain_text("not paid again")
+        expect(already_open.locator("#unanswered")).to_be_empty()
+        already_open.close()
 
         with second.expect_event("load"):
             page.close()
