@@ -8,6 +8,7 @@ from typing import Protocol
 from grail.draft.draft import Purse
 from grail.payments.operation import Operation
 from grail.payments.receipt import Receipt
+from grail.types import Txid
 
 SendAttempt = Callable[[], Awaitable[Receipt]]
 """Sends a call without waiting for a block. All attempts share the limits, and only one pays."""
@@ -17,6 +18,7 @@ class ScheduledCall(Protocol):
     """A call of `send`, as far as a scheduler needs it."""
 
     operation: Operation
+    attempt_txids: set[Txid]
 
     def step(self, name: str, /) -> None:
         """Report which step begins."""

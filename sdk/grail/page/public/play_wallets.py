@@ -84,9 +84,12 @@ class PlaySession(VisitorSession):
         try:
             with self._waits.track(f"Your call “{call.operation.name}”") as wait:
                 await self._prepare_max(call, wait)
-                return await self._send_in_turn(call, attempt, resources, wait)
+                receipt = await self._send_in_turn(call, attempt, resources, wait)
         finally:
             self._queued_for -= own_queues
+        if receipt.earlier and receipt.txid in call.attempt_txids:  # stored before a block came
+            return replace(receipt, earlier=False)
+        return receipt
 
     async def _prepare_max(self, call: ScheduledCall, wait: Wait) -> None:
         """Fix the limit of a call with "max" now, and wait for the coins that it has counted."""

@@ -159,7 +159,9 @@ def use_faucet(call: ApiCall) -> Receipt:
         unnamed_receipt = replace(receipt, flow=None)  # the flow has the author's names
         return await to_api_receipt(wallet, unnamed_receipt, warnings)
 
-    return visitor.portal.call(describe_receipt)
+    api_receipt = visitor.portal.call(describe_receipt)
+    api_receipt.gets = {"sats": str(visitor.faucet.offer.sats)}  # the visitor has paid no fee
+    return api_receipt
 
 
 def _select_endpoints(paths: set[str]) -> list[Endpoint]:

@@ -7,6 +7,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import anyio
 import play_crowd
@@ -16,7 +17,7 @@ from scenarios.public_world import FAUCET_SATS, VisitorClient, deploy_apps
 
 import grail
 from grail.bitcoin.network import SIGNET
-from grail.errors import InvalidInput, QuorumNotReached
+from grail.errors import ChainFull, InvalidInput, QuorumNotReached
 from grail.page.public import limits
 from grail.page.public.play_wallets import derive_play_account
 from grail.page.public.server import PublicPage
@@ -302,6 +303,18 @@ def test_V9_a_call_of_two_apps_gets_a_turn_though_one_is_always_busy():
     assert order[:3] == ["a", "b", "ab"]
 
 
+def test_a_payment_that_waited_for_room_in_the_mempool_is_no_repeat(
+    net, page, threads, monkeypatch
+):
+    visitor = arrive(page)
+    with monkeypatch.context() as patches:
+        patches.setattr(steps, "broadcast_transaction", AsyncMock(side_effect=ChainFull("full")))
+        payment = threads.submit(visitor.send, "pay", "key", amount="5000", to=visitor.address)
+        wait_until_stalled([visitor], [payment])
+    net.mine()
+    assert not payment.result()["earlier"]
+
+
 def test_a_visitor_is_told_that_only_the_author_mines(page, monkeypatch):
     monkeypatch.setattr(limits, "WAIT_SECONDS", 0)
     visitor = arrive(page)
@@ -375,6 +388,10 @@ def test_a_revert_undoes_visitors_calls_and_the_faucets_payments(net, page):
     for visitor in late_visitors:
         visitor.post("faucet")
         assert visitor.read_holdings() == FUNDS
+
+
+def test_the_faucets_receipt_does_not_add_the_fee_to_the_sats(page):
+    assert VisitorClient(page).play().post("faucet")["gets"] == {"sats": str(FAUCET_SATS)}
 
 
 @pytest.mark.parametrize(
