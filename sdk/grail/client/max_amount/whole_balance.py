@@ -10,6 +10,7 @@ from grail.client.max_amount.remainders import NOT_TAKEN, describe_remainder, ma
 from grail.display.amounts import SATS_DENOMINATION
 from grail.display.key_figures import abbreviate_token
 from grail.draft.draft import Purse
+from grail.errors import ChainFull
 from grail.payments.coin_selection import protect_payments, select_funding
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.operation import CoinPolicy
@@ -38,16 +39,21 @@ class WholeBalance:
         self._token = SATS_DENOMINATION
         if asset is not None:
             self._token = abbreviate_token(wallet.labels.denomination(asset))
-        self.initial_units = self._count_units(self._select_funding().coins)
+        funding = self._select_funding()
+        self.initial_units = self._count_units(funding.coins or self._list_awaited(funding))
 
     def select_coins(self) -> list[Coin]:
-        """Return the spendable coins with the asset. Raises `InsufficientFunds` without any."""
+        """Return the spendable coins with the asset. Raises `InsufficientFunds` without any.
+
+        Raises `ChainFull` instead if the session's scheduler should wait for their block.
+        """
         funding = self._select_funding()
         if not funding.coins:
             hint = ""
             if any(coin.height is None for coin in funding.waiting):
                 hint = WAIT if CoinPolicy.UNCONFIRMED in self._policy else WAIT_FOR_BLOCK_HINT
-            raise make_empty_error(self._token, self.describe_remainder(), hint)
+            error = make_empty_error(self._token, self.describe_remainder(), hint)
+            raise ChainFull(str(error), hint=hint) if self._list_awaited(funding) else error
         return list(funding.coins)
 
     def measure(self) -> int:
@@ -73,6 +79,12 @@ class WholeBalance:
         if self._asset is not None:
             remainder["that arrived during the call"] = spendable - self.initial_units
         return describe_remainder(self._token, remainder)
+
+    def _list_awaited(self, funding: Purse) -> list[Coin]:
+        """Return the coins for which a scheduled call can wait. A preview has no intent."""
+        if self._session.scheduler is None or not self._intent:
+            return []
+        return [coin for coin in funding.waiting if coin.height is None]
 
     def _select_funding(self) -> Purse:
         funding = select_funding(self._session, self._script, self._policy, self._intent)

@@ -211,6 +211,15 @@ def test_a_preview_and_max_count_the_coins_that_the_call_waits_for(net, page, th
     assert loan.result()["gets"]["GOLD"] == "-10000"
 
 
+def test_max_waits_for_unconfirmed_tokens_and_takes_no_later_ones(net, page, threads):
+    visitor = arrive(page)
+    swap = threads.submit(visitor.send, "swap", **{**SWAP, "amount": "max"})
+    wait_until_stalled([visitor], [swap])
+    net.wallet("alice").transfer("USD", "5 USD", visitor.address)
+    net.mine()
+    assert swap.result()["gets"]["USD"] == "-100000"
+
+
 def test_a_call_that_no_block_can_fund_fails_at_once(page):
     answer = arrive(page).send("swap", status=400, **{**SWAP, "amount": "1001 USD"})
     assert answer["error"] == "InsufficientFunds"
