@@ -9,10 +9,13 @@ from pathlib import Path
 import pytest
 
 import grail
+from grail.client.max_amount import sweep
 from grail.client.together.routes import OWN_LIMIT_HINT, SLIPPAGE_HINT
 from grail.contract.datatypes.signed.text import SIGN_HINT
 from grail.display.user_input import _suggest_integer
-from grail.payments.hints import OUTDATED_HINT, WAIT_FOR_BLOCK_HINT
+from grail.draft.draft import _SPLIT_HINT
+from grail.payments.hints import _RAISE_FEE, OUTDATED_HINT, WAIT_FOR_BLOCK_HINT
+from grail.wallet import coins
 from grail.web.hints import rewrite_hint_for_api
 
 
@@ -72,3 +75,19 @@ def test_a_web_wording_is_found_inside_a_longer_hint():
 def test_a_longer_web_wording_wins_over_its_part():
     assert SLIPPAGE_HINT in OWN_LIMIT_HINT
     assert '"max_in"' in rewrite_hint_for_api(OWN_LIMIT_HINT)
+
+
+@pytest.mark.parametrize(
+    "hint",
+    [
+        coins.RENEW,
+        coins._MERGE_HINT.format(how="wallet.merge('USD'), or `grail merge USD`"),
+        sweep._MERGE_HINT,
+        _SPLIT_HINT.format(argument="'USD'", name="USD"),
+        _RAISE_FEE.format(txid="ab" * 32, rate=5),
+    ],
+)
+def test_a_visitor_needs_no_python_or_shell_to_free_their_coins(hint):
+    web_hint = rewrite_hint_for_api(hint)
+    assert re.search("own address|lower fee rates", web_hint)
+    assert not re.search(r"grail|wallet\.", web_hint)

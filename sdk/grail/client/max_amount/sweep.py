@@ -17,7 +17,13 @@ from grail.draft.draft import Draft, Purse
 from grail.draft.fee_limit import FeeLimit, at_rate
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.payments.operation import CoinPolicy, Operation, make_intent
+from grail.runtime.web_wording import advice
 from grail.wallet.coins import INPUT_VSIZE, MOST_COINS, Coin, plain
+
+_MERGE_HINT = advice(
+    "merge the coins by wallet.merge(), or `grail merge`",
+    web="merge the coins by paying that amount to your own address",
+)
 
 
 def draft_sweep(context: Context, coins: Sequence[Coin], funding: Purse, payee: bytes) -> Assembled:
@@ -33,7 +39,7 @@ def draft_sweep(context: Context, coins: Sequence[Coin], funding: Purse, payee: 
         raise InvalidInput(
             f'"max" takes {len(inputs):,} coins, but a transaction has room for {MOST_COINS:,}',
             hint=f'nothing was paid. Pay {amount(part)} first, and then try "max" again; '
-            "or merge the coins by wallet.merge(), or `grail merge`",
+            f"or {_MERGE_HINT}",
         )
     total = sum(coin.sats for coin in inputs)
 

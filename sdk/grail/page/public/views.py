@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import cast
 
 from grail.display import Html, tag
+from grail.errors import GrailError
 from grail.page.apps import render_app_page, render_apps_page
 from grail.page.chain import render_block_page, render_chain_page
 from grail.page.forms import (
@@ -23,6 +24,7 @@ from grail.page.transactions import render_transaction_page
 from grail.page.views import add_toolbar, handle_search
 from grail.page.wallets import render_address_page, render_wallet_view
 from grail.page.widgets import Tab
+from grail.web.hints import rewrite_hint_for_api
 from grail.web.site import PageRequest, PageResponse, View, link, section, whole
 
 _PLAY_TERMS = (
@@ -136,7 +138,11 @@ def _render_play_notices(visitor: VisitorNetwork) -> list[Html]:
 
 def _add_visitor_toolbar(view: View) -> View:
     async def render_for_visitor(request: PageRequest) -> PageResponse | str:
-        response = await view.make(request)
+        try:
+            response = await view.make(request)
+        except GrailError as exc:
+            exc.hint = rewrite_hint_for_api(exc.hint)
+            raise
         if isinstance(response, str):
             return response
         visitor = _get_visitor(request)

@@ -21,7 +21,7 @@ from grail.errors import ChainFull, InvalidInput, QuorumNotReached
 from grail.page.public import limits
 from grail.page.public.play_wallets import derive_play_account
 from grail.page.public.server import PublicPage
-from grail.page.public.session import ONLY_AUTHOR_MINES
+from grail.page.public.session import ONLY_AUTHOR_MINES, VisitorSession
 from grail.page.public.waiting import TurnQueue, Wait
 from grail.payments import steps
 from grail.storage.store import WALLETS
@@ -322,6 +322,14 @@ def test_a_payment_that_waited_for_room_in_the_mempool_is_no_repeat(
         wait_until_stalled([visitor], [payment])
     net.mine()
     assert not payment.result()["earlier"]
+
+
+def test_an_error_page_names_no_python_call(page, monkeypatch):
+    error = InvalidInput("no app", hint="ask its author; or upload it by net.app(id, Class)")
+    monkeypatch.setattr(VisitorSession, "refresh", AsyncMock(side_effect=error))
+    text = VisitorClient(page).http.get("apps").text
+    assert "ask its author" in text
+    assert "net.app" not in text
 
 
 def test_a_visitor_is_told_that_only_the_author_mines(page, monkeypatch):
