@@ -23,8 +23,8 @@ from grail.contract.app_class.call import Call
 from grail.contract.app_class.utxo_classes import is_action, is_view_method
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.maps.declared import Map
-from grail.contract.datatypes.values import Number, Wide
-from grail.contract.execution.debug.printed_effects import EffectFinder
+from grail.contract.datatypes.values import Number, Wide, ceil_div, mul_div
+from grail.contract.execution.debug.printed_effects import EffectFinder, list_variables
 from grail.contract.execution.debug.static_flow import BoundMethod, Frame, StaticFlow, Visit
 from grail.contract.execution.debug.static_values import Instance, Interval, from_hint, is_constant
 from grail.contract.execution.debug.value_classes import get_hint
@@ -33,6 +33,7 @@ from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 
 _NUMBER_FORMAT = re.compile(r"[^%]*%[-+ #\d.]*[defgx]")
+_CONVERSIONS = bin, float, hex, round, math.log, math.log10, math.sqrt
 
 
 class PrintedChecks:
@@ -55,18 +56,21 @@ class PrintedChecks:
         if not self._make_flow().can_follow(function):
             return False
         visits = self._visit_expression(function, node)
-        if any(map(self._may_fail, visits)):
+        if any(map(self._may_fail, visits)) or any(map(_may_raise, visits)):
             return False
-        if any(map(_cannot_compile, visits)):
+        if any(map(_mixes_floats, visits)):
             return True
-        # Such a helper runs in a simulation, where its lookups and divisions are rules too.
-        return not any(map(_may_raise, visits)) and self._has_banned_syntax(function, node)
+        # Any other helper runs in a simulation, where its differences are rules too.
+        if any(map(_may_underflow, visits)):
+            return False
+        return any(map(_needs_value, visits)) or self._has_banned_syntax(function, node)
 
     def find_check(self, function: FunctionType, node: ast.expr) -> tuple[FunctionType, ast.AST]:
         """Return the check or the write that keeps an expression in the app."""
         can_follow = self._make_flow().can_follow(function)
         visits = self._visit_expression(function, node) if can_follow else []
         suspects = [*filter(self._may_fail, visits), *filter(_may_raise, visits)]
+        suspects += filter(_may_underflow, visits)
         checks = [(each.frame.function, each.node) for each in suspects if each.node is not node]
         for helper in self.list_helpers(function, node):
             rules = (each for each in _walk(helper) if isinstance(each, ast.Assert | ast.Raise))
@@ -97,8 +101,16 @@ class PrintedChecks:
             return False  # its own nodes have visits
         if any(self._has_effect(value) for values in visit.operands for value in values):
             return True  # a function is passed on
-        if isinstance(visit.node, ast.Call) and isinstance(visit.node.func, ast.Subscript):
-            return True
+        match visit.node:
+            case ast.Call(ast.Name(name)):
+                if name in list_variables(visit.frame.function):
+                    return True  # its name does not tell what runs
+            case ast.Call(callee) if not isinstance(callee, ast.Attribute):
+                return True
+            case ast.AugAssign(ast.Name(name), ast.Add() | ast.Mult() | ast.BitOr()):
+                is_parameter = name in inspect.getargs(visit.frame.function.__code__).args
+                if is_parameter and any(isinstance(each, Instance) for each in visit.values):
+                    return True  # it may extend the caller's list
         return bool(self._finder.find_node_effect(visit.frame.function, visit.node, in_print=False))
 
     def _has_effect(self, callee: object) -> bool:
@@ -123,8 +135,10 @@ class PrintedChecks:
         """Return the visits of all calls of a function."""
         if function not in self._visits:
             flow = self._make_flow()
-            for frame in list(self._iter_starts(function, (*callees, function))) or [None]:
-                flow.run_function(frame or self._make_frame(function, is_entry=False))
+            unknown = self._make_frame(function, is_entry=False)
+            starts = list(self._iter_starts(function, (*callees, function)))
+            for frame in starts or [unknown._replace(is_certain=False)]:
+                flow.run_function(frame or unknown)
             self._visits[function] = flow.visits
         return self._visits[function]
 
@@ -208,28 +222,37 @@ def _forwards_arguments(method: Any) -> bool:
     return True
 
 
-def _cannot_compile(visit: Visit) -> bool:
-    """Return whether the compiler surely fails here, because a number becomes a float or text."""
+def _surely_gets_number(visit: Visit) -> bool:
     has_number = any(all(isinstance(v, Interval) for v in values) for values in visit.operands)
-    if not (has_number and visit.frame.is_certain):
-        return False
+    return has_number and visit.frame.is_certain
+
+
+def _mixes_floats(visit: Visit) -> bool:
+    """Return whether both the compiler and a simulation fail here."""
     match visit.node, visit.operands:
-        case ast.BinOp(op=ast.Div()), _:
-            return True
-        case ast.BinOp(op=ast.Mod()), [[str(template)], _]:
-            return bool(_NUMBER_FORMAT.match(template))
-        case ast.BinOp(op=ast.Mult()), [[str()], _] | [_, [str()]]:
-            return True
-        case ast.Call(), [[builtins.hex | builtins.bin], _]:
-            return True
-        case ast.BinOp() | ast.Compare(), [[float()], _] | [_, [float()]]:
-            return True
-        case ast.Call(), [
-            [builtins.float | builtins.round | math.sqrt | math.log | math.log10],
-            *_,
-        ]:
-            return True
+        case (ast.BinOp(op=ast.Div()), _) | (
+            ast.BinOp() | ast.Compare(),
+            [[float()], _] | [_, [float()]],
+        ):
+            return _surely_gets_number(visit)
     return False
+
+
+def _needs_value(visit: Visit) -> bool:
+    """Return whether the compiler surely fails here, because a number is converted."""
+    match visit.node, visit.operands:
+        case ast.BinOp(op=ast.Mod()), [[str(template)], _] if _NUMBER_FORMAT.match(template):
+            return _surely_gets_number(visit)
+        case ast.BinOp(op=ast.Mult()), [[str()], _] | [_, [str()]]:
+            return _surely_gets_number(visit)
+        case ast.Call(), [[callee], *_] if any(callee is each for each in _CONVERSIONS):
+            return _surely_gets_number(visit)
+    return False
+
+
+def _may_underflow(visit: Visit) -> bool:
+    is_difference = isinstance(visit.node, ast.BinOp) and isinstance(visit.node.op, ast.Sub)
+    return is_difference and not is_constant(visit.values)
 
 
 def _may_raise(visit: Visit) -> bool:
@@ -239,7 +262,12 @@ def _may_raise(visit: Visit) -> bool:
             ast.Call(),
             [[builtins.divmod], dividends, divisors],
         ):
-            return not (is_constant(divisors) or all(type(each) is str for each in dividends))
+            is_nonzero = is_constant(divisors) and all(divisors)
+            return not (is_nonzero or all(type(each) is str for each in dividends))
+        case ast.Call(), [[callee], *_, divisors] if callee is mul_div or callee is ceil_div:
+            return not is_constant(divisors)
+        case ast.Call(ast.Attribute(attr="index")), _:
+            return not is_constant(visit.values)
         case ast.Subscript(slice=key), [tables, keys] if not isinstance(key, ast.Slice):
             is_map = all(get_origin(getattr(each, "hint", None)) is Map for each in tables)
             return not (is_map or is_constant(keys))

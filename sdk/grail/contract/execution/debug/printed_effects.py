@@ -28,11 +28,11 @@ _APP_OPERATIONS = frozenset(
     {"pay_in", "pay_out", "leave", "mint", "burn", "buy_shares", "mint_share", "burn_share"}
     | {"open", "close", "give", "emit", "require", "require_signed"}
 )
-_MUTATING_METHODS = frozenset(
+MUTATING_METHODS = frozenset(
     {"append", "extend", "insert", "pop", "remove", "clear", "add", "discard", "update"}
     | {"setdefault", "popitem", "sort", "reverse"}
 )
-MUTATING_FUNCTIONS = _APP_OPERATIONS | _MUTATING_METHODS | {"setattr", "next"}
+MUTATING_FUNCTIONS = _APP_OPERATIONS | MUTATING_METHODS | {"setattr", "next"}
 """The functions and methods of Python and of the SDK that change something, or state a rule."""
 
 _CONSTRUCTORS = "__init__", "__post_init__"
@@ -252,7 +252,7 @@ class EffectFinder:
         values = getattr(argument, "value", None), *self.list_members(function, argument)
         if any(isinstance(each, bool) for each in values):
             return False  # a flag such as `allow_debt=False` may switch a rule on
-        variables = _list_variables(function) - self._get_parameters(function).options
+        variables = list_variables(function) - self._get_parameters(function).options
         return not any(
             isinstance(node, ast.Call) or (isinstance(node, ast.Name) and node.id in variables)
             for node in ast.walk(argument)
@@ -312,7 +312,7 @@ class EffectFinder:
             return _Effect.NONE
         self._running.append((tree, parameters))
         checks = option_checks.iter_option_checks(
-            tree, parameters.options, _list_variables(function)
+            tree, parameters.options, list_variables(function)
         )
         skipped = {node for check in checks for node in ast.walk(check)}
         body = tree.body if isinstance(tree.body, list) else [tree.body]
@@ -349,7 +349,7 @@ class EffectFinder:
     def list_members(self, function: FunctionType, node: ast.AST) -> list[object]:
         """Return what a name or an attribute may stand for. A local variable gives nothing."""
         match node:
-            case ast.Name(name) if name not in _list_variables(function):
+            case ast.Name(name) if name not in list_variables(function):
                 value = source.resolve_name(function, name)
                 return [getattr(builtins, name, None) if value is None else value]
             case (
@@ -420,7 +420,7 @@ class EffectFinder:
                         pending += *arguments, *(keyword.value for keyword in keywords)
                 case ast.IfExp(_, first, second):
                     pending += first, second
-                case ast.Name(name) if name in _list_variables(function) and name not in seen:
+                case ast.Name(name) if name in list_variables(function) and name not in seen:
                     seen.add(name)
                     values = _list_assigned_values(function, name)
                     if in_print or not values:
@@ -505,14 +505,15 @@ def _is_entry_point(function: FunctionType) -> bool:
     return is_action(function) or function.__name__ in source.APP_HOOKS
 
 
-def _list_variables(function: FunctionType) -> set[str]:
+def list_variables(function: FunctionType) -> set[str]:
+    """Return the local names of a function, and of the functions inside it."""
     codes = source.iter_code_objects(function.__code__)
     return {name for code in codes for name in (*code.co_varnames, *code.co_cellvars)}
 
 
 def _is_variable(function: FunctionType, node: ast.expr) -> bool:
     """Return whether an expression begins with a parameter or a local variable."""
-    return getattr(_get_root(node), "id", "") in _list_variables(function)
+    return getattr(_get_root(node), "id", "") in list_variables(function)
 
 
 def _get_root(node: ast.expr) -> ast.expr:

@@ -105,7 +105,7 @@ class StaticFlow:
                 self.evaluate(target, frame)
                 return _assign(frame, target, values)
             case ast.AugAssign(ast.Name(name) as target, op, value):
-                self.visits.append(Visit(node, frame, []))
+                self.visits.append(Visit(node, frame, _read_variable(frame, name)))
                 result = ast.copy_location(ast.BinOp(ast.Name(name, ast.Load()), op, value), node)
                 return self._run_statement(ast.Assign([target], result), frame)
             case ast.Assert(test):
@@ -122,8 +122,10 @@ class StaticFlow:
                 ast.Tuple([_, target]), ast.Call(ast.Name("enumerate"), [items], []), body, []
             ) | ast.For(target, items, body, []):
                 after = _forget(frame, node)
-                for each in self._list_rounds(target, self.evaluate(items, frame), after):
-                    self._run_block(body, each)
+                rounds = self._list_rounds(target, self.evaluate(items, frame), after)
+                for index, each in enumerate(rounds):
+                    may_be_over = index > 0 and _has_jump(node)
+                    self._run_block(body, each._replace(is_certain=False) if may_be_over else each)
                 return after
             case ast.Try(body, handlers, orelse, []):
                 start = len(self.visits)
@@ -136,6 +138,8 @@ class StaticFlow:
             case ast.Return(result):
                 values = self.evaluate(result or ast.Constant(None), frame)
                 self.visits.append(Visit(node, frame, values))
+                return None
+            case ast.Break() | ast.Continue():
                 return None
             case ast.Expr(value):
                 self.evaluate(value, frame)
@@ -159,16 +163,27 @@ class StaticFlow:
 
     def _branch(self, test: ast.expr, frame: Frame) -> tuple[Frame | None, Frame | None]:
         """Return the frames in which a test is true and false; None if it never is."""
-        return self._split(self.evaluate(test, frame), test, frame)
+        if isinstance(test, ast.BoolOp) and isinstance(test.op, ast.And):
+            first, *rest = test.values
+            onward, if_false = self._branch(first, frame)
+            if not (onward and rest):
+                return onward, if_false
+            if_true, later_false = self._branch(ast.BoolOp(test.op, rest), onward)
+            return if_true, if_false or later_false
+        start = len(self.visits)
+        return self._split(self.evaluate(test, frame), start, frame)
 
-    def _split(
-        self, values: Values, test: ast.expr, frame: Frame
-    ) -> tuple[Frame | None, Frame | None]:
+    def _split(self, values: Values, start: int, frame: Frame) -> tuple[Frame | None, Frame | None]:
+        """The visits of the test that has these values begin at `start`."""
         truths = set(map(static.get_truth, values))
         if truths in ({True}, {False}):
             return (frame, None) if True in truths else (None, frame)
-        names = {node.id for node in ast.walk(test) if isinstance(node, ast.Name)}
-        is_about_call = frame.is_compiled and names & {*frame.function.__code__.co_varnames}
+        is_about_call = frame.is_compiled and any(
+            isinstance(value, Interval | Instance)
+            and value not in (UNKNOWN, Instance(self._code.app))
+            for visit in self.visits[start:]
+            for value in visit.values
+        )
         if truths != {CONDITION} and not is_about_call:
             frame = frame._replace(is_certain=False)
         return frame, frame
@@ -191,9 +206,10 @@ class StaticFlow:
                 sides = zip((body, orelse), self._branch(test, frame), strict=True)
                 return unite(self.evaluate(side, start) for side, start in sides if start)
             case ast.BoolOp(op, [first, *rest]):
+                first_visit = len(self.visits)
                 values = self.evaluate(first, frame)
                 is_or = isinstance(op, ast.Or)
-                if not rest or not (onward := self._split(values, first, frame)[is_or]):
+                if not rest or not (onward := self._split(values, first_visit, frame)[is_or]):
                     return values
                 final = [each for each in values if static.get_truth(each) is not (not is_or)]
                 last = self.evaluate(ast.BoolOp(op, rest), onward)
@@ -447,23 +463,25 @@ def _forget(frame: Frame, *nodes: ast.AST) -> Frame:
     return frame._replace(variables=variables, is_certain=is_certain)
 
 
-def _join(ends: Iterable[Frame | None], before: Frame, node: ast.stmt) -> Frame | None:
+def _join(ends: Iterable[Frame | None], before: Frame, node: ast.If | ast.Try) -> Frame | None:
     if not (frames := list(filter(None, ends))):
         return None
     variables = {
         name: unite(each.variables.get(name, [UNKNOWN]) for each in frames)
         for name in frames[0].variables
     }
-    is_certain = any(each.is_certain for each in frames) if _has_jump(node) else before.is_certain
+    is_rule = before.is_compiled and isinstance(node.body[-1], ast.Raise) and not node.orelse
+    may_leave = _has_jump(node) and not is_rule
+    is_certain = any(each.is_certain for each in frames) if may_leave else before.is_certain
     return before._replace(variables=variables, is_certain=is_certain)
 
 
 def _may_catch(handler: ast.ExceptHandler, tried: Sequence[Visit]) -> bool:
     """Return False if all operations that could raise a handler's error have known results."""
     is_lookup = getattr(handler.type, "id", "") in {"KeyError", "IndexError", "LookupError"}
-    risky = (ast.Subscript, ast.Call, ast.Attribute, ast.Raise) if is_lookup else ast.AST
+    risky = (ast.Subscript, ast.Call, ast.Attribute, ast.Raise, ast.Mod) if is_lookup else ast.AST
     return any(
-        isinstance(visit.node, risky)
+        isinstance(getattr(visit.node, "op", visit.node), risky)
         and not isinstance(visit.node, ast.Name)
         and (
             isinstance(getattr(visit.node, "ctx", None), ast.Store)

@@ -45,6 +45,8 @@ class Instance:
 UNKNOWN = Instance(None)
 CONDITION = Instance(bool)
 """A bool that depends on the call, so that the compiler follows both sides."""
+_ASSIGNED_FLAG = Instance("bool")
+"""A stored bool, to which the call may have assigned a constant."""
 
 _OPERATORS: dict[type, Callable[[Any, Any], Any]] = {
     ast.Add: operator.add,
@@ -101,7 +103,7 @@ def from_hint(hint: Any, *, is_input: bool = False, is_stored: bool = True) -> A
     if hint in (int, *values.NUMBERS.values()):
         bounds = getattr(hint, "RANGE", values.Number.RANGE)
         return Interval(bounds[0], bounds[-1], is_input)
-    return UNKNOWN if hint is bool and not is_input else Instance(hint, is_stored)
+    return _ASSIGNED_FLAG if hint is bool and not is_input else Instance(hint, is_stored)
 
 
 def get_truth(value: Any) -> Any:
@@ -138,7 +140,8 @@ def apply_operator(op: ast.AST, left: Any, right: Any, *, is_compiled: bool = Fa
         if len(outcomes) == 1 and not isinstance(op, ast.Eq | ast.NotEq):
             return outcomes.pop()
         has_input = any(getattr(side, "is_input", False) for side in (left, right))
-        return CONDITION if has_input and a[0] <= b[1] and b[0] <= a[1] else UNKNOWN
+        is_open = left is not right and a[0] <= b[1] and b[0] <= a[1]
+        return CONDITION if has_input and is_open else UNKNOWN
     if a[0] < 0 or b[0] < 0 or (isinstance(op, ast.Sub) and not is_compiled):
         return UNKNOWN if isinstance(op, ast.Pow) else Interval(-inf)
     return Interval(0, b[1] - 1 if isinstance(op, ast.Mod) else inf)
