@@ -161,13 +161,17 @@ def test_correct_syntax_has_the_rules_of_its_plain_form(body, plain):
 @pytest.mark.parametrize(
     "body",
     [
-        "assert f'{n}' != '13' #!",
-        "assert len(str(n)) < 4 #!",
+        "text = str(n) #!\nassert len([*text]) < 15",
+        "text = str(n) #!\nfirst, *rest = text\nassert len(rest) < 15",
+        "text = f'{n}' #!\nassert text.replace('777', '') != ''",
+        "assert len({str(n): 1, '777': 2}) == 2 #!",
+        "assert len(list(digits(n))) < 12 #!",
+        "assert digits(n).strip('9') #!",
         "assert '7' not in repr([n]) #!",
         "assert format(n, 'b').count('1') < 3 #!",
         "assert str(Item(n, 1)) != 'Item(price=1, stock=1)' #!",
         "assert str(self.on) != 'True' or n #!",
-        "text = str(n)\nassert len(list(text)) < 12 #!",
+        "text = str(n) #!\nassert len(list(text)) < 12",
         "assert len([*str(n)]) < 12 #!",
         "assert str(n).split('777')[1:] == [] #!",
         "assert sum(map(str.isdigit, f'{n}')) < 15 #!",
@@ -183,14 +187,14 @@ def test_correct_syntax_has_the_rules_of_its_plain_form(body, plain):
     ],
 )
 def test_syntax_that_would_lose_a_rule_stays_an_error(body):
-    app, [place] = write_app(body, ITEM, HELPERS)
+    app, [place] = write_app(body, ITEM + "def digits(n):\n return str(n)", HELPERS)
     with pytest.raises(InvalidInput, match=f"{place}: "):
         trace_rules(app)
 
 
 @pytest.mark.parametrize("text", ["f'{self.total} sats'", "str(self.slots)"])
 def test_a_view_that_returns_a_formatted_value_is_an_error_at_its_line(text):
-    app, [place] = write_app("self.total = n", "", f"{HELPERS}def label(self): #!\n return {text}")
+    app, [place] = write_app("self.total = n", "", f"{HELPERS}def label(self):\n return {text} #!")
     with pytest.raises(InvalidInput, match=f"^{place}: "):
         trace_rules(app)
 

@@ -61,6 +61,8 @@ REFUSED = [
     ("tx.require(self.on is not False, 'off')", 10, "write `self.on`"),
     ("if a is b: tx.require(a < 5)", 10, "write `a == b`"),
     ("if isinstance(a, int): tx.require(a < 5)", 10, r"isinstance\(\)"),
+    ("tx.require(len(str(a)) == 4, 'four digits')", 10, "not their digits"),
+    ("tx.require(f'{a}' == '5', 'five')", 10, "f-string"),
     ("tx.sender == self.keeper", 10, "nobody reads"),
     ("all(x < 5 for x in (a, b))", 10, "nobody reads"),
     ("self.allowed(tx.sender)", 10, "nobody reads"),
