@@ -14,6 +14,9 @@ const searches = new WeakMap();
 // The field of each form that is at its Max, with the `inputs`, `text` and `isAll` that it was set for.
 const maxChoices = new WeakMap();
 
+// The payment of "max" that each form has last shown, as JSON.
+const shownPayments = new WeakMap();
+
 const searchQueue = { timer: null, isRunning: false, isStale: false };
 
 // All that a field's Max depends on, apart from the chain. It is null while the form is incomplete.
@@ -91,9 +94,13 @@ function showMax(field) {
 }
 
 // The Pay form has no preview. For "max", it first shows what is paid and what stays.
-async function describeMaxPayment(form, { wallet, to, token, amount }) {
+// The form sends the word, so after a confirmation it shows them again if they have changed.
+async function describeMaxPayment(form, { wallet, to, token, amount }, isConfirmed) {
   if (form.dataset.post !== "pay" || !isMaxWord(amount)) return [];
   const payment = await callOnce("max/pay", { wallet, to, token });
+  const text = JSON.stringify(payment);
+  if (isConfirmed && shownPayments.get(form) === text) return [];
+  shownPayments.set(form, text);
   return [facts([["to", to], ["all that you can pay now", payment.text]]), ...warnings(payment)];
 }
 

@@ -206,6 +206,25 @@ def test_max_in_pay_shows_what_stays_before_it_sends(served, tab):
     assert not served.net.wallet("bob").coins()
 
 
+@pytest.mark.ext
+def test_send_all_asks_again_if_more_has_arrived(served, tab):
+    bob = served.net.wallet("bob")
+    tab.goto(served.url + "wallets/bob")
+    form = open_form(tab, "pay")
+    form.get_by_label("Token").select_option(label="USD")
+    form.get_by_role("button", name="Max").click()
+    form.locator("[name=to]").fill("alice")
+    form.get_by_role("button", name="Pay").click()
+    expect(form.locator("output.offer")).to_contain_text("77.77 USD")
+    served.net.wallet("alice").transfer("USD", "900 USD", bob)
+    form.get_by_role("button", name="Send all").click()
+    expect(form.locator("output.offer")).to_contain_text("977.77 USD")
+    assert bob.balance("USD") == 97_777
+    form.get_by_role("button", name="Send all").click()
+    expect(form.locator("output.done")).to_be_visible()
+    assert bob.balance("USD") == 0
+
+
 def test_a_visitor_is_warned_before_signing_and_leaves_by_max():
     with grail.local(1, 1, proofs=False, automine=True) as net:
         alice = net.wallet("alice")
