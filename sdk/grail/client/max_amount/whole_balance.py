@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
+from grail.client.max_amount.earlier_amount import find_earlier_amount
 from grail.client.max_amount.remainders import NOT_TAKEN, describe_remainder, make_empty_error
 from grail.display.amounts import SATS_DENOMINATION
 from grail.display.key_figures import abbreviate_token
@@ -26,10 +27,19 @@ class WholeBalance:
     cancels one. Refresh the session first.
 
     `initial_units` may be 0, because a repeat of a call that has paid must still get its receipt.
+
+    A repeat gives no more of a token than its first attempt. If the call `is_trade`, that holds for
+    a new PSBT too, because its limits were chosen for the first amount.
     """
 
     def __init__(
-        self, wallet: Payer, asset: Asset, intent: bytes, policy: CoinPolicy = CoinPolicy.USABLE
+        self,
+        wallet: Payer,
+        asset: Asset,
+        intent: bytes,
+        policy: CoinPolicy = CoinPolicy.USABLE,
+        *,
+        is_trade: bool = False,
     ) -> None:
         self._session = wallet.session
         self._script = wallet.account.script
@@ -37,10 +47,13 @@ class WholeBalance:
         self._intent = intent
         self._policy = policy
         self._token = SATS_DENOMINATION
+        earlier_units = None
         if asset is not None:
             self._token = abbreviate_token(wallet.labels.denomination(asset))
+            earlier_units = find_earlier_amount(wallet, asset, intent, with_psbts=is_trade)
         funding = self._select_funding()
-        self.initial_units = self._count_units(funding.coins or self._list_awaited(funding))
+        coins = funding.coins or self._list_awaited(funding)
+        self.initial_units = earlier_units or self._count_units(coins)
 
     def select_coins(self) -> list[Coin]:
         """Return the spendable coins with the asset. Raises `InsufficientFunds` without any.
@@ -77,7 +90,7 @@ class WholeBalance:
             kind = "coins that wait for a block" if coin.height is None else "new mining rewards"
             remainder[f"in {kind}"] += self._count_units([coin])
         if self._asset is not None:
-            remainder["that arrived during the call"] = spendable - self.initial_units
+            remainder["beyond the call's first amount"] = spendable - self.initial_units
         return describe_remainder(self._token, remainder)
 
     def _list_awaited(self, funding: Purse) -> list[Coin]:
@@ -89,9 +102,12 @@ class WholeBalance:
     def _select_funding(self) -> Purse:
         funding = select_funding(self._session, self._script, self._policy, self._intent)
         funding = protect_payments(self._session, funding, lambda _: None)
+        # `funding.first` may have a coin of an equal call that still runs.
+        locked = self._session.outbox.locks.locked()
+        unlocked = (coin for coin in funding.coins if coin.outpoint not in locked)
         return replace(
             funding,
-            coins=[coin for coin in funding.coins if self._count_units([coin])],
+            coins=[coin for coin in unlocked if self._count_units([coin])],
             waiting=[coin for coin in funding.waiting if self._count_units([coin])],
         )
 
@@ -122,9 +138,11 @@ async def resolve_amount(
     token: Asset,
     intent: bytes,
     policy: CoinPolicy = CoinPolicy.USABLE,
+    *,
+    is_trade: bool = False,
 ) -> FixedAmount | WholeBalance:
     """Return the amount of a call, whose `units` are a number or "max"."""
     if isinstance(units, int):
         return FixedAmount(units)
     await wallet.session.refresh()
-    return WholeBalance(wallet, token, intent, policy)
+    return WholeBalance(wallet, token, intent, policy, is_trade=is_trade)
