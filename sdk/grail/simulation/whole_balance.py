@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from grail.calls.user_warnings import MaxWarning, warn
+from grail.client.max_amount.map_entries import describe_entries
 from grail.client.max_amount.remainders import (
     NOT_TAKEN,
     describe_remainder,
@@ -53,6 +54,8 @@ def _iter_other_holdings(world: World, owner: int) -> Iterator[str]:
         count += sum(order.owner == owner for order in state.orders.values())
         if count:
             yield f"{count:,} open position{'s' * (count > 1)} in {world.app_name(state.app)}"
+        for declared, entries in zip(state.app.plain.maps, state.maps, strict=True):
+            yield from describe_entries(world.app_name(state.app), declared.shape, entries, owner)
     for token, units in world.balances[owner].items():
         if units and token != SATS_NUMBER:
             yield amount(units, world.denomination(token))

@@ -5,5 +5,6 @@
   them too.
 - `on_chain`: the trial runs on a chain.
 - `whole_balance`, `sweep`: "max" in a wallet's own calls, such as `transfer` and `pay`. These need
-  no search. `remainders` words what they leave behind.
+  no search. `earlier_amount` limits their repeats.
+- `remainders`, `map_entries`: what those calls leave behind.
 """

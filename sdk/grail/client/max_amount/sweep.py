@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from grail.bitcoin.script import dust_limit
 from grail.client.apps.payees import check_plain_payment
+from grail.client.max_amount.map_entries import list_map_entries
 from grail.client.max_amount.remainders import describe_stranded
 from grail.client.max_amount.whole_balance import WholeBalance
 from grail.client.money_elsewhere import MoneyOwner, list_money_elsewhere
@@ -94,6 +95,7 @@ async def _list_other_holdings(wallet: MoneyOwner) -> list[str]:
     for money in await list_money_elsewhere(wallet):
         place = "" if money.app is None else f" in {abbreviate_id(labels.show(money.app.token))}"
         texts.append(money.text + place)
+    texts += await list_map_entries(wallet.session, wallet.account.script)
     holdings = wallet.get_known_balance()
     for tokens in (holdings.balance.tokens, holdings.dropped.tokens, holdings.unchecked):
         texts += (amount(n, abbreviate_token(labels.denomination(t))) for t, n in tokens.items())
