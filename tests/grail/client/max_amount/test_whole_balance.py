@@ -1,6 +1,8 @@
 """The amount "max" in `pay`, `transfer`, `swap`, `peg_out` and `remove_liquidity`."""
 
+import asyncio
 import re
+import threading
 import warnings
 from contextlib import contextmanager, nullcontext
 
@@ -8,14 +10,16 @@ import pytest
 from drivers.outside_wallet import OutsideWallet
 from drivers.shell import told
 from sample_apps.map_apps import elsewhere
+from sample_apps.max_apps import Savings
 
 import grail
 from grail.apps.batch.rules import Exchange
 from grail.calls.user_warnings import MaxWarning
-from grail.client.max_amount import sweep
+from grail.client.max_amount import map_entries, sweep
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Unavailable
 from grail.payments import send, steps
 from grail.wallet import coins
+from grail.wallet.names import Labels
 
 CALLS = {
     "pay": ("sats", ("max", "alice")),
@@ -104,6 +108,92 @@ def test_a_repeat_finishes_the_first_call_although_more_has_arrived(net, bob, na
     assert bob.balance()[asset] == 7_000
 
 
+@on_chain
+@pytest.mark.parametrize("once", [None, "leave"])
+@pytest.mark.filterwarnings("ignore:.*price impact")
+def test_a_repeat_does_not_sell_later_units_to_reach_its_limit(net, bob, once):
+    give(net, "USD", bob, 30_000)
+    with interrupted():
+        bob.swap("POOL", "USD", "max", min_out=29_000, once=once)
+    give(net, "USD", bob, 500_000)
+    net.wallet("alice").swap("POOL", "USD", 3 * 10**8, min_out=74_000_000)
+    for _ in range(2):
+        with pytest.raises(LimitMissed):
+            bob.swap("POOL", "USD", "max", min_out=29_000, once=once)
+    assert bob.balance("USD") == 530_000
+
+
+@on_chain
+@pytest.mark.parametrize("name", ["swap", "peg_out", "remove_liquidity"])
+@pytest.mark.parametrize("once", [None, "leave"])
+def test_a_rebuilt_repeat_keeps_its_amount_and_the_next_call_gives_the_rest(net, bob, name, once):
+    asset, arguments = CALLS[name]
+    call = getattr(bob, name)
+    give(net, asset, bob, 20_000, 10_000)
+    with interrupted():
+        call(*arguments, once=once)
+    give(net, asset, bob, 500_000)
+    getattr(net.wallet("alice"), name)(*arguments[:-1], 10_000)
+    with pytest.warns(MaxWarning, match="500,000"):
+        assert not call(*arguments, once=once).earlier
+    assert bob.balance(asset) == 500_000
+    call(*arguments)
+    assert bob.balance(asset) == 0
+
+
+@on_chain
+@pytest.mark.parametrize(
+    ("name", "rest"), [("swap", 7_000), ("remove_liquidity", 7_000), ("transfer", 0)]
+)
+@pytest.mark.filterwarnings("ignore::grail.calls.user_warnings.MaxWarning")
+def test_a_new_psbt_keeps_the_first_amount_only_of_a_trade(net, name, rest):
+    asset, arguments = CALLS[name]
+    keys = OutsideWallet()
+    erin = net.import_wallet(f"erin-{name}", keys.descriptor)
+    prepare = getattr(erin.prepare, name)
+    net.faucet(erin, 100_000)
+    give(net, asset, erin, 30_000)
+    prepare(*arguments)
+    give(net, asset, erin, 7_000)
+    erin.submit(keys.sign(prepare(*arguments).psbt))
+    assert erin.balance(asset) == rest
+    give(net, asset, erin, 90_000)
+    erin.submit(keys.sign(prepare(*arguments).psbt))
+    assert erin.balance(asset) == 0
+
+
+@on_chain
+def test_an_equal_call_waits_for_the_running_one_without_a_warning(net, bob, monkeypatch):
+    give(net, "zkBTC", bob, 30_000, 20_000)
+    sign, build = steps.sign_transaction, send._build_transaction
+    is_stored, is_built = threading.Event(), threading.Event()
+
+    async def sign_late(*arguments):
+        is_stored.set()
+        await asyncio.to_thread(is_built.wait, 60)
+        return await sign(*arguments)
+
+    async def build_and_report(call):
+        try:
+            return await build(call)
+        finally:
+            if is_stored.is_set():
+                is_built.set()
+
+    async def call_twice():
+        first = asyncio.ensure_future(grail.aio(bob).peg_out("max"))
+        await asyncio.to_thread(is_stored.wait, 60)
+        with pytest.raises(InsufficientFunds):
+            await grail.aio(bob).peg_out("max")
+        await first
+
+    monkeypatch.setattr(steps, "sign_transaction", sign_late)
+    monkeypatch.setattr(send, "_build_transaction", build_and_report)
+    with warnings.catch_warnings(action="error", category=MaxWarning):
+        asyncio.run(call_twice())
+    assert bob.balance("zkBTC") == 0
+
+
 @each_call
 def test_a_psbt_gives_only_what_its_signer_saw(net, name):
     asset, arguments = CALLS[name]
@@ -154,6 +244,30 @@ def test_C8_paying_max_keeps_tokens_and_warns_before_it_signs(net, bob):
     with pytest.warns(MaxWarning, match="60,000 sats.*ORDERS.*4,000 USD"):
         bob.pay("max", "alice")
     assert (bob.balance().sats, bob.balance()["USD"]) == (0, 4_000)
+
+
+def test_paying_max_warns_of_a_balance_in_a_map_until_it_is_zero(net, bob, monkeypatch):
+    app = net.wallet("alice").deploy(Savings(usd="USD"), name="SAVINGS")
+    give(net, "USD", bob, 5_000)
+    net.wallet("alice").use(app.deposit(1_000))
+    bob.use(app.deposit(5_000))
+    monkeypatch.setattr(Labels, "is_named_here", lambda *_: False)
+    with warnings.catch_warnings(action="error"):
+        with pytest.raises(MaxWarning, match=r"1 entry .* points .* SAVINGS"):
+            bob.pay("max", "alice")
+        bob.use(app.spend(5_000))
+        bob.pay("max", "alice")
+
+
+@on_chain
+def test_an_unreadable_app_is_named_and_does_not_stop_the_payment(bob, monkeypatch):
+    async def fail(*_):
+        raise Unavailable("no answer")
+
+    monkeypatch.setattr(map_entries, "fetch_description", fail)
+    with pytest.warns(MaxWarning, match="POOL"):
+        bob.pay("max", "alice")
+    assert bob.balance().sats == 0
 
 
 def test_an_outside_signer_sees_the_warning(net):
