@@ -5,10 +5,14 @@ times 2^96. Between two ticks, the pool is a constant product with the liquidity
 whose range has the price. `price_to_root`, `price_to_tick` and `compute_liquidity` give these
 numbers from prices and amounts, as `main` shows.
 
+Give `mint` both `max0` and `max1`: where no liquidity lies, anybody can move the price for free.
+`decrease(position, "max")` closes a position. To move a range, close it and mint another.
+
 It differs from Uniswap in these ways:
 
 - A swap through more than six ranges, empty ones included, is rejected: split it, or give it a
-  `limit`. Dust positions can use up the six ranges, so deploy with `min_liquidity=`.
+  `limit`. Dust positions can use up the six ranges, so deploy with `min_liquidity=`, such as the
+  liquidity that 100 dollars buy in the narrowest range. Wider ranges then need more money.
 - Without a `limit`, a sale that uses up all liquidity leaves the price at the last tick, and a
   swap that buys nothing is rejected. The wallet's slippage replaces the router's limits.
 - A position has an id and a fixed owner. Each change of it also pays its fees.
@@ -24,6 +28,7 @@ from collections import Counter
 from dataclasses import dataclass
 from decimal import Context, Decimal
 from fractions import Fraction
+from numbers import Integral
 from typing import Annotated, NamedTuple
 
 import grail
@@ -110,16 +115,17 @@ def subtract_growth(a: U128, b: U128) -> U128:
 def price_to_root(price: float, decimals: tuple[int, int]) -> int:
     """The root of a price, for a deploy or a swap's `limit`. Raises `ValueError`."""
     lowest, highest = tick_to_price(1 - END, decimals), tick_to_price(END - 1, decimals)
-    if not lowest <= price <= highest:
-        raise ValueError(f"got the price {price}, expected {lowest:.3g} to {highest:.3g}")
-    scale = Fraction(10) ** (decimals[1] - decimals[0])
+    if isinstance(price, str) or not lowest <= price <= highest:
+        raise ValueError(f"got the price {price!r}, expected {lowest:.3g} to {highest:.3g}")
+    scale = Fraction(10) ** int(decimals[1] - decimals[0])
     return math.isqrt(int(Fraction(str(price)) * scale * Q96**2))
 
 
 def price_to_tick(price: float, decimals: tuple[int, int], spacing: int) -> int:
-    """The multiple of `spacing` that is nearest to a price's tick. Raises `ValueError`."""
+    """The usable multiple of `spacing` that is nearest to a price's tick. Raises `ValueError`."""
     tick = 2 * math.log(price_to_root(price, decimals) / Q96, 1.0001)
-    return round(tick / spacing) * spacing
+    last = (END - 1) // spacing
+    return min(max(round(tick / spacing), -last), last) * spacing
 
 
 def tick_to_price(tick: int, decimals: tuple[int, int]) -> float:
@@ -132,13 +138,18 @@ def compute_liquidity(
 ) -> int:
     """The most liquidity that these units buy between two ticks, if the pool is at `root`.
 
-    An amount that you leave out has no limit. Raises `ValueError`.
+    An amount that you leave out has no limit. Raises `ValueError` and `TypeError`.
     """
+    if not MIN_ROOT < root < MAX_ROOT:
+        raise ValueError(f"got {root}, expected a root: use pool.state.root or price_to_root")
     if not -END < lower < upper < END:
         raise ValueError(f"got the ticks {lower} and {upper}, expected rising ones within ±{END}")
-    if isinstance(amount0, str) or isinstance(amount1, str):
-        raise TypeError('got a string, expected units: write net.parse_units("1 BTC")')
-    low, high = int(root_at(lower)), int(root_at(upper))
+    for amount in amount0, amount1:
+        if not isinstance(amount, int | Integral | None):
+            raise TypeError(f'got {amount!r}, expected units: write net.parse_units("1.5 BTC")')
+        if amount is not None and amount < 0:
+            raise ValueError(f"got the amount {amount}, expected at least 0")
+    low, high = int(root_at(int(lower))), int(root_at(int(upper)))
     root = min(max(root, low), high)
     limits = []
     if amount0 is not None and root < high:
@@ -262,14 +273,17 @@ class PoolV3(grail.PooledApp):
     @grail.metric
     def provided(self, owner: Owner, token: Token) -> Amount:
         """The tokens in all positions of a provider, without their fees."""
-        side = 0 if token == self.token0 else 1
-        return sum(self.position_amounts(key)[side] for key in self._list_ids(owner))
+        return self._sum_token([self.position_amounts(key) for key in self._list_ids(owner)], token)
 
     @grail.metric
     def unpaid_fees(self, owner: Owner, token: Token) -> Amount:
         """The fees that a provider can collect."""
-        side = 0 if token == self.token0 else 1
-        return sum(self.position_fees(key)[side] for key in self._list_ids(owner))
+        return self._sum_token([self.position_fees(key) for key in self._list_ids(owner)], token)
+
+    def _sum_token(self, amounts: list[Amounts], token: Token) -> U64:
+        if token == self.token0:
+            return sum(each.amount0 for each in amounts)
+        return sum(each.amount1 for each in amounts) if token == self.token1 else 0
 
     def _list_ids(self, owner: Owner) -> list[U64]:
         return [key for key, deposit in self.deposits.items() if deposit.owner == owner]
@@ -307,6 +321,7 @@ class PoolV3(grail.PooledApp):
         max1: Amount1 = NO_LIMIT,
     ) -> None:
         """Add liquidity to a position for at most `max0` and `max1`, and collect its fees."""
+        self._check_owner(tx, self.deposits[position])
         self._add_liquidity(tx, position, liquidity, Amounts(max0, max1))
 
     @action
@@ -320,6 +335,7 @@ class PoolV3(grail.PooledApp):
     ) -> None:
         """Remove liquidity for at least `min0` and `min1`, plus all fees. 0 collects only fees."""
         deposit = self.deposits[position]
+        self._check_owner(tx, deposit)
         if liquidity != deposit.liquidity:
             rest = I64(deposit.liquidity) - liquidity
             tx.require(rest >= self.min_liquidity, "remove exactly all, or leave min_liquidity")
@@ -330,6 +346,9 @@ class PoolV3(grail.PooledApp):
         tx.require(amounts.amount0 >= min0, "this pays less than min0")
         tx.require(amounts.amount1 >= min1, "this pays less than min1")
         self._pay_out(tx, amounts)
+
+    def _check_owner(self, tx: Call, deposit: Position) -> None:
+        tx.require(deposit.owner == tx.sender, "this is not your position, or it is closed")
 
     def _pay_out(self, tx: Call, amounts: Amounts) -> None:
         tx.pay_out(self.token0, amounts.amount0, allow_zero=True)
@@ -345,7 +364,6 @@ class PoolV3(grail.PooledApp):
 
     def _change_position(self, tx: Call, deposit: Position, change: I64) -> tuple[U128, U128]:
         """Pay a position's fees, change its liquidity, and return the roots of its range."""
-        tx.require(deposit.owner == tx.sender, "this is not your position")
         low = self._change_tick(deposit.lower, gross=change, net=change)
         high = self._change_tick(deposit.upper, gross=change, net=-change)
         self._pay_out(tx, self._compute_fees(deposit, low, high))
@@ -413,9 +431,9 @@ class PoolV3(grail.PooledApp):
         for _ in range(0 if is_done else MAX_RANGES - 1):
             if not is_done:
                 is_done = self._step(swap)
-        tx.require(is_done, "too little liquidity within six ranges: trade less at a time")
+        tx.require(is_done, "too little liquidity within six ranges: trade less, or set a limit")
         if swap.limit == 0:  # with a limit, a swap may only move the price, as past dust
-            tx.require(swap.amount_out > 0, "this swap buys nothing")
+            tx.require(swap.amount_out > 0, "this buys nothing: too small, or no liquidity ahead")
         if self.root != swap.tick_root:
             self.tick = tick_at(self.root)
         tx.pay_in(token_in, swap.amount_in)  # both payments reject a token that the pool lacks
@@ -643,11 +661,12 @@ def main(net: grail.Connection) -> PoolV3:
     pool = alice.deploy(app, min_liquidity=10**6, name="V3")
     net.mine()
     lower, upper = (price_to_tick(price, decimals, spacing=60) for price in (1_900, 2_100))
-    liquidity = compute_liquidity(root, lower, upper, amount0=10**6)
-    receipt = alice.use(pool.mint(lower, upper, liquidity, max0=10**6))
+    max0, max1 = 10**6, 2 * 10**9
+    liquidity = compute_liquidity(root, lower, upper, max0, max1)
+    receipt = alice.use(pool.mint(lower, upper, liquidity, max0, max1))
     position = receipt.returned
     print("a position:", receipt.gets)
-    print("twice as much:", alice.use(pool.increase(position, liquidity)).gets)
+    print("twice as much:", alice.use(pool.increase(position, liquidity, max0, max1)).gets)
     print("an exact output:", alice.use(pool.buy(gold, 100_000)).gets)
     limit = price_to_root(1_950, decimals)
     print("a sale down to 1,950:", alice.use(pool.sell(gold, 10**7, limit)).gets)

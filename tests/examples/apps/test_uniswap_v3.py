@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 
+import numpy as np
 import pytest
 import uniswap_v3 as v3
 from hypothesis import given, settings
@@ -60,15 +61,31 @@ def test_the_computed_liquidity_is_the_most_that_the_amounts_pay_for(tick, ends,
 
 
 def test_the_helpers_name_a_wrong_input():
-    for price in 0, float("nan"), 10**20:
+    for price in 0, float("nan"), 10**20, "65_000 USD":
         with pytest.raises(ValueError, match=str(price)):
             root(price)
     with pytest.raises(ValueError, match="amount1"):
         v3.compute_liquidity(v3.Q96, -120, -60, amount0=BTC)
     with pytest.raises(ValueError, match="60 and 60"):
         v3.compute_liquidity(v3.Q96, 60, 60, BTC)
-    with pytest.raises(TypeError, match="parse_units"):
-        v3.compute_liquidity(v3.Q96, 0, 60, "1 BTC")
+    for amount in "1 BTC", 1.5:
+        with pytest.raises(TypeError, match="parse_units"):
+            v3.compute_liquidity(v3.Q96, 0, 60, amount)
+    with pytest.raises(ValueError, match="-5"):
+        v3.compute_liquidity(v3.Q96, 0, 60, -5)
+    with pytest.raises(ValueError, match="65000"):  # a price in place of its root
+        v3.compute_liquidity(65_000, 0, 60, BTC)
+
+
+def test_the_helpers_take_numpy_numbers():
+    assert v3.price_to_root(np.float64(65_000), np.array(DECIMALS)) == root(65_000)
+    row = [-60, 60, BTC, BTC]
+    assert v3.compute_liquidity(v3.Q96, *np.array(row)) == v3.compute_liquidity(v3.Q96, *row)
+
+
+def test_the_outermost_prices_give_ticks_that_a_position_can_use():
+    prices = [v3.tick_to_price(tick, DECIMALS) for tick in (1 - v3.END, v3.END - 1)]
+    assert [v3.price_to_tick(price, DECIMALS, 200) for price in prices] == [-262_000, 262_000]
 
 
 def test_views_and_metrics_say_what_a_provider_then_gets():
@@ -78,6 +95,8 @@ def test_views_and_metrics_say_what_a_provider_then_gets():
     assert fees == (0, pytest.approx(paid * 0.003, abs=2))
     assert [pool.unpaid_fees(who, "USD") for who in (scene.alice, scene.bob)] == [fees.amount1, 0]
     assert pool.provided(scene.alice, "USD") == amounts.amount1
+    euro = scene.bob.issue(BTC, "EUR").token
+    assert pool.provided(scene.alice, euro) == pool.unpaid_fees(scene.alice, euro) == 0
     assert scene.alice.use(pool.decrease(1, 0)).gets == {"USD": fees.amount1}
     assert scene.alice.use(pool.decrease(1, scene.size)).gets == {"USD": amounts.amount1}
     assert len(pool.state.ticks) == len(pool.state.deposits) == 0
@@ -150,6 +169,8 @@ def test_wrong_calls_are_rejected():
         (pool.buy("WBTC", 2 * BTC), "too little liquidity"),
         (pool.mint(0, 61, BTC), "spacing"),
         (pool.decrease(1, 0), "not your position"),
+        (pool.decrease(7, 1), "not your position"),
+        (pool.increase(1, 1), "not your position"),
         (pool.increase(7, 1), "not your position"),
     ]:
         with pytest.raises(Unsatisfied, match=reason):
