@@ -33,7 +33,7 @@ def test_every_id_is_explained() -> None:
             ):
                 cited |= set(", ".join(filter(None, text)).split(", "))
     rules = (threats.ROOT / "docs/internals/protocol.md").read_text()
-    promises = (threats.ROOT / "docs/explanation/security-model.md").read_text()
+    promises = (threats.ROOT / "docs/internals/invariants.md").read_text()
     explained = {row[1] for row in threats.ENTRY.finditer(threats.PAGE.read_text())}
     explained |= set(re.findall(r"^\| (I\d+) ", promises, re.MULTILINE))
     explained |= set(re.findall(r"^\*\*(E\d)\b", rules, re.MULTILINE))

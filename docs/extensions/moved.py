@@ -112,7 +112,7 @@ _EXCHANGE_SECTIONS = {
 _CHARMS_SECTIONS = {
     "versions": "reference/charms.html#versions",
     "what-a-proof-covers": "reference/charms.html#what-a-proof-covers",
-    "where-upstream-accepts-more": "reference/charms.html#where-upstream-accepts-more",
+    "where-upstream-accepts-more": "internals/charms.html#where-upstream-accepts-more",
 }
 
 _WEB_UI_SECTIONS = {
@@ -122,15 +122,15 @@ _WEB_UI_SECTIONS = {
 }
 
 _PERFORMANCE_SECTIONS = {
-    "comparing-exchanges": "reference/performance.html#more-benchmarks",
-    "the-compiler": "reference/performance.html#more-benchmarks",
+    "comparing-exchanges": "internals/benchmarks.html#more-benchmarks",
+    "the-compiler": "internals/benchmarks.html#more-benchmarks",
     "a-check-after-an-edit": "reference/simulation.html#a-check-after-an-edit",
-    "a-ceremony": "reference/performance.html#more-benchmarks",
-    "opening-an-app-with-a-map": "reference/performance.html#more-benchmarks",
-    "several-apps-in-one-transaction": "reference/performance.html#more-benchmarks",
+    "a-ceremony": "internals/benchmarks.html#more-benchmarks",
+    "opening-an-app-with-a-map": "internals/benchmarks.html#more-benchmarks",
+    "several-apps-in-one-transaction": "internals/benchmarks.html#more-benchmarks",
     "in-a-browser": "how-to/teaching.html#in-a-browser",
     "idle-and-with-a-long-chain": "reference/performance.html#a-devnet",
-    "large-networks": "reference/performance.html#more-benchmarks",
+    "large-networks": "internals/benchmarks.html#more-benchmarks",
 }
 
 _OLDER_UPGRADES = "reference/older-upgrades.html"
@@ -204,7 +204,7 @@ SECTIONS = {
     },
     "charms": {
         **_CHARMS_SECTIONS,
-        "where-upstream-takes-more": "reference/charms.html#where-upstream-accepts-more",
+        "where-upstream-takes-more": "internals/charms.html#where-upstream-accepts-more",
         "spells-of-charms": "how-to/charms-spells.html",
     },
     "circuits": {
@@ -235,11 +235,17 @@ SECTIONS = {
         "strangers-exchanges": "reference/exchanges.html#untrusted-exchanges",
         "your-own-exchange": "how-to/exchanges.html",
     },
+    "explanation/security-model": {
+        "which-sizes-run-when": "internals/invariants.html#which-sizes-run-when",
+    },
     "how-to/charms-spells": _CHARMS_SECTIONS,
     "how-to/exchanges": {
         **_EXCHANGE_SECTIONS,
         "compare-exchanges": "how-to/compare-exchanges.html",
         "build-and-compare-exchanges": "how-to/exchanges.html",
+    },
+    "how-to/keepers": {
+        "what-a-round-costs": "internals/benchmarks.html#a-keepers-round",
     },
     "how-to/simulation": {"the-differences": "reference/simulation.html#the-differences"},
     "how-to/testing": {"in-ci": "how-to/ci.html"},
@@ -253,6 +259,7 @@ SECTIONS = {
         "examples-that-run": "index.html#tutorials-and-examples",
     },
     "keepers": {
+        "what-a-round-costs": "internals/benchmarks.html#a-keepers-round",
         "keepers": "how-to/keepers.html",
     },
     "keys": {
@@ -335,6 +342,9 @@ SECTIONS = {
     "reference/attestation": {
         "check-an-enclave": "reference/python/attestation.html",
     },
+    "reference/charms": {
+        "where-upstream-accepts-more": "internals/charms.html#where-upstream-accepts-more",
+    },
     "reference/connection": {
         "connect-pay-and-trade": "reference/python/connections.html",
     },
@@ -350,7 +360,11 @@ SECTIONS = {
     "reference/errors": {
         "handle-an-error": "reference/python/errors.html",
     },
-    "reference/performance": _PERFORMANCE_SECTIONS,
+    "reference/performance": {
+        **_PERFORMANCE_SECTIONS,
+        "cards-in-notebooks": "internals/benchmarks.html#cards-in-notebooks",
+        "more-benchmarks": "internals/benchmarks.html#more-benchmarks",
+    },
     "reference/zk": {
         "write-a-circuit-and-prove-it": "reference/python/circuits.html",
     },

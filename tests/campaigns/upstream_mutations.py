@@ -43,7 +43,7 @@ LISTED: dict[str, str] = {
     "an amount above 21 million BTC": r"no transaction: .* sat, above all money",
     "a payload of more than 100,000 bytes": r"EnvelopeInvalid: payload too large",
 }
-"""Refusals of ours where upstream may accept: the row of docs/reference/charms.md, and how ours says it."""
+"""Refusals of ours where upstream may accept: the row of docs/internals/charms.md, and how ours says it."""
 
 
 def difference(said: str, raw: bytes) -> str | None:

@@ -1,6 +1,6 @@
 """Where upstream's reader takes more than this one: each case is refused here, and listed.
 
-The list is in docs/reference/charms.md. Each test changes a real transaction in a way that upstream's code
+The list is in docs/internals/charms.md. Each test changes a real transaction in a way that upstream's code
 passes over (its proof still holds there), and sees the refusal.
 """
 
@@ -25,7 +25,7 @@ from grail.protocol.charms.upstream.item import Pairs
 from grail.protocol.charms.upstream.proof import Enchanted, Keys
 from grail.types import MAX_MONEY, Txid, TxOut
 
-PAGE = Path(__file__).resolve().parents[5] / "docs/reference/charms.md"
+PAGE = Path(__file__).resolve().parents[5] / "docs/internals/charms.md"
 
 
 @pytest.fixture(scope="module")
