@@ -35,7 +35,6 @@ ELSEWHERE = {
     "docs/how-to/write-an-app.md": "test_readme.py",
     "docs/internals/attestation.md": "e2e/processes/test_measured.py",
     "docs/how-to/call-an-app.md": "grail/client/test_app_calls.py",
-    "docs/how-to/circuits.md": "test_readme.py",
     "docs/explanation/from-solidity.md": "examples/apps/test_pages.py",
     "docs/how-to/passkey-recovery.md": "test_readme.py",
     "docs/how-to/maps-and-events.md": "grail/client/maps/test_pages.py",

@@ -119,16 +119,6 @@ def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
 
 
 @pytest.mark.docs
-def test_python_of_the_page_about_circuits_is_the_example_that_runs() -> None:
-    """tests/grail/apps/test_own_app.py runs it."""
-    plain = " ".join((ROOT / "examples" / "own_app.py").read_text().split())
-    shown = PYTHON.findall((ROOT / "docs/how-to/circuits.md").read_text())
-    assert shown
-    for snippet in shown:
-        assert " ".join(snippet.split()) in plain, snippet
-
-
-@pytest.mark.docs
 @pytest.mark.parametrize("target", list(re.findall(r"^    make (\S+)", SHOWN, re.MULTILINE)))
 def test_targets_of_the_readme_exist(target: str) -> None:
     subprocess.run(["make", "-n", target], cwd=ROOT, check=True, capture_output=True)

@@ -90,6 +90,8 @@ TREES = {
             "reference/maps",
             "reference/private-arguments",
             "reference/app-calls",
+            "reference/cross-app-calls",
+            "reference/wallets",
             "reference/amounts",
             "reference/exchanges",
             "reference/simulation",

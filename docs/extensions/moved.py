@@ -239,6 +239,12 @@ SECTIONS = {
         "which-sizes-run-when": "internals/invariants.html#which-sizes-run-when",
     },
     "how-to/charms-spells": _CHARMS_SECTIONS,
+    "how-to/cross-app-calls": {
+        "which-apps-can-be-read": "reference/cross-app-calls.html#which-apps-can-be-read",
+        "what-a-read-sees": "reference/cross-app-calls.html#what-a-read-sees",
+        "when-to-trust-a-childs-id": "reference/cross-app-calls.html#when-to-trust-a-childs-id",
+        "hold-the-apps-own-token": "reference/cross-app-calls.html#hold-the-apps-own-token",
+    },
     "how-to/exchanges": {
         **_EXCHANGE_SECTIONS,
         "compare-exchanges": "how-to/compare-exchanges.html",
@@ -250,6 +256,12 @@ SECTIONS = {
     "how-to/simulation": {"the-differences": "reference/simulation.html#the-differences"},
     "how-to/testing": {"in-ci": "how-to/ci.html"},
     "how-to/upgrade": _UPGRADE_SECTIONS,
+    "how-to/wallets": {
+        "input": "reference/wallets.html#input",
+        "what-a-balance-counts": "reference/wallets.html#what-a-balance-counts",
+        "the-cache-of-verified-spells": "reference/wallets.html#the-cache-of-verified-spells",
+        "if-hosts-lack-an-app": "reference/wallets.html#if-hosts-lack-an-app",
+    },
     "how-to/web-ui": _WEB_UI_SECTIONS,
     "index": {
         "start": "index.html#build-an-app",
@@ -300,6 +312,10 @@ SECTIONS = {
         "run-a-network-with-others": "how-to/run-an-operator.html",
     },
     "other-apps": {
+        "which-apps-can-be-read": "reference/cross-app-calls.html#which-apps-can-be-read",
+        "what-a-read-sees": "reference/cross-app-calls.html#what-a-read-sees",
+        "when-to-trust-a-childs-id": "reference/cross-app-calls.html#when-to-trust-a-childs-id",
+        "hold-the-apps-own-token": "reference/cross-app-calls.html#hold-the-apps-own-token",
         "look-inside": "how-to/cross-app-calls.html#debug-and-test",
         "apps-that-use-other-apps": "how-to/cross-app-calls.html",
     },
@@ -335,6 +351,9 @@ SECTIONS = {
     },
     "reference/README": {
         "reference": "reference/python/README.html",
+    },
+    "reference/app-calls": {
+        "side-effects-in-print": "reference/debugging.html#side-effects-in-print",
     },
     "reference/apps": {
         "write-an-app": "reference/python/app-classes.html",
@@ -424,6 +443,9 @@ SECTIONS = {
         "where-releases-conflict": f"{_OLDER_UPGRADES}#conflicts-with-040",
     },
     "wallets": {
+        "input": "reference/wallets.html#input",
+        "what-a-balance-counts": "reference/wallets.html#what-a-balance-counts",
+        "if-hosts-lack-an-app": "reference/wallets.html#if-hosts-lack-an-app",
         "seed-words": "how-to/wallets.html#back-up-and-restore-a-mnemonic",
         "wallets-fees-limits-and-warnings": "how-to/wallets.html",
     },

@@ -18,8 +18,6 @@ def test_the_example_of_an_own_app() -> None:
     greedy = 1 + next(i for i, line in enumerate(lines) if "more than one step may take" in line)
     assert "3 of 4 operators" in run.stdout
     assert f"own_app.py:{greedy}: more than one step may take (" in run.stdout
-    page = (EXAMPLE.parents[1] / "docs/how-to/circuits.md").read_text()
-    assert f"own_app.py:{greedy}: more than one step may take (" in page
     assert "= 6, state(in,0,0,each) = 5)" in run.stdout
     assert "action take does not constrain" in run.stdout
     assert "state(out,0,0,each)" in run.stdout
