@@ -66,9 +66,6 @@ def finish(self, tx, topic: str, number: U64):
     self.jobs[topic, number] = Job(0, 3)
 """
 
-# Without a cap, a job of 2^64 - 1 sats leaves no room for its bond, and the audit reports a lock.
-CAPPED_JOBS = JOBS.replace(".stage == 0", ".stage == 0 and pay <= 10**12")
-
 EXCHANGE = """
 btc: Token
 usd: Token
@@ -183,7 +180,7 @@ def test_the_payout_of_a_reserve_counts_as_covered():
         (LEDGER, "self.fees += amount // 10", "self.fees += amount // 20", "deposit"),
         (ROUNDING_LEDGER, "self.fees = 0", "self.fees //= 2", "collect"),
         (RECEIPTS.replace("200_000", "2"), "SATS, amount)", "SATS, amount + 9)", "deposit"),
-        (CAPPED_JOBS, "job.funds + 777", "job.funds", "take"),
+        (JOBS, "job.funds + 777", "job.funds", "take"),
         (POOL + ADD, "tx.mint(shares)", "tx.mint(shares // 2)", "add"),
     ],
     ids=["a map and a field", "rounding", "coins", "records", "shares"],

@@ -10,8 +10,10 @@ import pytest
 
 from grail import I64, SATS, U64, U128, Length, PooledApp, Token, action, ceil_div, invariant
 from grail.contract.audit.locks import make_no_lock_invariant
+from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.search import Search
-from grail.contract.audit.steps import StepInput
+from grail.contract.audit.steps import SearchNode, StepInput
+from grail.types import MAX_MONEY
 
 
 class Stakes(PooledApp):
@@ -214,3 +216,55 @@ def test_a_new_price_resolves_the_overflow_of_an_empty_app_but_a_pause_does_not(
     search.checker.invariants = [make_no_lock_invariant(search.generator, sell, exits={"sell"})]
     steps = [deploy, StepInput(deploy.sender, "set_price", {"price": 10**19})]
     assert bool(search.checker.find_violation(search.chain, steps)) == is_locked
+
+
+class Bonded(PooledApp):
+    """The bond overflows only beside more sats than exist."""
+
+    funds: U64 = 0
+
+    @action
+    def post(self, tx, sats: U64):
+        assert self.funds == 0
+        tx.pay_in(SATS, sats)
+        self.funds = sats
+
+    @action
+    def take(self, tx):
+        tx.pay_in(SATS, 777)
+        self.funds += 777
+
+
+class ScaledBonded(Bonded):
+    """Its score overflows from 184,468 BTC on."""
+
+    score: U64 = 0
+
+    @action
+    def take(self, tx):
+        self.score = self.funds * 10**6
+        super().take(tx)
+
+
+def find_lock_after_post(app, sats):
+    search = Search(app, 1)
+    invariants = search.checker.invariants
+    deployed = search._deploy_app()
+    post = StepInput(OWNERS[0], "post", {"sats": sats})
+    posted = SearchNode(search.chain.execute(post, deployed.state).state, post, deployed)
+    search._try_step(posted, StepInput(OWNERS[0], "take", {}))
+    assert search.overflows
+    lock = search._find_overflow_lock()
+    assert lock or search.checker.invariants == invariants
+    return lock
+
+
+def test_an_overflow_that_needs_more_sats_than_exist_is_not_a_lock():
+    assert find_lock_after_post(Bonded, 2**64 - 1) is None
+
+
+@pytest.mark.parametrize("sats", [MAX_MONEY, 2**64 - 1])
+def test_a_real_lock_is_reported_with_sats_that_exist(sats):
+    lock = find_lock_after_post(ScaledBonded, sats)
+    assert lock.invariant.name == "no_overflow_locks_it"
+    assert lock.steps[-1].args["sats"] <= MAX_MONEY
