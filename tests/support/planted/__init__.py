@@ -4,6 +4,7 @@ Three of the apps came from somebody who wrote his first ones; the other three w
 docs alone. Each fault replaces a piece of an app's text by another. All were chosen before the
 audit was made to look for more, and none was exchanged afterwards.
 
+`keyed_apps` has its bugs in `keyed_bugs`.
 The other apps in this folder have their faults in `measured_faults`, for tests/campaigns/planted_faults.py.
 """
 
