@@ -142,7 +142,7 @@ class DeskHandlers:
 
     def _take_batch(self, queue: FillQueue) -> Batch:
         def is_fillable(order: PlacedOrder) -> bool:
-            is_current = self._reader.height < order.expires
+            is_current = self._reader.height + 2 <= order.expires  # as in the rules
             return is_current and order.is_well_formed and self._is_ready(order)
 
         batch: Batch = self._read(

@@ -157,7 +157,7 @@ class OrderDesk(Renderable):
         - `slippage`: without a limit, the order accepts so many basis points below the quote: 50.
         - `blocks`: how long it can be filled: 1,008 blocks with a limit, and else 144.
         - `tip`: the sats for the keeper who fills or refunds it: 1,500.
-        - `delay`: the blocks until you can take it back without the operators: `blocks` + 1,008.
+        - `delay`: the blocks until you can take it back alone: until 1,008 after its expiry.
 
         Example:
             bob.place(desk.sell(btc, "0.01 BTC", price="70_000 USD"))

@@ -8,8 +8,10 @@ from scenarios.keeper_world import example, killed_at
 
 import grail
 from grail import SATS
+from grail.draft.app_call import AppOnChain
 from grail.errors import InvalidInput, LimitMissed, Unavailable, Unsatisfied
 from grail.payments.prepared_call import SignatureNeeded
+from grail_enclave.rules.final_rules import HEIGHT_WINDOW
 
 
 def test_L13_an_order_gets_its_limit_to_the_unit(scene):
@@ -25,16 +27,27 @@ def test_L13_an_order_gets_its_limit_to_the_unit(scene):
 def test_L13_fills_end_and_refunds_begin_with_the_block_of_the_expiry(scene):
     app, dora = scene.desk.app, scene.dora
     order = scene.place(blocks=1)
-    assert order.expires == scene.net.height + 1
+    assert order.expires == scene.net.height + 2
     assert app.preview(dora, app.fill([order], scene.x)).gets == {"sats": 1_500}
+    scene.net.mine()
     with pytest.raises(Unsatisfied, match="not expired"):
         dora.use(app.refund([order]))
+    assert not scene.serve()
     scene.net.mine()
     with pytest.raises(Unsatisfied, match="has expired"):
         dora.use(app.fill([order], scene.x))
     assert not scene.serve()
     assert scene.states(order) == ["refunded"]
     assert scene.bob.balance().units(scene.x) == RESERVE
+
+
+def test_L13_an_old_height_fills_no_expired_order(chain, monkeypatch):
+    expired, current = chain.place(blocks=2), chain.place(blocks=2)
+    chain.net.mine_to(expired.expires)
+    monkeypatch.setattr(AppOnChain, "height", expired.expires - HEIGHT_WINDOW)
+    with pytest.raises(Unsatisfied, match="has expired"):
+        chain.dora.use(chain.desk.app.fill([expired], chain.x))
+    chain.dora.use(chain.desk.app.fill([current], chain.x))
 
 
 def test_L13_only_the_owner_cancels_and_gets_the_tip_back(scene):

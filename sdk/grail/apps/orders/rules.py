@@ -64,8 +64,8 @@ class DeskRules(PooledApp):
         tx.require(where(is_first, gain0, gain1) == 0, "the exchange takes only a part")
         amount_out = U64(gain0 + gain1)
 
-        # `tx.height` may be one below the tip, so this rejects every fill at a tip above `expires`.
-        next_block = tx.height + 1
+        # A keeper may choose a `tx.height` one below the tip, so assume that it has.
+        next_block = tx.height + 2
         paid = 0
         for order in orders:  # an unused slot is all zeros, and must pass, or only 8 orders fit
             units = order.holds(token0) + order.holds(token1)
@@ -129,7 +129,7 @@ class DeskRules(PooledApp):
         """An order is filled only before its expiry, and refunded only from then on."""
         if step.action == "fill":
             selling = (order for order in step.args.orders if order.holds(step.args.token))
-            return all(step.height < order.expires for order in selling)
+            return all(step.height + 1 < order.expires for order in selling)
         return all(order.expires <= step.height for order in getattr(step.args, "orders", ()))
 
     @invariant

@@ -30,7 +30,7 @@ DEFAULT_TIP, MIN_TIP = 1_500, 500
 """The default sats for an order's keeper, and the fewest for which a keeper works by default."""
 
 REFUND_MARGIN = 2 * SERVICE_MARGIN
-"""The minimum of blocks from an order's expiry to its take-back. Half of them allow a refund."""
+"""The minimum of blocks from an order's last fill to its take-back. About half allow a refund."""
 
 
 class OrderOptions(TypedDict, total=False):
@@ -64,10 +64,10 @@ class OrderRequest:
         if self.min_out is not None:
             _check_range("min_out", self.min_out, 1, MAX_AMOUNT)
         if self.delay is None:
-            _check_range("blocks", self.lifetime, 1, MAX_RECOVERY - DEFAULT_RECOVERY_DELAY)
+            _check_range("blocks", self.lifetime, 1, MAX_RECOVERY - DEFAULT_RECOVERY_DELAY - 1)
         else:
             check_delay(self.delay)
-            hint = f"an order must expire at least {REFUND_MARGIN} blocks before its delay ends"
+            hint = f"the delay must exceed the order's blocks by at least {REFUND_MARGIN}"
             _check_range("blocks", self.lifetime, 1, self.delay - REFUND_MARGIN, hint)
 
     @classmethod
@@ -121,13 +121,22 @@ class OrderTerms(Renderable):
 
     @property
     def expires(self) -> int:
-        """The last block for the order's fill. The order itself takes the next block."""
-        return self.height + 1 + self.request.lifetime
+        """The block with which fills end and refunds begin.
+
+        The order itself takes the next block. The rules keep one more as a margin, since a keeper
+        may show them an old height.
+        """
+        return self.height + 2 + self.request.lifetime
+
+    @property
+    def deadline(self) -> int:
+        """The last block for the order itself that leaves one for its fill."""
+        return self.expires - 2
 
     @property
     def delay(self) -> int:
         """The blocks from the order's confirmation until its owner can take it back alone."""
-        return self.request.delay or self.request.lifetime + DEFAULT_RECOVERY_DELAY
+        return self.request.delay or self.request.lifetime + 1 + DEFAULT_RECOVERY_DELAY
 
     @property
     def holding(self) -> dict[Any, int]:
@@ -159,10 +168,11 @@ class OrderTerms(Renderable):
 
     def check_not_expired(self, height: int) -> None:
         """Raise `LimitMissed` if no block is left for a fill: placing it would waste the tip."""
-        if height + 1 >= self.expires:
+        if height >= self.deadline:
             raise LimitMissed(
                 "StaleTip",
-                f"the order expires with block {self.expires:,}, and the next is {height + 1:,}",
+                f"the order expires with block {self.expires:,}, and the next is {height + 1:,}: "
+                "no block is left for a fill",
                 hint="nothing was sent. Make a new order if you accept the present terms",
             )
 
@@ -194,7 +204,7 @@ class OrderTerms(Renderable):
         summary = f"{prepared.summary}; {'; '.join(map(' '.join, rows))}"
         *amounts, fee = prepared.rows
         all_rows = *amounts, *rows, fee
-        return replace(prepared, summary=summary, rows=all_rows, deadline=self.expires - 1)
+        return replace(prepared, summary=summary, rows=all_rows, deadline=self.deadline)
 
     def _title(self) -> str:
         kind = "market" if self.request.min_out is None else "limit"

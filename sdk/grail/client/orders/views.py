@@ -73,7 +73,7 @@ class PlacedOrder(Renderable):
     """An order as it was at the block `height`. Its id is its outpoint, `handle`.
 
     - `amount_in`, `least`: the units that it sells, and the minimum that it accepts for them.
-    - `expires`: the last block for its fill.
+    - `expires`: the block with which fills end and refunds begin.
     - `take_back_at`: the first block for a take-back; None while the order is in no block.
     - `is_well_formed`: False unless it holds exactly one of the pair's tokens. No fill takes it.
     """
@@ -100,7 +100,7 @@ class PlacedOrder(Renderable):
 
     @property
     def is_expired(self) -> bool:
-        """Whether the last block for its fill is mined."""
+        """Whether the block `expires` is mined."""
         return self.expires <= self.height
 
     @property
