@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import partial
 from typing import Any
@@ -16,13 +17,18 @@ from grail.apps.pool.rules import SCALE
 from grail.client.exchanges.market import Market
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import PlacedOrder
+from grail.display import amount
 from grail.errors import Incorrect, InsufficientFunds, InvalidInput, Refused, Unsatisfied
 from grail.keeper.failures import is_outage
 from grail.keeper.keeper import Keeper
+from grail.protocol.charms.app import Contract
 from grail.protocol.charms.public_inputs import MAX_ROWS
 
 MAX_PASSES = 4
 """How often a round looks at an order. A fill improves the price of the opposite direction."""
+
+DEFAULT_RESERVE = Fraction(9, 10)
+"""The part of its wallet's highest balance that a keeper does not spend at a loss."""
 
 Batch = Sequence[PlacedOrder]
 OrderTest = Callable[[PlacedOrder], bool]
@@ -84,23 +90,47 @@ def _can_fill_alone(market: Market, order: PlacedOrder) -> bool:
     return rate is not None and rate >= _get_limit(order)
 
 
+@dataclass(frozen=True)
+class _DeskHandler:
+    """Equals the same handler of an earlier `serve`, so that the keeper replaces that one."""
+
+    desk: Contract
+    name: str
+    func: Callable[[], None] = field(compare=False)
+
+    def __call__(self) -> None:
+        self.func()
+
+
 class DeskHandlers:
     """Two block handlers, so that a full chain at the exchange does not hold up refunds.
 
-    `read` refreshes the network, and then calls a function that uses `reader`.
+    `app` is the desk with blocking methods. `read` refreshes the network, and then calls a function
+    that uses `reader`.
     """
 
     def __init__(
         self,
         keeper: Keeper,
+        app: Any,
         reader: DeskReader,
         read: Callable[[Callable[[], Any]], Any],
+        *,
         min_tip: int,
+        reserve: int | None,
     ) -> None:
         self._keeper = keeper
+        self._app = app
         self._reader = reader
         self._read = read
         self._min_tip = min_tip
+        self._reserve = reserve
+        self._highest_balance = 0
+
+    def register(self) -> None:
+        """Add the handlers to the keeper, in place of any that it has for this desk."""
+        for method in (self.fill_orders, self.refund_orders):
+            self._keeper.on_block(_DeskHandler(self._app.contract, method.__name__, method))
 
     def fill_orders(self) -> None:
         """Fill all orders whose limits the exchange meets."""
@@ -161,13 +191,39 @@ class DeskHandlers:
     def _try_call(self, action: str, *arguments: object) -> Exception | None:
         """Send a call. Returns its error if other orders might succeed, and else raises it."""
         try:
+            call = self._app.action(action)(*arguments)
+            self._check_reserve(call)
             # The rules hold each order to its limit, and the keeper itself trades nothing.
-            self._keeper.wallet.use(self._reader.app.action(action)(*arguments), slippage=SCALE)
+            self._keeper.wallet.use(call, slippage=SCALE)
         except (Incorrect, InvalidInput, Refused, Unsatisfied) as error:
             if isinstance(error, InsufficientFunds) or is_outage(error):
                 raise
             return error
         return None
+
+    def _check_reserve(self, call: Any) -> None:
+        """Raise `InvalidInput` if a call's loss would reach into the reserve.
+
+        Else anybody could empty the wallet by cheap orders, and so stop the orders that pay.
+        """
+        wallet = self._keeper.wallet
+        preview = self._app.preview(wallet, call)
+        fee = getattr(preview, "fee", 0)  # a simulation has none
+        loss = fee - preview.gets.get("sats", 0)
+        if loss <= 0:
+            return
+        balance = wallet.balance().sats
+        self._highest_balance = max(self._highest_balance, balance)
+        reserve = self._reserve
+        if reserve is None:
+            reserve = int(self._highest_balance * DEFAULT_RESERVE)
+        if balance - loss < reserve:
+            raise InvalidInput(
+                f"an order costs {amount(loss)} more than its tip, "
+                f"which would leave {wallet.name} less than its reserve of {amount(reserve)}",
+                hint="the order waits until others share the fee. To serve it now, send the keeper "
+                "sats, or lower the reserve: desk.serve(keeper, reserve=..)",
+            )
 
     def _report(self, error: Exception) -> None:
         with self._keeper.reporting():

@@ -204,18 +204,27 @@ class OrderDesk(Renderable):
         """
         return Cancellation(self._reader.app, order)
 
-    def serve(self, keeper: Keeper, *, min_tip: int | str = MIN_TIP) -> Keeper:
+    def serve(
+        self, keeper: Keeper, *, min_tip: int | str = MIN_TIP, reserve: int | str | None = None
+    ) -> Keeper:
         """Let a keeper fill orders after each block, and refund expired ones. Returns the keeper.
 
-        It ignores orders with a tip under `min_tip` sats, and serves all others even at a loss.
+        It ignores orders with a tip under `min_tip` sats. It serves others at a loss only while its
+        wallet keeps `reserve` sats: by default, nine tenths of its highest balance in this run.
 
         Example:
             desk.serve(dora.keep())
         """
         _check_type(keeper, Keeper, "a keeper", "desk.serve(dora.keep())")
-        handlers = DeskHandlers(keeper, self._reader, self._read, read_sats(min_tip))
-        keeper.on_block(handlers.fill_orders)
-        keeper.on_block(handlers.refund_orders)
+        handlers = DeskHandlers(
+            keeper,
+            self.app,
+            self._reader,
+            self._read,
+            min_tip=read_sats(min_tip),
+            reserve=None if reserve is None else read_sats(reserve),
+        )
+        handlers.register()
         return keeper
 
     def _read(self, function: Callable[[], T]) -> T:

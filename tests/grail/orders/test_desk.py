@@ -103,6 +103,29 @@ def test_L15_orders_that_cannot_be_filled_block_nobody(scene):
     assert sorted(o.state for o in scene.desk.history("alice")) == ["open", "open", "refunded"]
 
 
+def test_L15_cheap_orders_do_not_drain_the_keeper(chain):
+    dora = chain.dora
+    dora.pay(dora.balance().sats - 30_000, chain.alice)
+    start = dora.balance().sats
+    with chain.desk.serve(dora.keep()) as keeper:
+        cheap = [chain.place(tip=500) for _ in range(3)]
+        assert chain.states(*cheap) == ["filled", "open", "open"]
+        assert dora.balance().sats >= start * 0.9
+        assert {type(failure.error) for failure in keeper.errors} == {InvalidInput}
+        assert chain.states(chain.place(tip=3_000)) == ["filled"]
+        chain.desk.serve(keeper, reserve=0)
+        assert chain.states(chain.place(tip=500), *cheap) == ["filled"] * 4
+
+
+def test_serving_a_desk_again_replaces_only_its_own_handlers(sim):
+    other = grail.OrderDesk.deploy(sim.net, sim.alice, sim.pool)
+    with other.serve(sim.desk.serve(sim.dora.keep())) as keeper:
+        sim.desk.serve(keeper, min_tip=5_000)
+        receipt = sim.bob.place(other.sell(sim.x, 100_000))
+        assert sim.states(sim.place()) == ["open"]
+        assert other.status(receipt).state == "filled"
+
+
 def test_L16_a_repeat_with_a_key_is_the_first_order(scene):
     desk, bob = scene.desk, scene.bob
     first = desk.sell(scene.x, 100_000)
