@@ -51,6 +51,7 @@ class Wrapper(grail.PooledApp):
 class PaysByName(Wrapper):
     @action
     def wrap(self, tx: Call, amount: U64):
+        tx.require(amount < 50, "too large for the first trial trade")
         tx.pay_in(self.x, amount)
         tx.mint(amount, to=tx.sender)
 
@@ -67,6 +68,21 @@ class Basket(grail.PooledApp):
     def exchange(self, tx: Call, give: Token, get: Token, amount: U64):
         tx.pay_out(get, self.holds(get) * amount // (self.holds(give) + amount))
         tx.pay_in(give, amount)
+
+
+class Rewarding(grail.PooledApp):
+    x: Token
+    y: Token
+    trades = grail.Trades("x", "y", "sell")
+
+    def start(self, tx: Call):
+        tx.pay_in(self.y, RESERVE)
+
+    @action
+    def sell(self, tx: Call, token: Token, amount: U64):
+        tx.pay_in(token, amount)
+        tx.pay_out(self.y if token == self.x else self.x, amount)
+        tx.mint(amount)
 
 
 def check_round_trip(scene):
@@ -94,11 +110,17 @@ def test_a_lone_order_gets_the_quote_with_real_proofs(name):
         check_round_trip(DeskScene.on(net, GALLERY[name]))
 
 
-def test_a_desk_trades_the_first_two_of_three_tokens():
+@pytest.mark.parametrize(
+    "start", [grail.simulate, pytest.param(NETWORKS[1], marks=pytest.mark.nightly)]
+)
+def test_a_desk_trades_the_first_two_of_three_tokens(start):
     def deploy(wallet, x, y):
-        return wallet.deploy(Basket(tokens=[x, y, wallet.issue(RESERVE, "Z").token]))
+        z = wallet.issue(RESERVE, "Z").token
+        net.mine()
+        return wallet.deploy(Basket(tokens=[x, y, z]))
 
-    check_round_trip(DeskScene.on(grail.simulate(), deploy))
+    with start() as net:
+        check_round_trip(DeskScene.on(net, deploy))
 
 
 def test_L13_an_exchange_that_takes_or_gives_another_amount_gets_no_order():
@@ -118,6 +140,12 @@ def test_L13_an_exchange_that_takes_or_gives_another_amount_gets_no_order():
 def test_an_exchange_that_pays_its_sender_by_name_has_no_desk(start):
     with start() as net, pytest.raises(InvalidInput, match=r"to=tx\.sender"):
         DeskScene.on(net, lambda w, x, _: w.deploy(PaysByName(x=x)))
+
+
+@pytest.mark.parametrize("start", NETWORKS)
+def test_an_exchange_whose_rewards_would_stay_in_the_desk_has_none(start):
+    with start() as net, pytest.raises(InvalidInput, match="also pays FARM"):
+        DeskScene.on(net, lambda w, x, y: w.deploy(Rewarding(x=x, y=y), name="FARM"))
 
 
 @pytest.mark.parametrize("start", NETWORKS)

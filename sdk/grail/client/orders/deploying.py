@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 from grail.apps.orders.rules import DeskClass, make_desk_class
-from grail.client.exchanges.market import COARSE_UNITS, Market
+from grail.client.exchanges.market import COARSE_UNITS, Fill, Market
 from grail.client.orders.reader import TOKEN_FIELDS
 from grail.contract.app_class.interfaces.signatures import uses_app_values
 from grail.contract.execution.merging.running import TooManyWays
@@ -18,9 +19,14 @@ TRIAL_SENDER = b"\x51\x20" + bytes(32)
 
 def build_desk(exchange_class: type, market: Market) -> PooledApp:
     """Return the argument of `wallet.deploy`. `market` is the exchange for `TRIAL_SENDER`."""
-    for side, reserve in enumerate(market.reserves):
-        trade = market.tried(side, max(reserve >> 4, COARSE_UNITS))
-        if trade is not None and trade.run.pays_to_sender:
+    for trade in _iter_trial_trades(market):
+        if trade.run.other_tokens:
+            raise InvalidInput(
+                f"{market.name} cannot have an order desk: a trade also pays "
+                f"{' and '.join(trade.run.other_tokens)}, which a desk cannot pass on to orders",
+                hint="trade there by direct swaps",
+            )
+        if trade.run.pays_to_sender:
             raise InvalidInput(
                 f"{market.name} cannot have an order desk: it pays with to=tx.sender, and such a "
                 "payment reaches a calling app only in a later transaction",
@@ -30,6 +36,17 @@ def build_desk(exchange_class: type, market: Market) -> PooledApp:
     fields: dict[str, Any] = {name: token for name, token in pair if token != market.contract.token}
     fields["exchange"] = market.contract.token
     return make_desk_class(exchange_class)(**fields)
+
+
+def _iter_trial_trades(market: Market) -> Iterator[Fill]:
+    """Yield an accepted trade in each direction, if any. An exchange may limit a trade's size."""
+    for side, reserve in enumerate(market.reserves):
+        units = max(reserve >> 4, COARSE_UNITS)
+        while units:
+            if (trade := market.tried(side, units)) is not None:
+                yield trade
+                break
+            units >>= 4
 
 
 def explain_compile_error(app: type, error: InvalidInput) -> InvalidInput:
