@@ -9,6 +9,7 @@ from typing import Any, TypedDict
 
 from grail import codec
 from grail.bitcoin.addresses import MAX_RECOVERY
+from grail.calls.user_warnings import warn
 from grail.client.call_options import read_slippage
 from grail.client.orders.views import Direction
 from grail.contract.app_class.utxo_classes import SATS
@@ -185,7 +186,19 @@ class OrderTerms(Renderable):
     def with_first_limit(self, first: bytes) -> OrderTerms:
         """Return these terms with an encoded limit and expiry."""
         least, height = read(tuple[int, int], codec.decode(first), "an order's limit")
+        self.warn_of_first_limit(least)
         return replace(self, least=least, height=height)
+
+    def warn_of_first_limit(self, least: int) -> None:
+        """Warn if a repeat keeps a limit that is over a tenth below the one from `sell`."""
+        if 10 * least < 9 * self.least:
+            bought = self.direction.bought
+            message = (
+                f"this order was prepared before, with a minimum of {amount(least, bought)}. "
+                f"A new one would ask for {amount(self.least, bought)}, and somebody who trades "
+                "first may keep the difference. Place a limit order instead"
+            )
+            warn(UserWarning(message))
 
     def check(self, first: bytes) -> None:
         """Raise `LimitMissed` if another program has just prepared the order with another limit."""
