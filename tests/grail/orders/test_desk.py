@@ -9,6 +9,7 @@ from scenarios.keeper_world import example, killed_at
 import grail
 from grail import SATS
 from grail.draft.app_call import AppOnChain
+from grail.draft.escrow import Terms
 from grail.errors import InvalidInput, LimitMissed, Unavailable, Unsatisfied
 from grail.payments.prepared_call import SignatureNeeded
 from grail_enclave.rules.final_rules import HEIGHT_WINDOW
@@ -238,6 +239,14 @@ def test_a_cancel_becomes_a_take_back_and_names_the_height_before(scene):
     assert [each.state for each in desk.history(bob)] == ["open", "taken back"]
     assert [each.handle for each in desk.history(limit=1)] == [order.handle]
     assert bob.balance().units(scene.x) == RESERVE - usual.amount_in
+
+
+def test_a_forged_order_is_in_nobodys_history(chain, monkeypatch):
+    order = chain.place()
+    forged = Terms(chain.bob.script, (0, 1, 10**6), 144, chain.alice.inner.account.internal_key)
+    monkeypatch.setattr(Terms, "of", lambda *_, **__: forged)
+    chain.alice.place(chain.desk.sell(chain.x, 100_000))
+    assert chain.desk.history(chain.bob) == [order]
 
 
 def test_an_undone_order_says_so(scene):

@@ -83,8 +83,12 @@ class ChainDeskReader(DeskReader):
         """See `DeskReader`."""
         script = None if owner is None else self._session.payee(owner)
         views = self.app.views(self.app.now())
+        # Anybody can publish an escrow in another's name that no action can take.
+        valid = {order.handle for order in self.iter_open(owner)}
         for tx in self._session.ledger.newest():
-            yield from self._iter_orders_in(views, tx, script)
+            for order in self._iter_orders_in(views, tx, script):
+                if order.state != "open" or order.handle in valid:
+                    yield order
 
     def find(self, order: Any) -> PlacedOrder | None:
         """See `DeskReader`. A receipt or a txid also stands for the fee bumps of its payment."""
