@@ -6,10 +6,12 @@ from collections.abc import Iterable
 
 from grail.client.holdings import Holdings
 from grail.connection.blocking_wallet import Wallet
+from grail.display.user_input import as_given
 from grail.errors import WrongArguments
 from grail.payments.session import Session
 from grail.wallet.coins import Balance
 from grail.wallet.named_values import label_owner
+from grail.wallet.seed_words import is_possible_mnemonic
 
 
 def list_owners(arguments: Iterable[object]) -> list[Wallet | str]:
@@ -21,8 +23,10 @@ def list_owners(arguments: Iterable[object]) -> list[Wallet | str]:
             group = argument
         for owner in group:
             if not isinstance(owner, Wallet | str):
+                may_be_secret = is_possible_mnemonic(owner)
+                shown = type(owner).__name__ if may_be_secret else as_given(owner, 40)
                 raise WrongArguments(
-                    f"balances: got {type(owner).__name__}, expected a wallet or an address",
+                    f"wallet name: got {shown}",
                     hint="write net.balances(alice, bob). For a token, use wallet.balance(token); "
                     "for an app, app.state.holds",
                 )
