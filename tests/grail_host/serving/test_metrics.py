@@ -127,7 +127,7 @@ def test_requests_and_refusals_are_counted_without_a_callers_text(world, tmp_pat
         over = statuses.count(429)
         assert found["grail_quota_refusals_total"] == over > 0
         assert found["grail_refusals_total", "host", "status", "QuotaExceeded"] == over
-        assert not re.search(f"mallory|127\\.0|{TOKEN}|{SECRET}", text)
+        assert not re.search(f"mallory|127\\.0\\.|{TOKEN}|{SECRET}", text)
 
     asyncio.run(run())
 
