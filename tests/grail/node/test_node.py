@@ -404,7 +404,7 @@ def test_the_sync_face_has_the_same_calls(tmp_path) -> None:
         assert client.getblockcount() == 7
         assert client.getblockcount.__doc__ == Node.getblockcount.__doc__
     public = {name for name in vars(Node) if not name.startswith("_")}
-    assert public - set(dir(NodeSync)) == {"stop", "over", "aclose"}
+    assert public - set(dir(NodeSync)) == {"stop", "over", "aclose", "without_automine"}
 
 
 def test_a_node_may_lack_the_deprecated_vsize(tmp_path: Path) -> None:

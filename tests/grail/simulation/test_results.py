@@ -62,11 +62,9 @@ def test_a_receipt_is_a_dataclass_without_the_members_of_a_transaction(alice):
     assert pickle.loads(pickle.dumps(paid)) == copy.copy(paid) == paid != alice.pay(500, alice)
 
 
-def test_a_token_works_as_the_argument_of_holds_and_is_explained_for_balance(sim, alice):
+def test_a_token_works_as_the_argument_of_holds_and_of_balance(sim, alice):
     assert sim.app("POOL").state.holds(sim.token("A")) == 10**9
-    with pytest.raises(WrongArguments) as refused:
-        alice.balance("A")
-    assert ".units(" in refused.value.hint
+    assert alice.balance("A") == alice.balance().units("A") > 0
 
 
 def test_a_chain_refuses_the_preview_of_a_simulation(sim, alice):

@@ -33,7 +33,8 @@ def results(compute):
 
 @pytest.mark.parametrize("name", ["add", "sub", "mul", "floordiv", "mod", "and_", "or_", "xor"])
 def test_an_operator_gives_what_the_general_path_gives(name, monkeypatch):
-    op, token = getattr(operator, name), current_plain_call.set(SimpleNamespace(is_looking=False))
+    op = getattr(operator, name)
+    token = current_plain_call.set(SimpleNamespace(is_looking=False, on_underflow=None))
     try:
         quick = [*results(op)]
         monkeypatch.setattr(numbers, "_SIGNED_TYPE_PAIRS", ())
