@@ -103,8 +103,16 @@ CMD ["grail-lab", "--ip=0.0.0.0"]
 # For .devcontainer/devcontainer.json. An editor replaces the entry point, so no JupyterLab answers a health check.
 FROM lab AS devcontainer
 USER root
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates git \
-    && rm -rf /var/lib/apt/lists/* && usermod --shell /bin/bash grail
+# The make targets need Rust and a compiler, and install further Debian packages with sudo.
+RUN apt-get update && apt-get install -y --no-install-recommends \
+        ca-certificates cargo curl g++ git make python3-dev python3-venv rust-clippy rustfmt sudo \
+    && rm -rf /var/lib/apt/lists/* && usermod --shell /bin/bash grail \
+    && echo 'grail ALL=(root) NOPASSWD: ALL' > /etc/sudoers.d/grail && chmod 440 /etc/sudoers.d/grail
+# `%pip install` needs pip, which uv leaves out, and write access to the environment.
+# A group has that access, because an editor changes the user's id to the host's.
+RUN python -m ensurepip --default-pip \
+    && groupadd --system python && usermod --append --groups python grail \
+    && chgrp -R python /opt/grail && chmod -R g+w /opt/grail
 USER grail
 HEALTHCHECK NONE
 

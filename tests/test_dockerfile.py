@@ -82,6 +82,15 @@ def test_the_dev_container_names_a_stage_and_files_that_exist() -> None:
     assert all((ROOT / name).is_file() for name in editors["codespaces"]["openFiles"])
 
 
+def test_the_dev_container_installs_what_the_make_targets_need() -> None:
+    text = (ROOT / "Dockerfile").read_text().replace("\\\n", " ")
+    stage = text.partition(" AS devcontainer\n")[2]
+    [installed] = re.findall(r"apt-get install ([^&]*)", stage)
+    lines = (ROOT / ".ci/build-packages.txt").read_text().splitlines()
+    needed = {line for line in lines if not line.startswith("#")}
+    assert needed | {"cargo", "git", "make", "sudo"} <= set(installed.split())
+
+
 def test_jupyterlab_starts_and_prints_a_link(tmp_path: Path) -> None:
     (tmp_path / "notebooks").mkdir()
     environment = {**os.environ, "HOME": str(tmp_path), "PYTHONPATH": str(ROOT / "docker")}
