@@ -122,6 +122,7 @@ TREES = {
             "roster",
             "sealed-storage",
             "compiler",
+            "ceremony-checks",
             "audit",
             "charms",
             "benchmarks",

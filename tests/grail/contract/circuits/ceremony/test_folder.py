@@ -27,7 +27,9 @@ from grail.contract.circuits.ceremony.layout import Manifest
 from grail.errors import CeremonyInvalid, DecodeError, InvalidInput, TooNew, Unavailable
 from grail.zk import phase2
 
-PAGE = (Path(__file__).resolve().parents[5] / "docs/how-to/trusted-setup.md").read_text()
+ROOT = Path(__file__).resolve().parents[5]
+PAGE = (ROOT / "docs/how-to/trusted-setup.md").read_text()
+CHECKS_PAGE = (ROOT / "docs/internals/ceremony-checks.md").read_text()
 APPS = [small_app("Jar", put=R1CS), small_app("Box", shut=mixed_circuit(1, rows=4))]
 KEYS, PUT, SHUT = Path("keys"), Path("keys/Jar/put.zkey"), Path("keys/Box/shut.zkey")
 
@@ -304,4 +306,4 @@ def test_the_page_lists_every_check():
     ]
     text = "".join(path.read_text() for path in [*sources, root / "grail/zk/phase2.py"])
     raised = set(re.findall(r'(?:CeremonyInvalid\(\s*|require\(.*, )"([A-Z]\w+)"', text))
-    assert raised == set(re.findall(r"^\| ([A-Z]\w+) \|", PAGE, re.MULTILINE))
+    assert raised == set(re.findall(r"^\| ([A-Z]\w+) \|", CHECKS_PAGE, re.MULTILINE))
