@@ -15,7 +15,6 @@ import re
 from collections.abc import Collection, Iterator
 from dataclasses import is_dataclass
 from enum import EnumType
-from functools import partial
 from types import FunctionType
 from typing import Any, get_origin
 
@@ -24,16 +23,18 @@ from grail.contract.app_class.utxo_classes import is_action, is_view_method
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.maps.declared import Map
 from grail.contract.datatypes.values import Number, Wide, ceil_div, mul_div
-from grail.contract.execution.debug.printed_effects import EffectFinder, list_variables
+from grail.contract.execution.debug.printed_effects import EffectFinder, has_alias, list_variables
 from grail.contract.execution.debug.static_flow import BoundMethod, Frame, StaticFlow, Visit
 from grail.contract.execution.debug.static_values import Instance, Interval, from_hint, is_constant
-from grail.contract.execution.debug.value_classes import get_hint
+from grail.contract.execution.debug.value_classes import get_hint, list_plain_values
 from grail.contract.execution.function_syntax import FunctionChecker
 from grail.contract.reflection import source
-from grail.contract.reflection.instructions import summarize_bytecode
+from grail.zk.gadgets.wide import MAX_UINT
 
 _NUMBER_FORMAT = re.compile(r"[^%]*%[-+ #\d.]*[defgx]")
-_CONVERSIONS = bin, float, hex, round, math.log, math.log10, math.sqrt
+_CONVERSIONS = bin, float, hex, round, math.sqrt
+_PARTIAL_FUNCTIONS = frozenset({"chr", "log", "log2", "log10", "to_bytes"})
+_BRANCHES = ast.If, ast.IfExp, ast.Match, ast.BoolOp
 
 
 class PrintedChecks:
@@ -58,19 +59,50 @@ class PrintedChecks:
         visits = self._visit_expression(function, node)
         if any(map(self._may_fail, visits)) or any(map(_may_raise, visits)):
             return False
-        if any(map(_mixes_floats, visits)):
-            return True
-        # Any other helper runs in a simulation, where its differences are rules too.
-        if any(map(_may_underflow, visits)):
+        if self._list_simulated_effects(visits):
             return False
-        return any(map(_needs_value, visits)) or self._has_banned_syntax(function, node)
+        if any(map(_mixes_floats, visits)) or any(map(_needs_value, visits)):
+            return True
+        return self._has_banned_syntax(function, node)
+
+    def _list_simulated_effects(self, visits: list[Visit]) -> list[Visit]:
+        """Return the operations that count in a simulation, unless a float stops it anyway."""
+        has_plain_numbers = any(v is int or v is float for each in visits for v in each.values)
+        floats = [] if has_plain_numbers else list(filter(_mixes_floats, visits))
+        helpers = {each.helper.function for each in visits if each.helper}
+        if floats and not any(isinstance(n, _BRANCHES) for each in helpers for n in _walk(each)):
+            return []
+        stopped = {part for each in floats for part in ast.walk(each.node)}
+        running = (each for each in visits if each.node not in stopped)
+        return [
+            each
+            for each in running
+            if _may_leave_range(each)
+            or (has_plain_numbers and _may_divide_by_zero(each))
+            or self._is_iterator(each)
+        ]
+
+    def _is_iterator(self, visit: Visit) -> bool:
+        """Return whether a helper gets an iterator of the app, which it may consume."""
+        if visit.frame.callers or not isinstance(visit.node, ast.Name):
+            return False
+        function = visit.frame.function
+        values = list(list_plain_values(function, visit.node.id))
+        return any(isinstance(each, ast.GeneratorExp) for each in values) or any(
+            callee is iter
+            or hasattr(callee, "__next__")
+            or inspect.isgeneratorfunction(source.unwrap_function(callee))
+            for each in values
+            if isinstance(each, ast.Call)
+            for callee in self._finder.list_members(function, each.func)
+        )
 
     def find_check(self, function: FunctionType, node: ast.expr) -> tuple[FunctionType, ast.AST]:
         """Return the check or the write that keeps an expression in the app."""
         can_follow = self._make_flow().can_follow(function)
         visits = self._visit_expression(function, node) if can_follow else []
         suspects = [*filter(self._may_fail, visits), *filter(_may_raise, visits)]
-        suspects += filter(_may_underflow, visits)
+        suspects += self._list_simulated_effects(visits)
         checks = [(each.frame.function, each.node) for each in suspects if each.node is not node]
         for helper in self.list_helpers(function, node):
             rules = (each for each in _walk(helper) if isinstance(each, ast.Assert | ast.Raise))
@@ -151,7 +183,7 @@ class PrintedChecks:
         is_public = is_action(member) or is_view_method(name, member) or name in source.APP_HOOKS
         if is_public and inspect.unwrap(member) is function:
             yield self._make_frame(function, is_entry=_forwards_arguments(member))
-        elif self._code.has_dynamic_lookup or self._has_alias(function):
+        elif self._code.has_dynamic_lookup or has_alias(self._code, function):
             yield None
         for caller in self._code.functions:
             nodes = _walk(caller)
@@ -167,15 +199,6 @@ class PrintedChecks:
                     if visit.node in sites and (visit.helper or not is_data):
                         is_followed = visit.helper and visit.helper.function is function
                         yield visit.helper if is_followed else None
-
-    def _has_alias(self, function: FunctionType) -> bool:
-        """Return whether code may call a function without naming it."""
-        name = function.__name__
-        return name.startswith("__") or any(
-            key != name and source.unwrap_function(member) is function
-            for value in self._code.objects
-            for key, member in _iter_references(value)
-        )
 
     def _make_frame(self, function: FunctionType, *, is_entry: bool) -> Frame:
         """Only the parameters of an entry point have their annotations enforced."""
@@ -195,18 +218,6 @@ class PrintedChecks:
 def _walk(function: FunctionType) -> list[ast.AST]:
     tree = source.parse_function(function)
     return list(ast.walk(tree)) if tree else []
-
-
-def _iter_references(value: object) -> Iterator[tuple[str, object]]:
-    """Yield what an object refers to, each with its name if it has one."""
-    yield from getattr(value, "__dict__", {}).items()
-    if isinstance(value, FunctionType):
-        names = *summarize_bytecode(value.__code__).globals, *value.__code__.co_freevars
-        yield from ((name, source.resolve_name(value, name)) for name in names)
-    elif isinstance(value, partial):
-        yield "", value.func
-    elif isinstance(value, dict | list | tuple):
-        yield from (("", item) for item in (value.values() if isinstance(value, dict) else value))
 
 
 def _forwards_arguments(method: Any) -> bool:
@@ -250,9 +261,24 @@ def _needs_value(visit: Visit) -> bool:
     return False
 
 
-def _may_underflow(visit: Visit) -> bool:
-    is_difference = isinstance(visit.node, ast.BinOp) and isinstance(visit.node.op, ast.Sub)
-    return is_difference and not is_constant(visit.values)
+def _may_leave_range(visit: Visit) -> bool:
+    """Return whether a result may be negative or too large, or an argument out of range."""
+    match visit.node, visit.operands:
+        case ast.BinOp(op=ast.Sub() | ast.Pow() | ast.LShift()), _:
+            return not is_constant(visit.values)
+        case ast.BinOp(op=ast.RShift()), [_, shifts]:
+            return not is_constant(shifts)
+        case ast.BinOp(op=ast.Mult()), factors if not any(map(is_constant, factors)):
+            highs = (max(getattr(each, "high", math.inf) for each in side) for side in factors)
+            return bool(math.prod(highs) > MAX_UINT)
+        case ast.Call(ast.Name(name) | ast.Attribute(attr=name)), _:
+            return name in _PARTIAL_FUNCTIONS and visit.helper is None
+    return False
+
+
+def _may_divide_by_zero(visit: Visit) -> bool:
+    is_division = isinstance(visit.node, ast.BinOp) and isinstance(visit.node.op, ast.Div)
+    return is_division and not is_constant(visit.operands[1])
 
 
 def _may_raise(visit: Visit) -> bool:

@@ -554,3 +554,25 @@ def _list_assigned_values(function: FunctionType, name: str) -> list[ast.expr]:
                 if any(each.id == name and isinstance(each.ctx, ast.Store) for each in names):
                     values += value.elts if isinstance(value, ast.Tuple) else [value]
     return values
+
+
+def has_alias(code: AppCode, function: FunctionType) -> bool:
+    """Return whether code may call a function without naming it."""
+    name = function.__name__
+    return name.startswith("__") or any(
+        key != name and source.unwrap_function(member) is function
+        for value in code.objects
+        for key, member in _iter_references(value)
+    )
+
+
+def _iter_references(value: object) -> Iterator[tuple[str, object]]:
+    """Yield what an object refers to, each with its name if it has one."""
+    yield from getattr(value, "__dict__", {}).items()
+    if isinstance(value, FunctionType):
+        names = *summarize_bytecode(value.__code__).globals, *value.__code__.co_freevars
+        yield from ((name, source.resolve_name(value, name)) for name in names)
+    elif isinstance(value, partial):
+        yield "", value.func
+    elif isinstance(value, dict | list | tuple):
+        yield from (("", item) for item in (value.values() if isinstance(value, dict) else value))

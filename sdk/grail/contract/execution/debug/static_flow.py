@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from functools import cached_property, lru_cache, partial
-from types import FunctionType, ModuleType
-from typing import Any, NamedTuple, get_origin
+from types import FunctionType, ModuleType, NoneType
+from typing import Any, NamedTuple, get_args, get_origin
 
 from grail.contract.app_class.call import Call
 from grail.contract.app_class.utxo_classes import Held
@@ -170,29 +170,37 @@ class StaticFlow:
                 return onward, if_false
             if_true, later_false = self._branch(ast.BoolOp(test.op, rest), onward)
             return if_true, if_false or later_false
-        start = len(self.visits)
-        return self._split(self.evaluate(test, frame), start, frame)
+        return self._split(self.evaluate(test, frame), frame)
 
-    def _split(self, values: Values, start: int, frame: Frame) -> tuple[Frame | None, Frame | None]:
-        """The visits of the test that has these values begin at `start`."""
+    def _split(self, values: Values, frame: Frame) -> tuple[Frame | None, Frame | None]:
         truths = set(map(static.get_truth, values))
         if truths in ({True}, {False}):
             return (frame, None) if True in truths else (None, frame)
-        is_about_call = frame.is_compiled and any(
-            isinstance(value, Interval | Instance)
-            and value not in (UNKNOWN, Instance(self._code.app))
-            for visit in self.visits[start:]
-            for value in visit.values
-        )
-        if truths != {CONDITION} and not is_about_call:
+        if truths != {CONDITION} or self._may_skip_sides:
             frame = frame._replace(is_certain=False)
         return frame, frame
+
+    @cached_property
+    def _may_skip_sides(self) -> bool:
+        """Whether the compiler may try `Plan.is_fallback`, which skips impossible sides."""
+        bases = (base for each in self._code.classes for base in each.__mro__)
+        owners = [base for base in bases if not base.__module__.startswith("grail.contract.")]
+        hints = [
+            get_hint(owner, name)
+            for owner in (*owners, *self._code.functions)
+            for name in getattr(owner, "__annotations__", ())
+        ]
+        for hint in hints:
+            if get_origin(hint) is tuple or NoneType in get_args(hint):
+                return True
+            hints += get_args(hint)
+        return self._code.has_enums or any(map(is_record, (*hints, *self._code.objects)))
 
     def _list_rounds(self, target: ast.expr, sequences: Values, frame: Frame) -> list[Frame]:
         items = [item for sequence in sequences for item in static.list_items(sequence)]
         if len(self.visits) > _MAX_VISITS:
             items = [UNKNOWN]
-        if len(sequences) > 1 or (not frame.is_compiled and any(item is UNKNOWN for item in items)):
+        if len(sequences) > 1 or any(item is UNKNOWN for item in items):
             frame = frame._replace(is_certain=False)
         return [_assign(frame, target, [item]) for item in items]
 
@@ -206,10 +214,9 @@ class StaticFlow:
                 sides = zip((body, orelse), self._branch(test, frame), strict=True)
                 return unite(self.evaluate(side, start) for side, start in sides if start)
             case ast.BoolOp(op, [first, *rest]):
-                first_visit = len(self.visits)
                 values = self.evaluate(first, frame)
                 is_or = isinstance(op, ast.Or)
-                if not rest or not (onward := self._split(values, first_visit, frame)[is_or]):
+                if not rest or not (onward := self._split(values, frame)[is_or]):
                     return values
                 final = [each for each in values if static.get_truth(each) is not (not is_or)]
                 last = self.evaluate(ast.BoolOp(op, rest), onward)
@@ -459,7 +466,7 @@ def _forget(frame: Frame, *nodes: ast.AST) -> Frame:
     """Return the frame after code of which any part may have run."""
     changed = set().union(*map(list_bound_names, nodes))
     variables = {name: each for name, each in frame.variables.items() if name not in changed}
-    is_certain = frame.is_certain and (frame.is_compiled or not any(map(_has_jump, nodes)))
+    is_certain = frame.is_certain and not any(map(_has_jump, nodes))
     return frame._replace(variables=variables, is_certain=is_certain)
 
 
