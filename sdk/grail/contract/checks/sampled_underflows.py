@@ -1,7 +1,8 @@
 """Finds the unsigned differences that reject a sample call which plain Python would accept.
 
 Such a sample runs again with negative differences. A balance check stays silent, because its
-negative result cannot be stored, paid or returned, or else has no use at all.
+negative result cannot be stored, paid or returned, or else has no use at all. Where the caller
+chooses the subtracted amount, the code must also show that it expects a negative result.
 """
 
 from __future__ import annotations
@@ -164,8 +165,26 @@ class UnderflowSearch:
             fixed, moved = sorted(map(set, zip(*operands.values(), strict=True)), key=len)
             is_argument = len(moved) > 1 and moved == set(operands)
             if len(fixed) == 1 and (is_argument or len(moved) >= _MIN_DISTINCT):
-                return True
+                is_taken = len({left for left, _ in operands.values()}) == 1
+                line = underflow.run.lines[0]
+                if not (is_taken and self._is_balance_check(line, is_argument=is_argument)):
+                    return True
         return False
+
+    def _is_balance_check(self, line: SourceLine, *, is_argument: bool) -> bool:
+        """Return whether a line takes an amount from a balance, and no use expects a sign."""
+        for function in self._app.plain.layout.code.functions:
+            nodes = list(walk_source(function)) if function.__code__.co_filename == line[0] else []
+            for node in nodes:
+                match node:
+                    case ast.BinOp(left, ast.Sub()) if node.lineno == line[1]:
+                        is_formula = isinstance(left, ast.Constant) and not is_argument
+                        if is_formula or _expects_sign(node, nodes):
+                            return False
+                    case ast.AugAssign(target, ast.Sub()) if node.lineno == line[1]:
+                        if _expects_sign(target, nodes):
+                            return False
+        return not self._is_in_text(line)
 
     def _iter_variants(self, genes: Genes) -> Iterator[dict[int, Sample]]:
         """Yield, for each number among the arguments, the samples that differ only in it."""
@@ -191,3 +210,28 @@ class UnderflowSearch:
         runs = {key: run_as_python(self._app, self._method, each) for key, each in samples.items()}
         shape = underflow.run.shape
         return {key: run.hint for key, run in runs.items() if run.shape == shape and run.hint}
+
+
+def _expects_sign(difference: ast.expr, nodes: list[ast.AST]) -> bool:
+    """Return whether a function clamps a difference, tests its sign, or caps it."""
+    names = {ast.unparse(difference)}
+    uses: list[ast.expr] = []
+    for node in nodes:
+        match node:
+            case ast.Assign([target], value) | ast.AnnAssign(target, _, ast.expr() as value):
+                if difference in ast.walk(value):
+                    names.add(ast.unparse(target))
+            case ast.Call(ast.Name("max" | "abs"), arguments):
+                uses += arguments
+            case (
+                ast.Compare(use, [ast.Lt() | ast.LtE() | ast.Gt() | ast.GtE()], [ast.Constant(0)])
+                | ast.Assert(ast.Compare(use, [ast.Lt() | ast.LtE()]))
+                | ast.Call(
+                    ast.Attribute(attr="require"), [ast.Compare(use, [ast.Lt() | ast.LtE()]), *_]
+                )
+            ):
+                uses.append(use)
+            case ast.If(ast.Compare(use, [ast.Lt()], [floor]), [ast.Assign(_, result)]):
+                if ast.dump(floor) == ast.dump(result):
+                    uses.append(use)
+    return any(ast.unparse(part) in names for use in uses for part in ast.walk(use))
