@@ -14,12 +14,8 @@ from types import FunctionType, ModuleType
 
 from grail.contract.checks.source_index import UNKNOWN, SourceIndex, walk_source
 from grail.contract.datatypes.declarations.app_code import AppCode
-from grail.contract.execution import function_syntax, syntax
-from grail.contract.execution.tracer_checks.observations import (
-    Observations,
-    iter_tests,
-    list_inputs,
-)
+from grail.contract.execution import function_syntax
+from grail.contract.execution.tracer_checks.observations import Observations, list_inputs
 from grail.contract.language.texts import is_formatted
 from grail.contract.reflection import source
 from grail.errors import InvalidInput
@@ -36,12 +32,8 @@ _MAX_DEPTH = 4
 def check_formatted_text(code: AppCode, observations: Observations) -> None:
     """Raise `InvalidInput` at the first line that compares, looks up or parses such a string."""
     index = SourceIndex(code, code.functions)
-    # Released classes may take such a string apart for a message. None has these forms.
-    is_strict = syntax.has_formatting(code)
     for function in code.functions:
-        uses = _FunctionUses(function, index, observations).iter_inspecting_nodes(
-            is_strict=is_strict
-        )
+        uses = _FunctionUses(function, index, observations).iter_inspecting_nodes()
         if node := min(uses, key=source.get_span, default=None):
             raise InvalidInput(
                 f"{location.place(function.__code__.co_filename, node.lineno)}: "
@@ -89,7 +81,7 @@ class _FunctionUses:
                 return [[value] for value in self._list_values(item)]
         return self._observations.list_values(self._function, node)
 
-    def iter_inspecting_nodes(self, *, is_strict: bool) -> Iterator[ast.expr]:
+    def iter_inspecting_nodes(self) -> Iterator[ast.expr]:
         nodes = list(walk_source(self._function))
         unused_results = self._find_unused_results(nodes)
         message_code = self._find_message_code(nodes)
@@ -113,22 +105,6 @@ class _FunctionUses:
                     yield node
                 case ast.Call() if node not in unused_results and self._parses(node):
                     yield node
-                case ast.Call() if is_strict and self._takes_apart(node):
-                    yield node
-            if is_strict:
-                yield from filter(self._may_be_empty, iter_tests(node))
-
-    def _takes_apart(self, call: ast.Call) -> bool:
-        """Return whether a call such as `list(text)` or `text.split()` gives a string's pieces."""
-        results = self._list_values(call)
-        has_pieces = any(type(v) in _CONTAINERS or isinstance(v, Iterator) for v in results)
-        has_text = any(map(self._is_formatted, list_inputs(call)))
-        return has_pieces and has_text and self._is_unobserved(call.func)
-
-    def _may_be_empty(self, test: ast.expr) -> bool:
-        """Return whether a test is such as `text.strip("0")`. `if error:` asks for a message."""
-        is_computed = isinstance(test, ast.Call) and self._is_unobserved(test.func)
-        return (is_computed or isinstance(test, ast.JoinedStr)) and self._is_formatted(test)
 
     def _find_unused_results(self, nodes: list[ast.AST]) -> set[ast.expr | None]:
         calls = list(self._index.iter_calls(self._function))

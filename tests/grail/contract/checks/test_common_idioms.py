@@ -37,6 +37,13 @@ LOSS = "profit = n - 20 #!\nif profit < 0:\n self.total += 1"
         "assert n - self.total <= 10 #!\nself.total = n",
         "gap = n * 2 - self.fee #!\nself.total = gap * gap",
         "tx.require(n <= 50, f'{n - 50} too much') #!",
+        "gain = self.fee - n #!\nif gain < 0:\n self.total += 1",
+        "left = self.fee - n\nif left == 0:\n self.total += 1",
+        "left = self.fee - n\nself.fee = left if left > 5 else 0",
+        "self.fee = self.fee - n + self.total",
+        "self.total += (10000 - n) * self.fee // 10000",
+        "self.total += self.fee * 100 // (self.fee - n)",
+        "self.total += min(self.fee - n, 5)",
         "self.total -= n",
         "_ = self.total - n",
         "assert self.total - n >= 5",
@@ -130,6 +137,8 @@ def _is_valid(self, n):
     tests = []
     tests.append(n < 5)
     return all(tests)
+def _need(self, holds, text):
+    assert holds, text
 def _parts(self, n):
     yield n
     yield from (1, 2)
@@ -145,6 +154,7 @@ def _parts(self, n):
         ),
         ("text = 'got ' + str(n)\ntx.require(n < 9, text)", "tx.require(n < 9, f'got {n}')"),
         ("assert n < getattr(self, f'to{\"tal\"}')", "assert n < self.total"),
+        ("self._need(n < 9, f'got {n}')", "self._need(n < 9, 'got {}'.format(n))"),
         ("self._deposit(n)", "self._book(n)"),
         ("if self.STRICT is True:\n assert n < 9", "assert n < 9"),
         ("if isinstance(self.STRICT, int):\n assert n < 9", "assert n < 9"),
@@ -165,8 +175,10 @@ def test_correct_syntax_has_the_rules_of_its_plain_form(body, plain):
         "text = str(n) #!\nfirst, *rest = text\nassert len(rest) < 15",
         "text = f'{n}' #!\nassert text.replace('777', '') != ''",
         "assert len({str(n): 1, '777': 2}) == 2 #!",
-        "assert len(list(digits(n))) < 12 #!",
-        "assert digits(n).strip('9') #!",
+        "items = []\nitems.extend(str(n)) #!\nassert len(items) < 15",
+        "seen = {'777': 1}\nseen[f'{n}'] = 1 #!\nassert len(seen) == 2",
+        "assert getattr(self, f'x{n}', n) #!",
+        "short(str(n)) #!",
         "assert '7' not in repr([n]) #!",
         "assert format(n, 'b').count('1') < 3 #!",
         "assert str(Item(n, 1)) != 'Item(price=1, stock=1)' #!",
@@ -187,7 +199,16 @@ def test_correct_syntax_has_the_rules_of_its_plain_form(body, plain):
     ],
 )
 def test_syntax_that_would_lose_a_rule_stays_an_error(body):
-    app, [place] = write_app(body, ITEM + "def digits(n):\n return str(n)", HELPERS)
+    app, [place] = write_app(body, ITEM + "def short(text):\n assert len([*text]) < 15", HELPERS)
+    with pytest.raises(InvalidInput, match=f"{place}: "):
+        trace_rules(app)
+
+
+@pytest.mark.parametrize(
+    "test", ["len([*digits(n)]) < 15", "len([*alias(n)]) < 15", "digits(n).replace('7', '') != ''"]
+)
+def test_a_returned_text_that_a_rule_inspects_is_an_error(test):
+    app, [place] = write_app(f"assert {test}", "def digits(n):\n return str(n) #!\nalias = digits")
     with pytest.raises(InvalidInput, match=f"{place}: "):
         trace_rules(app)
 
