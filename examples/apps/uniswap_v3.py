@@ -281,9 +281,9 @@ class PoolV3(grail.PooledApp):
         return self._sum_token([self.position_fees(key) for key in self._list_ids(owner)], token)
 
     def _sum_token(self, amounts: list[Amounts], token: Token) -> U64:
-        if token == self.token0:
-            return sum(each.amount0 for each in amounts)
-        return sum(each.amount1 for each in amounts) if token == self.token1 else 0
+        total0 = sum(each.amount0 for each in amounts)
+        total1 = sum(each.amount1 for each in amounts)
+        return {self.token0: total0, self.token1: total1}.get(token, 0)
 
     def _list_ids(self, owner: Owner) -> list[U64]:
         return [key for key, deposit in self.deposits.items() if deposit.owner == owner]
