@@ -136,6 +136,16 @@ def test_L13_an_exchange_that_takes_or_gives_another_amount_gets_no_order():
     assert scene.bob.use(scene.desk.cancel(order)).gets["X"] == order.amount_in
 
 
+def test_L14_an_exchange_that_takes_half_lets_no_opposite_order_into_a_fill():
+    scene = DeskScene.on(grail.simulate(), lambda w, x, _: w.deploy(Wrapper(x=x)))
+    scene.place()
+    scene.alice.use(scene.pool.wrap(100_000))
+    scene.alice.place(scene.desk.sell(scene.pool.token, 100_000))
+    scene.alice.use(scene.pool.cheat(50, 100))
+    with pytest.raises(Unsatisfied, match="the other token"):
+        scene.dora.use(scene.desk.app.fill(list(scene.desk.orders()), scene.x))
+
+
 @pytest.mark.parametrize("start", NETWORKS)
 def test_an_exchange_that_pays_its_sender_by_name_has_no_desk(start):
     with start() as net, pytest.raises(InvalidInput, match=r"to=tx\.sender"):

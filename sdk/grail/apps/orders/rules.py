@@ -54,13 +54,14 @@ class DeskRules(PooledApp):
         tx.require(where(is_first, sum1, sum0) == 0, "an order sells the other token")
         amount_in = U64(sum0 + sum1)
 
+        # Earlier remainders are set aside, so the exchange can take only the orders' tokens.
         dust0 = self.holds(token0)
         dust1 = self.holds(token1)
-        tx.leave(token0, dust0 + sum0)
-        tx.leave(token1, dust1 + sum1)
+        tx.leave(token0, sum0)
+        tx.leave(token1, sum1)
         self._sell(tx, token, amount_in, is_first)
-        gain0 = self.holds(token0) - dust0
-        gain1 = self.holds(token1) - dust1
+        gain0 = self.holds(token0)
+        gain1 = self.holds(token1)
         tx.require(where(is_first, gain0, gain1) == 0, "the exchange takes only a part")
         amount_out = U64(gain0 + gain1)
 
