@@ -49,7 +49,8 @@ def make_no_desk_error(name: str) -> InvalidInput:
     """Return the error for an app that is no desk, and has none."""
     return InvalidInput(
         f"{name} is neither an order desk, nor an exchange whose desk this machine knows",
-        hint="give a desk's name or id, or deploy one: grail.OrderDesk.deploy(net, wallet, pool)",
+        hint="give a desk's name or id, or deploy one: grail.OrderDesk.deploy(net, wallet, pool), "
+        "or `grail order deploy`",
     )
 
 
