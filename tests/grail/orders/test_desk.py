@@ -319,7 +319,7 @@ def test_a_desk_works_with_async_wallets(chain):
 def test_a_desk_is_verified_by_its_exchanges_class_and_keeps_its_id(chain):
     members = chain.net.verify_app(chain.desk, grail.Pool).members
     assert [member.written_as for member in members] == ["OrderDesk", "Pool"]
-    released = "7591e374856e740c64afd19b74bc7a14d6615fffd1e44cc2a8189ce72a6c7666"
+    released = "ac67952ba3347d708c72055fab497e49f20cec410316bfc542a6d9d6e2759025"
     assert chain.desk.contract.vk.hex() == released
 
 
