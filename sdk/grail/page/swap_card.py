@@ -12,6 +12,10 @@ from grail.web.site import render_icon
 
 FLIP_ICON = "M4 13V3M1 6l3-3 3 3M12 3v10M9 10l3 3 3-3"
 
+FLIP_BUTTON = tag(
+    "button", render_icon(FLIP_ICON), type="button", class_="flip", aria_label="Flip the direction"
+)
+
 LAST_SWAP = tag("div", id="last-swap", role="status", data_own="")
 """The place for a swap's steps and its result."""
 
@@ -42,11 +46,10 @@ def render_swap_form(
     give = render_picker("give", "Token to pay", direction[0])
     get = render_picker("get", "Token to receive", direction[1])
     output = tag("output", id="quote-gets", aria_label="You receive", data_own="")
-    icon = render_icon(FLIP_ICON)
     pair = tag(
         "div",
         render_unit_field("amount", "You pay", units, unit_from="give", picker=give),
-        tag("button", icon, type="button", class_="flip", aria_label="Flip the direction"),
+        FLIP_BUTTON,
         render_amount_box("You receive", output, units, "get", get),
         # With other tokens, an update starts with empty fields.
         data_identity=" ".join(unit.id for unit in units),

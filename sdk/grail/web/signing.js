@@ -127,7 +127,7 @@ function renderExpiry(view, { deadline, rows }, renew) {
 }
 
 // Resolves to the receipt of the signed PSBT. After a PSBT that the server cannot use, the dialog stays open.
-function askForSignature(needed, wallet, notice) {
+function askForSignature(needed, { path, body: { wallet } }, notice) {
   return new Promise((resolve, reject) => {
     const view = openDialog("signing", "Check and sign");
     let submission = null;
@@ -141,9 +141,9 @@ function askForSignature(needed, wallet, notice) {
       submission = null;
       throw error.error === "NotConnected" ? { ...error, hint: "this PSBT was not sent. Close this dialog, press Connect wallet, and send the form again" } : error;
     };
-    const renew = async () => {
+    const leave = async (reason) => {
       if (submission) return;
-      reject(RENEWAL);
+      reject(reason);
       view.dialog.close();
       view.dialog.remove(); // the next prompt may open before the event "close"
     };
@@ -152,7 +152,8 @@ function askForSignature(needed, wallet, notice) {
     view.setBody(
       notice && element("p", { class: "bad" }, notice),
       ...renderPromptRows(needed.rows),
-      renderExpiry(view, needed, renew),
+      renderExpiry(view, needed, () => leave(RENEWAL)),
+      path === "swap" && renderOrderChoice(view, () => leave(AS_ORDER)),
       element("p", { class: "soft" }, "Your wallet shows no tokens, and may miscount the sats, so you rely on the rows above. This server makes the proof, so it sees private arguments."),
       browserWallet && view.renderButton(`Sign with ${browserWallet.name}`, async () => send(await browserWallet.signPsbt(needed.psbt, needed.inputs))),
       browserWallet ? element("details", {}, element("summary", {}, "Sign in another program"), exchange) : exchange,
@@ -166,10 +167,10 @@ async function signAndSend(needed, request, prompts = 1, notice = "") {
   const { path, body, key } = request;
   let sent;
   try {
-    sent = await askForSignature(needed, body.wallet, notice);
+    sent = await askForSignature(needed, request, notice);
   } catch (error) {
     // The user's wallet may have broadcast the PSBT by itself. The repeat then pays nothing.
-    if (error === DECLINED && key && (await fetchOutcome({ key, wallet: body.wallet })).state === "paid") return { ...(await callOnce(path, body, key)), earlier: false };
+    if ([DECLINED, AS_ORDER].includes(error) && key && (await fetchOutcome({ key, wallet: body.wallet })).state === "paid") return { ...(await callOnce(path, body, key)), earlier: false };
     if (![...OVERTAKEN_RULES, ...EXPIRED_RULES].includes(error.rule)) throw error;
     const cause = EXPIRED_RULES.includes(error.rule) ? EXPIRED : OVERTAKEN;
     if (prompts >= MAX_PROMPTS && error !== RENEWAL) throw cause;

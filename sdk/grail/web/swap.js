@@ -114,10 +114,14 @@ async function fetchQuote() {
     showOffer(form, { quote, attempt, text, wallet, give, get }, [warning, ...notices]);
   } catch (error) {
     if (request !== card.requests) return;
-    const source = error.source && element("p", {}, element("code", {}, error.source));
-    const hint = error.hint && element("p", { class: "soft" }, inPageTerms(error.hint));
-    showOffer(form, null, [element("p", { class: "bad" }, error.message), source, hint]);
+    showOffer(form, null, renderQuoteError(error));
   }
+}
+
+function renderQuoteError(error) {
+  const source = error.source && element("p", {}, element("code", {}, error.source));
+  const hint = error.hint && element("p", { class: "soft" }, inPageTerms(error.hint));
+  return [element("p", { class: "bad" }, error.message), source, hint];
 }
 
 function discardQuote() {
@@ -219,11 +223,16 @@ async function sendSwap(form, offer) {
         const advice = `${NO_ANSWER.message} Unanswered calls, above, shows what became of it. “Send again” pays only once.`;
         return showLastSwap(summary, [headline("This may have been done"), element("p", {}, advice)]);
       }
+      const orderForm = renderSwapOrderForm(offer, error);
+      if (error === AS_ORDER) {
+        showLastSwap(summary, [orderForm]);
+        return orderForm.requestSubmit();
+      }
       const step = await fetchStep(offer);
       let hint = error.hint;
       if (error.error === "LimitMissed") hint = "check the new quote, or allow more slippage";
       else if (isRepeat && error.error === "InvalidInput") hint = "if the earlier swap is under Pending calls, retry or cancel it there";
-      showLastSwap(summary, [step >= 0 && renderSteps(step, { hasFailed: true }), ...problem(error, hint)]);
+      showLastSwap(summary, [step >= 0 && renderSteps(step, { hasFailed: true }), ...problem(error, hint), orderForm]);
     },
   );
 }

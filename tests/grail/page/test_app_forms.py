@@ -197,7 +197,7 @@ def test_an_order_is_placed_and_cleared(served, tab):
     form.get_by_label("Amount").fill("1,000")
     form.get_by_label("least").fill("900")
     form.get_by_role("button", name="Place").click()
-    expect(form).to_contain_text("Done")
+    expect(form).to_contain_text("Placed")
     served.net.mine()
     [order] = app.positions
     sent(previewed(tab, "clear", orders=str(order.handle)))

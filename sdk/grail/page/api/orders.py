@@ -5,6 +5,7 @@ Each path names the exchange and never a desk, since a lookalike could keep the 
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -188,9 +189,14 @@ async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
 
 def collect_orders(desk: AsyncOrderDesk, owner: str | None, finished: int) -> list[PlacedOrder]:
     """Return all open orders and then some finished ones, each with the newest first."""
-    open_orders = [*desk.reader.iter_open(owner)]
-    finished_orders = (order for order in desk.reader.iter_all(owner) if order.state != "open")
-    return [*reversed(open_orders), *islice(finished_orders, finished)]
+    history: Iterable[PlacedOrder] = desk.reader.iter_all(owner)
+    if owner is None:
+        open_orders = [*desk.reader.iter_open(None)][::-1]
+    else:  # `iter_open` would check everybody's orders, for each visitor's live view
+        history = [*history]
+        open_orders = [order for order in history if order.state == "open"]
+    finished_orders = (order for order in history if order.state != "open")
+    return [*open_orders, *islice(finished_orders, finished)]
 
 
 async def list_orders(call: ApiCall, query: OrdersQuery) -> list[DeskOrder]:

@@ -1,0 +1,153 @@
+"""An exchange's tabs Limit and Your orders. `web/orders.js` completes the form."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+from decimal import Decimal
+
+from grail.client.orders.async_desk import AsyncOrderDesk
+from grail.client.orders.terms import DEFAULT_TIP, LIMIT_BLOCKS, MARKET_BLOCKS
+from grail.client.orders.views import PlacedOrder
+from grail.client.overview.exchange import ExchangeSummary, format_singular
+from grail.client.overview.units import ViewUnits
+from grail.display import Html, amount, tag
+from grail.display.key_figures import Unit
+from grail.errors import InvalidInput
+from grail.markup import join
+from grail.page.amounts import render_amount_box, render_unit_field
+from grail.page.api.orders import FINISHED_ORDERS, collect_orders
+from grail.page.api.values import format_app_id
+from grail.page.app_state import render_responsive_table
+from grail.page.forms import render_form, render_form_output, render_hidden_field
+from grail.page.swap_card import FLIP_BUTTON
+from grail.page.widgets import Tab
+from grail.wallet.payee import wallet_names
+from grail.web.site import link
+
+LIFETIMES = MARKET_BLOCKS, LIMIT_BLOCKS, 4_320
+"""The choices of blocks until an order expires: on Bitcoin, a day, a week and a month."""
+
+_COLUMNS = "You sell", "For at least", "Limit price", "State", ""
+
+
+@dataclass(frozen=True)
+class OrderCards:
+    """Renders the parts of an exchange's view that need its desk."""
+
+    desk: AsyncOrderDesk
+    exchange: ExchangeSummary
+    units: ViewUnits
+
+    @property
+    def _path(self) -> str:
+        return f"apps/{format_app_id(self.desk.exchange.contract)}/orders"
+
+    def render_limit_tab(self) -> Tab:
+        """Render the form for limit orders in both directions."""
+        base, quote = pair = self.exchange.units[:2]
+        minimum = tag("output", id="limit-minimum", aria_label="For at least", data_own="")
+        amounts = tag(
+            "div",
+            render_hidden_field("give", quote.id, data_own=""),
+            # Without a name, it is not sent: an order buys the pair's other token.
+            tag("input", type="hidden", id="limit-get", value=base.id, data_own=""),
+            render_unit_field("amount", "You sell", pair, unit_from="give"),
+            FLIP_BUTTON,
+            render_amount_box("For at least", minimum, pair, "limit-get", ""),
+        )
+        form = render_form(
+            "limit",
+            f"{self._path}/place",
+            "Place order",
+            self._render_price_field(base, quote),
+            amounts,
+            _render_terms(),
+            tag("div", id="limit-notices", role="status", data_own=""),
+            sends_wallet=True,
+            has_amounts=True,
+        )
+        return Tab("limit", "Limit", form)
+
+    def _render_price_field(self, base: Unit, quote: Unit) -> Html:
+        price = self.exchange.price
+        value = "" if price is None else format(Decimal(f"{float(price):.7g}"), "f")
+        suffix = f"{quote.suffix or quote.name} per {base.suffix or base.name}"
+        # Any price may have decimals, and it changes its meaning with the tokens' units.
+        unit = Unit("", max(quote.decimals, 1), quote.label, suffix, suffix)
+        label = f"Limit price of 1 {format_singular(base)}"
+        control = tag(
+            "input", name="price", value=value, required="", inputmode="decimal", aria_label=label
+        )
+        reset = tag("button", "Market", type="button", id="market-price")
+        return render_amount_box(label, control, [unit], "", "", limits=[reset])
+
+    def render_orders_tab(self, wallet: str) -> Tab:
+        """Render a wallet's open orders, and its newest finished ones."""
+        has_wallet = wallet in wallet_names(self.desk.app.session.store)
+        orders = collect_orders(self.desk, wallet, FINISHED_ORDERS) if has_wallet else []
+        table = tag("p", "No orders yet. Place one under Limit.", class_="empty")
+        if orders:
+            table = render_responsive_table(_COLUMNS, [*map(self._render_row, orders)])
+        open_count = sum(order.state == "open" for order in orders)
+        label = f"Your orders ({open_count:,})" if open_count else "Your orders"
+        return Tab("orders", label, join(table, render_form_output(id="order-result")))
+
+    def _render_row(self, order: PlacedOrder) -> list[str]:
+        direction = order.direction.with_btc() if self.units.in_btc else order.direction
+        bought = self.units.of(direction.bought.name)
+        state = order.format_state()
+        detail = ""
+        if order.state == "filled":
+            state = "filled for"
+            detail = bought.render_amount(order.amount_out)
+        elif order.state == "open" and not order.is_expired:
+            detail = tag("div", f"until block {order.expires:,}", class_="soft")
+        txid = self.desk.app.session.ledger.spender(order.handle) or order.handle.txid
+        return [
+            self.units.of(direction.sold.name).render_amount(order.amount_in),
+            bought.render_amount(order.least),
+            direction.format_price(order.amount_in, order.least),
+            join(link(state.capitalize(), "transactions", str(txid)), detail),
+            self._render_cancel(order),
+        ]
+
+    def _render_cancel(self, order: PlacedOrder) -> str:
+        if order.state != "open":
+            return ""
+        if order.take_back_at is None:
+            return tag("small", "Cancel after the next block")
+        try:
+            order.needs_take_back()
+        except InvalidInput:
+            return tag("small", f"Cancel from block {order.take_back_at:,}")
+        return render_form(
+            f"cancel-{order.handle}",
+            f"{self._path}/cancel",
+            "Cancel",
+            render_hidden_field("order", order.handle),
+            render_hidden_field(
+                "display", json.dumps({"in_btc": self.units.in_btc}), data_fields=""
+            ),
+            sends_wallet=True,
+            output="order-result",
+            accessible_name=f"Cancel the sale of {amount(order.amount_in, order.direction.sold)}",
+        )
+
+
+def _render_terms() -> Html:
+    options = []
+    for blocks in LIFETIMES:
+        attributes = {"selected": ""} if blocks == LIMIT_BLOCKS else {}
+        options.append(tag("option", f"{blocks:,} blocks", value=blocks, **attributes))
+    tip = tag(
+        "input", name="tip", id="tip-sats", value=f"{DEFAULT_TIP:,}", required="", data_number=""
+    )
+    return tag(
+        "dl",
+        tag("dt", tag("label", "Expires after", for_="lifetime")),
+        tag("dd", tag("select", *options, name="blocks", id="lifetime", data_count="")),
+        tag("dt", tag("label", "Tip for the keeper", for_="tip-sats")),
+        tag("dd", tip, " sats"),
+        class_="quote",
+    )
