@@ -24,7 +24,7 @@ async function fetchOrderWarnings(form) {
 }
 
 function describeOutlook({ amount_out, min_out }, unit) {
-  const outlook = BigInt(amount_out) < BigInt(min_out) ? "waits for a better price" : "can be filled at once";
+  const outlook = BigInt(amount_out) < BigInt(min_out) ? "waits for a better price" : "can be filled at the present price";
   return `After its fee, the exchange pays ${formatAmount(amount_out, unit)} now, so this order ${outlook}.`;
 }
 

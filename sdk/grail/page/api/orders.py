@@ -5,8 +5,8 @@ Each path names the exchange and never a desk, since a lookalike could keep the 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from itertools import islice
@@ -38,6 +38,7 @@ from grail.page.api.values import (
     resolve_contract,
     to_api_receipt,
 )
+from grail.payments.prepared_call import SignatureNeeded
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
 from grail.web.api import ApiCall, NotFound
@@ -169,12 +170,24 @@ async def preview_order(call: ApiCall, body: OrderWish) -> OrderPreview:
     return OrderPreview(str(terms.least), str(amount_out), terms.expires)
 
 
+@contextmanager
+def _name_prompt(desk: AsyncOrderDesk, action: str) -> Iterator[None]:
+    """Reword a request for a signature. It would name the desk, which may have only an id."""
+    try:
+        yield
+    except SignatureNeeded as needed:
+        if needed.action.startswith(desk.app.name):  # and not a split of coins before the call
+            needed.action = action
+        raise
+
+
 async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
     """Place an order, which a keeper fills later. The receipt's `escrow` is the order's id."""
     wallet = open_local_wallet(call.session, body.wallet)
     desk = await _open_requested_desk(call)
     terms = await _write_order(desk, body)
-    receipt = await wallet.place(terms, once=call.once, fee_rate=body.fee_rate)
+    with _name_prompt(desk, "place an order"):
+        receipt = await wallet.place(terms, once=call.once, fee_rate=body.fee_rate)
     api_receipt = await to_api_receipt(wallet, receipt)
     with suppress(GrailError):  # it has paid, so it must get its receipt
         # A repeat has the first call's limit, and not that of `terms`.
@@ -216,5 +229,6 @@ async def cancel_order(call: ApiCall, body: OfOrder) -> Receipt:
     """Get an order's tokens and tip back. After its delay, this needs no operators."""
     wallet = open_local_wallet(call.session, body.wallet)
     desk = await _open_requested_desk(call)
-    receipt = await wallet.use(desk.cancel(body.order), once=call.once, fee_rate=body.fee_rate)
+    with _name_prompt(desk, "cancel an order"):
+        receipt = await wallet.use(desk.cancel(body.order), once=call.once, fee_rate=body.fee_rate)
     return await to_api_receipt(wallet, receipt, in_btc=body.in_btc)
