@@ -1,7 +1,7 @@
 """The gallery's Uniswap in a public web UI, in which visitors trade with play wallets.
 
 `python examples/public_web_ui.py` prints its address, and serves it until you press Enter.
-One click gives a visitor a wallet with sats, zkBTC and USD.
+One click gives a visitor a wallet with sats, zkBTC and USD. A keeper fills their limit orders.
 """
 
 from __future__ import annotations
@@ -24,13 +24,15 @@ def mine_until(net: grail.Connection, stop: threading.Event) -> None:
 
 
 def main() -> None:
-    """Deploy the exchange, and serve it."""
+    """Deploy the exchange and its order desk, and serve them."""
     with grail.local(1, 1, automine=True) as net:
         alice = net.wallet("alice")
         net.mint(net.zkbtc, "52 BTC", alice)
         usd = alice.issue("3_100_000 USD", "USD", decimals=2).token
         pair = Pair(token0=net.zkbtc, token1=usd, keeper=alice)
-        alice.deploy(pair, amount0="50 BTC", amount1="3_000_000 USD", name="POOL")
+        pool = alice.deploy(pair, amount0="50 BTC", amount1="3_000_000 USD", name="POOL")
+        desk = grail.OrderDesk.deploy(net, alice, pool)
+        desk.serve(net.wallet("dora").keep())
         page = net.public_page(
             play_wallets=True,
             faucet=1_000_000,

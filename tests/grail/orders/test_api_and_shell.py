@@ -96,7 +96,8 @@ def test_visitors_use_the_authors_desk_with_both_kinds_of_wallet(chain):
 def test_L17_the_page_uses_only_a_desk_that_the_user_has_chosen(chain, api):
     def list_offers():
         quote = api.get("quote", give="X", get="Y", amount="100000")
-        return ["order_blocks" in quote, api.http.get(f"api/{ORDERS}").is_success]
+        has_form = 'id="limit"' in api.http.get(f"apps/{POOL}").text
+        return [has_form, "order_blocks" in quote, api.http.get(f"api/{ORDERS}").is_success]
 
     forget_desk(chain)
     assert not any(list_offers())

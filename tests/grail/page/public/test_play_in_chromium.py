@@ -37,7 +37,7 @@ def test_four_clicks_lead_from_the_examples_link_to_a_swap(new_tab, tmp_path):
         phone.get_by_role("button", name="Use a play wallet").click()
         expect(phone.locator("#holds")).to_contain_text("1,000,000 sats")
         check_screen(phone, "2-funded")
-        phone.locator("#apps").get_by_role("link", name="POOL").click()
+        phone.locator("#apps").get_by_role("link", name="POOL", exact=True).click()
         phone.get_by_label("You pay").click()
         phone.keyboard.type("60")
         check_screen(phone, "3-typed")
@@ -45,6 +45,12 @@ def test_four_clicks_lead_from_the_examples_link_to_a_swap(new_tab, tmp_path):
         expect(phone.locator("#swap-status")).to_contain_text("Confirmed", timeout=300_000)
         expect(phone.locator("#holds")).to_contain_text("0.00299698 BTC")
         check_screen(phone, "4-swapped")
+        phone.locator("#tab-limit").click()
+        phone.get_by_label("Limit price").fill("61000")
+        phone.get_by_label("You sell").fill("30.50")
+        expect(phone.get_by_label("For at least")).to_have_text("0.0005")
+        phone.get_by_role("button", name="Place order").click()
+        expect(phone.locator("#panel-orders")).to_contain_text("Filled", timeout=300_000)
         assert phone.evaluate("localStorage['grail play secret']") not in str(urls)
         assert phone.errors == []
 
