@@ -5,7 +5,7 @@ Each path names the exchange and never a desk, since a lookalike could keep the 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -74,7 +74,7 @@ class NewOrder(OrderWish, kw_only=True):
 
 
 class OrderPreview(Struct):
-    """An order's limit and last block. `amount_out` is what the exchange would pay for it now."""
+    """An order's limit and expiry. `amount_out` is what the exchange would pay for it now."""
 
     min_out: Amount
     amount_out: Amount
@@ -90,7 +90,7 @@ class OrdersQuery(Input):
 
 
 class DeskOrder(Struct):
-    """An order. `amount_out` is what its fill has paid, and `expires` the last block for one.
+    """An order. `amount_out` is what its fill has paid. Fills end with the block `expires`.
 
     The heights `cancel_until` and `take_back_at` are null while the order is in no block.
     """
@@ -202,14 +202,9 @@ async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
 
 def collect_orders(desk: AsyncOrderDesk, owner: str | None, finished: int) -> list[PlacedOrder]:
     """Return all open orders and then some finished ones, each with the newest first."""
-    history: Iterable[PlacedOrder] = desk.reader.iter_all(owner)
-    if owner is None:
-        open_orders = [*desk.reader.iter_open(None)][::-1]
-    else:  # `iter_open` would check everybody's orders, for each visitor's live view
-        history = [*history]
-        open_orders = [order for order in history if order.state == "open"]
-    finished_orders = (order for order in history if order.state != "open")
-    return [*open_orders, *islice(finished_orders, finished)]
+    open_orders = [*desk.reader.iter_open(owner)]
+    finished_orders = (order for order in desk.reader.iter_all(owner) if order.state != "open")
+    return [*reversed(open_orders), *islice(finished_orders, finished)]
 
 
 async def list_orders(call: ApiCall, query: OrdersQuery) -> list[DeskOrder]:
