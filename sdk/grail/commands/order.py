@@ -24,6 +24,7 @@ from grail.commands.shared_options import (
 )
 from grail.commands.terminal import READ_EXITS, Json, emit
 from grail.commands.wallet import FeeLimit
+from grail.display.user_input import outpoint
 from grail.types import OutPoint
 
 if TYPE_CHECKING:
@@ -126,9 +127,10 @@ def cancel(
     as_json: Json = False,
 ) -> None:
     """Get an order's tokens and tip back. This needs no keeper."""
+    order_id = str(outpoint(order))
     with open_network(network) as net:
         user = net.existing(wallet)
-        request = grail.OrderDesk(net, pool).cancel(order)
+        request = grail.OrderDesk(net, pool).cancel(order_id)
         receipt = user.use(request, fee_rate=fee_rate, fee_limit=fee_limit, once=once)
     print_result(receipt, as_json=as_json)
 
