@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import sys
 from contextlib import nullcontext
 from datetime import UTC, datetime
@@ -20,7 +19,9 @@ if TYPE_CHECKING:
 
 def run_logged_keeper(network: str | None, wallet: str, setup: Setup, *, as_json: bool) -> None:
     """Run a keeper until a signal stops it. Each line of its log has the time."""
-    from grail.keeper.process import run_keeper  # not needed for `--help`
+    import json  # `--help` needs neither import
+
+    from grail.keeper.process import run_keeper
 
     stdout = sys.stdout
 
