@@ -183,6 +183,7 @@ def test_a_desk_takes_the_keys_of_a_ceremony(tmp_path):
             net.verify_app(scene.desk, Wrapper, keys[:1])
 
 
-def test_the_audit_finds_nothing():
-    report = grail.OrderDesk.make_class(grail.Pool).audit(quick=True, strict=True, progress=False)
+@pytest.mark.parametrize("quick", [True, pytest.param(False, marks=pytest.mark.nightly)])
+def test_the_audit_finds_nothing(quick):
+    report = grail.OrderDesk.make_class(grail.Pool).audit(quick=quick, strict=True, progress=False)
     assert str(report).startswith("PASS")

@@ -21,7 +21,7 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.utxo_classes import Pooled, actions_of, collect_app_code, questions_of
 from grail.contract.audit.boundaries import find_rejection
 from grail.contract.audit.extreme_samples import ExtremeSampler
-from grail.contract.audit.mutants import REPLAYED, MutantSearch
+from grail.contract.audit.mutants import MutantSearch
 from grail.contract.audit.other_apps import create_mutant_chain
 from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.rules import Mutation, Rule, compile_mutations
@@ -111,7 +111,7 @@ class RedundancyFinder:
         """Return a rule whose removal includes the redundant rules, if they stand in for it."""
         if not self._removed:
             return None
-        samples = _collect_samples(self._search, rule, REPLAYED)
+        samples = _collect_samples(self._search, rule)
         for mutation in rule.mutations:
             codes = compile_mutations([*self._removed, mutation])
             without_all = create_mutant_chain(self._chain, codes)
