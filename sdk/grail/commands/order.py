@@ -194,6 +194,9 @@ def keep(
     min_tip: Annotated[
         int | None, typer.Option(min=0, metavar="SATS", help="Ignore orders with a smaller tip.")
     ] = None,
+    reserve: Annotated[
+        int | None, typer.Option(min=0, metavar="SATS", help="Make no losses below this balance.")
+    ] = None,
     network: Network = None,
     as_json: Json = False,
 ) -> None:
@@ -201,6 +204,6 @@ def keep(
     options = {} if min_tip is None else {"min_tip": min_tip}
 
     def setup(keeper: Keeper, net: Any) -> None:
-        grail.OrderDesk(net, pool).serve(keeper, **options)
+        grail.OrderDesk(net, pool).serve(keeper, reserve=reserve, **options)
 
     run_logged_keeper(network, wallet, setup, as_json=as_json)
