@@ -124,7 +124,7 @@ def price_to_root(price: float, decimals: tuple[int, int]) -> int:
 def price_to_tick(price: float, decimals: tuple[int, int], spacing: int) -> int:
     """The usable multiple of `spacing` that is nearest to a price's tick. Raises `ValueError`."""
     tick = 2 * math.log(price_to_root(price, decimals) / Q96, 1.0001)
-    last = (END - 1) // spacing
+    last: int = (END - 1) // spacing
     return min(max(round(tick / spacing), -last), last) * spacing
 
 
