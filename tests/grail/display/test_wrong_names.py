@@ -1,5 +1,6 @@
 """In a notebook, a wrong attribute of our objects leads to the right one."""
 
+import linecache
 import re
 
 import pytest
@@ -21,8 +22,9 @@ def variables(request):
 
 
 def explain(code, variables):
+    linecache.cache["<cell>"] = len(code), None, [code], "<cell>"  # as IPython does
     with pytest.raises(AttributeError) as caught:
-        eval(code, variables)
+        eval(compile(code, "<cell>", "eval"), variables)
     return explain_attribute_error(caught.value)
 
 
