@@ -86,7 +86,10 @@ class UnderflowSearch:
         return sum(
             1 << self._lines.index(line)
             for line, underflows in self._underflows.items()
-            if line in self._lines and self._is_mistake(underflows) and not self._is_declared(line)
+            if line in self._lines
+            and self._is_mistake(underflows)
+            and not self._is_declared(line)
+            and not self._is_deadline_check(line)
         )
 
     def list_warnings(self, mask: int) -> list[Doubt]:
@@ -146,6 +149,15 @@ class UnderflowSearch:
             match node:
                 case ast.BinOp(ast.Call(ast.Name(name) | ast.Attribute(attr=name)), ast.Sub()):
                     if node.lineno == line[1] and name in {Number.__name__, Wide.__name__}:
+                        return True
+        return False
+
+    def _is_deadline_check(self, line: SourceLine) -> bool:
+        """Return whether a rule caps `deadline - tx.height`, which also rejects a past deadline."""
+        for node in self._walk_file(line[0]):
+            match _find_capped_value(node):
+                case ast.BinOp(_, ast.Sub(), ast.Attribute(attr="height")) as difference:
+                    if difference.lineno == line[1]:
                         return True
         return False
 
@@ -212,10 +224,20 @@ class UnderflowSearch:
         return {key: run.hint for key, run in runs.items() if run.shape == shape and run.hint}
 
 
+def _find_capped_value(node: ast.AST) -> ast.expr | None:
+    """Return `value` if the node is a rule such as `assert value <= limit`."""
+    match node:
+        case ast.Assert(test) | ast.Call(ast.Attribute(attr="require"), [test, *_]):
+            match test:
+                case ast.Compare(value, [ast.Lt() | ast.LtE()]):
+                    return value
+    return None
+
+
 def _expects_sign(difference: ast.expr, nodes: list[ast.AST]) -> bool:
     """Return whether a function clamps a difference, tests its sign, or caps it."""
     names = {ast.unparse(difference)}
-    uses: list[ast.expr] = []
+    uses = list(filter(None, map(_find_capped_value, nodes)))
     for node in nodes:
         match node:
             case ast.Assign([target], value) | ast.AnnAssign(target, _, ast.expr() as value):
@@ -223,13 +245,7 @@ def _expects_sign(difference: ast.expr, nodes: list[ast.AST]) -> bool:
                     names.add(ast.unparse(target))
             case ast.Call(ast.Name("max" | "abs"), arguments):
                 uses += arguments
-            case (
-                ast.Compare(use, [ast.Lt() | ast.LtE() | ast.Gt() | ast.GtE()], [ast.Constant(0)])
-                | ast.Assert(ast.Compare(use, [ast.Lt() | ast.LtE()]))
-                | ast.Call(
-                    ast.Attribute(attr="require"), [ast.Compare(use, [ast.Lt() | ast.LtE()]), *_]
-                )
-            ):
+            case ast.Compare(use, [ast.Lt() | ast.LtE() | ast.Gt() | ast.GtE()], [ast.Constant(0)]):
                 uses.append(use)
             case ast.If(ast.Compare(use, [ast.Lt()], [floor]), [ast.Assign(_, result)]):
                 if ast.dump(floor) == ast.dump(result):
