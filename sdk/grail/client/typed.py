@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from grail.calls.sync_calls import SyncWrapper
     from grail.client.async_app import ActionCall, AppAction, AppReceipt, AsyncDeployedApp, Preview
     from grail.client.deployed_app import DeployedApp
-    from grail.client.orders.views import Cancellation
+    from grail.client.orders.views import OrderCancellation
     from grail.contract import pooled_app
     from grail.contract.app_class import utxo_classes
     from grail.contract.app_class.call import Call
@@ -243,7 +243,7 @@ if TYPE_CHECKING:
         @overload
         def __call__(
             self,
-            action: ActionCall | Preview | Cancellation,
+            action: ActionCall | Preview | OrderCancellation,
             /,
             *,
             fee_rate: int | None = None,

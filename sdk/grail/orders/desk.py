@@ -14,7 +14,7 @@ from grail.client.exchanges.known_classes import record_handle_classes
 from grail.client.orders.async_desk import AsyncOrderDesk
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.terms import MIN_TIP, OrderOptions, OrderTerms
-from grail.client.orders.views import Cancellation, OrderStatus, PlacedOrder
+from grail.client.orders.views import OrderCancellation, OrderStatus, PlacedOrder
 from grail.connection.aio import Aio, construct_async
 from grail.connection.blocking_wallet import Wallet
 from grail.connection.connection import Connection
@@ -193,7 +193,7 @@ class OrderDesk(Renderable):
         """
         return self._read(partial(self._reader.read_status, order))
 
-    def cancel(self, order: Any) -> Cancellation:
+    def cancel(self, order: Any) -> OrderCancellation:
         """The request to cancel an order, for its owner's `wallet.use`. It needs no keeper.
 
         After the order's delay, the wallet takes it back without the operators. In the 36 blocks
@@ -202,7 +202,7 @@ class OrderDesk(Renderable):
         Example:
             bob.use(desk.cancel(receipt))
         """
-        return Cancellation(self._reader.app, order)
+        return OrderCancellation(self._reader.app, order)
 
     def serve(
         self, keeper: Keeper, *, min_tip: int | str = MIN_TIP, reserve: int | str | None = None

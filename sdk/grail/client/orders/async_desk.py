@@ -16,7 +16,7 @@ from grail.client.find_app import find_app
 from grail.client.orders.on_chain import ChainDeskReader
 from grail.client.orders.reader import is_desk, make_no_desk_error
 from grail.client.orders.terms import OrderOptions, OrderTerms
-from grail.client.orders.views import Cancellation, OrderStatus, PlacedOrder
+from grail.client.orders.views import OrderCancellation, OrderStatus, PlacedOrder
 from grail.client.wallet import AsyncWallet
 from grail.contract.pooled_app import PooledApp
 from grail.display import Listed
@@ -102,9 +102,9 @@ class AsyncOrderDesk:
         await self.app.session.refresh()
         return self.reader.read_status(order)
 
-    def cancel(self, order: Any) -> Cancellation:
+    def cancel(self, order: Any) -> OrderCancellation:
         """The request to cancel an order, for `wallet.use`."""
-        return Cancellation(self.app, order)
+        return OrderCancellation(self.app, order)
 
 
 async def find_chosen_desk(session: Session, exchange: Contract) -> Contract | None:

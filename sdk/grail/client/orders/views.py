@@ -187,7 +187,7 @@ def tabulate_orders(title: str, orders: Iterable[PlacedOrder]) -> Listed[PlacedO
     return Listed(title, _COLUMNS, _format_row, orders)
 
 
-class Cancellation(Renderable):
+class OrderCancellation(Renderable):
     """A request to cancel an order of the desk `app`. It warns if no wallet ever gets it."""
 
     def __init__(self, app: Any, order: object) -> None:
