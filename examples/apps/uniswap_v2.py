@@ -33,7 +33,7 @@ class Pair(grail.PooledApp):
 
     token0: Token
     token1: Token
-    keeper: Owner
+    keeper: Owner  # receives the protocol fee, as Uniswap's `feeTo` does; it is not a bot
     fee_on: bool = False
     last_root: U64 = 0  # `root()` when the protocol fee was last paid
     price_sum0: U128 = 0  # the price of token0 in token1, summed over all blocks
