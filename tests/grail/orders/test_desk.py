@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+from drivers.programs import keeping_in
 from scenarios.desk_world import RESERVE
 from scenarios.keeper_world import example, killed_at
 
@@ -218,6 +219,25 @@ def test_L17_a_desk_with_other_tokens_than_its_exchange_is_rejected(sim):
     app = sim.dora.deploy(desk_class(token0=sim.y, token1=sim.x, exchange=sim.pool))
     with pytest.raises(InvalidInput, match="other tokens"):
         grail.OrderDesk(sim.net, app)
+
+
+def test_L17_a_desk_with_other_tokens_than_its_exchange_fails_verification(chain):
+    desk_class = grail.OrderDesk.make_class(grail.Pool)
+    app = chain.dora.deploy(desk_class(token0=chain.y, token1=chain.x, exchange=chain.pool))
+    with pytest.raises(InvalidInput, match="other tokens"):
+        chain.net.verify_app(app, grail.Pool)
+
+
+@pytest.mark.parametrize("blocks", [1, 144], ids=["by a call", "by a take-back"])
+def test_an_owner_cancels_with_only_seed_words_and_the_desks_id(chain, tmp_path, blocks):
+    chain.place(delay=144)
+    chain.net.travel(blocks)
+    net = keeping_in(tmp_path / "new machine", chain.net)
+    bob = net.restore("bob", chain.bob.mnemonic())
+    desk = grail.OrderDesk(net, str(chain.desk.contract))
+    [order] = desk.orders(bob)
+    bob.use(desk.cancel(order))
+    assert bob.balance(chain.x) == RESERVE
 
 
 def test_a_cancel_becomes_a_take_back_and_names_the_height_before(scene):

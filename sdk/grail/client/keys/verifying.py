@@ -19,6 +19,7 @@ from grail.client.app_reader import AppReader
 from grail.client.apps import children, local_trust, lookalikes, related_apps
 from grail.client.keys import folder
 from grail.client.maps.first_entries import find_deploy_maps, replace_first_entries
+from grail.client.orders.async_desk import AsyncOrderDesk
 from grail.client.orders.reader import is_desk
 from grail.contract.app_class.utxo_classes import Pooled, get_own_tokens
 from grail.contract.circuits.ceremony import layout
@@ -155,6 +156,8 @@ async def verify_app(
     on_chain = AppReader(session, descriptions[contract.vk], contract).now()
     for problem in lookalikes.find_own_token_problems(name, on_chain):
         raise _make_mismatch_error(problem)
+    if is_desk(descriptions[contract.vk]):
+        await AsyncOrderDesk.open(session, contract)  # raises unless it has its exchange's tokens
     for vk in descriptions:
         local_trust.record_verified(session, vk)
     return VerifiedApp(tuple(members))
