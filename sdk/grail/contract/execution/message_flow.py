@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ast
 import builtins
+import inspect
 from collections.abc import Collection, Iterator
 from types import FunctionType
 
@@ -17,6 +18,7 @@ from grail.contract.execution.debug.printed_effects import EffectFinder, has_ali
 from grail.contract.reflection import source
 
 _PLAIN_DECORATORS = frozenset({"staticmethod", "classmethod", "property"})
+_TEXT_OPERATORS = frozenset({"__add__", "__radd__", "__getitem__", "__setitem__", "__missing__"})
 
 
 class MessageFlow:
@@ -37,18 +39,30 @@ class MessageFlow:
 
     def is_only_message(self, text: ast.AST) -> bool:
         """Return whether no code looks into a text."""
+        if any(function.__name__ in _TEXT_OPERATORS for function in self._code.functions):
+            return False  # `a + text` or `a[text]` may run code of the app
         whole = parent if isinstance(parent := self._parents.get(text), ast.BinOp) else text
         is_never_empty = not isinstance(whole, ast.Call) and any(
             isinstance(part, ast.Constant) and part.value for part in ast.iter_child_nodes(whole)
         )
         carriers = [text]
         for node in carriers:
-            if node in self._messages or (is_never_empty and self._asks_for_message(node)):
+            if self._stays_in_message(node) or (is_never_empty and self._asks_for_message(node)):
                 continue
             if (onward := self._follow(node)) is None:
                 return False
             carriers += (each for each in onward if each not in carriers)
         return True
+
+    def _stays_in_message(self, node: ast.AST) -> bool:
+        """Return whether a node is in a message, where neither `:=` nor a rule gets it."""
+        finder = EffectFinder(self._code)
+        while (parent := self._parents.get(node)) and parent in self._messages:
+            has_effect = finder.find_node_effect(self._functions[node], parent, in_print=False)
+            if has_effect or isinstance(parent, ast.NamedExpr):
+                return False
+            node = parent
+        return node in self._messages
 
     def _asks_for_message(self, node: ast.AST) -> bool:
         match self._parents.get(node):
@@ -114,6 +128,9 @@ class MessageFlow:
         """Return whether a variable gets only new lists and texts, which have no other name."""
         stores = (n for n in self._iter_names(function, name) if isinstance(n.ctx, ast.Store))
         writes = [each for n in stores if not isinstance(each := self._parents[n], ast.AugAssign)]
+        is_parameter = name in inspect.signature(function, follow_wrapped=False).parameters
+        if is_parameter or any(len(getattr(each, "targets", ())) > 1 for each in writes):
+            return False
         literals = ast.List | ast.Constant | ast.JoinedStr
         return bool(writes) and all(isinstance(getattr(w, "value", None), literals) for w in writes)
 
