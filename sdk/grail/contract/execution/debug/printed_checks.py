@@ -15,6 +15,7 @@ import re
 from collections.abc import Collection, Iterator
 from dataclasses import is_dataclass
 from enum import EnumType
+from itertools import chain
 from types import FunctionType
 from typing import Any, get_origin
 
@@ -25,15 +26,27 @@ from grail.contract.datatypes.maps.declared import Map
 from grail.contract.datatypes.values import Number, Wide, ceil_div, mul_div
 from grail.contract.execution.debug.printed_effects import EffectFinder, has_alias, list_variables
 from grail.contract.execution.debug.static_flow import BoundMethod, Frame, StaticFlow, Visit
-from grail.contract.execution.debug.static_values import Instance, Interval, from_hint, is_constant
-from grail.contract.execution.debug.value_classes import get_hint, list_plain_values
+from grail.contract.execution.debug.static_values import (
+    UNKNOWN,
+    Instance,
+    Interval,
+    from_hint,
+    is_constant,
+    is_unsigned,
+)
+from grail.contract.execution.debug.value_classes import get_hint
 from grail.contract.execution.function_syntax import FunctionChecker
 from grail.contract.reflection import source
 from grail.zk.gadgets.wide import MAX_UINT
 
 _NUMBER_FORMAT = re.compile(r"[^%]*%[-+ #\d.]*[defgx]")
 _CONVERSIONS = bin, float, hex, round, math.sqrt
-_PARTIAL_FUNCTIONS = frozenset({"chr", "log", "log2", "log10", "to_bytes"})
+_SAFE_CALLS = frozenset(
+    {"abs", "bin", "bool", "divmod", "float", "hex", "int", "isinstance", "len", "round", "Decimal"}
+    | {"format", "print", "repr", "str", "join", "lower", "upper", "replace", "get", "holds"}
+    | {"center", "ljust", "rjust", "zfill", "lstrip", "rstrip", "strip"}
+)
+"""The functions and methods whose success does not depend on the size of a number."""
 _BRANCHES = ast.If, ast.IfExp, ast.Match, ast.BoolOp
 
 
@@ -50,18 +63,20 @@ class PrintedChecks:
         self._debug_nodes = debug_nodes
         self._skipped = skipped
         self._finder = EffectFinder(code)
-        self._visits: dict[FunctionType, list[Visit]] = {}
+        self._visits: dict[FunctionType, list[list[Visit]]] = {}
 
     def can_drop(self, function: FunctionType, node: ast.expr) -> bool:
         """Return whether an expression cannot compile, and cannot reject a call either."""
         if not self._make_flow().can_follow(function):
             return False
-        visits = self._visit_expression(function, node)
+        calls = self._visit_expression(function, node)
+        visits = list(chain(*calls))
         if any(map(self._may_fail, visits)) or any(map(_may_raise, visits)):
             return False
-        if self._list_simulated_effects(visits):
+        if any(map(self._list_simulated_effects, calls)):
             return False
-        if any(map(_mixes_floats, visits)) or any(map(_needs_value, visits)):
+        # One call is not enough: a rule that always fails may keep the compiler from it.
+        if calls and all(any(_mixes_floats(v) or _needs_value(v) for v in call) for call in calls):
             return True
         return self._has_banned_syntax(function, node)
 
@@ -70,39 +85,27 @@ class PrintedChecks:
         has_plain_numbers = any(v is int or v is float for each in visits for v in each.values)
         floats = [] if has_plain_numbers else list(filter(_mixes_floats, visits))
         helpers = {each.helper.function for each in visits if each.helper}
-        if floats and not any(isinstance(n, _BRANCHES) for each in helpers for n in _walk(each)):
+        nodes = [node for each in helpers for node in _walk(each)]
+        if floats and not any(isinstance(node, _BRANCHES) for node in nodes):
             return []
         stopped = {part for each in floats for part in ast.walk(each.node)}
+        iterates = any(map(_iterates, nodes))
         running = (each for each in visits if each.node not in stopped)
         return [
             each
             for each in running
             if _may_leave_range(each)
-            or (has_plain_numbers and _may_divide_by_zero(each))
-            or self._is_iterator(each)
+            or _may_divide_by_zero(each, has_plain_numbers=has_plain_numbers)
+            or (iterates and _may_be_iterator(each, visits[-1].frame))
         ]
-
-    def _is_iterator(self, visit: Visit) -> bool:
-        """Return whether a helper gets an iterator of the app, which it may consume."""
-        if visit.frame.callers or not isinstance(visit.node, ast.Name):
-            return False
-        function = visit.frame.function
-        values = list(list_plain_values(function, visit.node.id))
-        return any(isinstance(each, ast.GeneratorExp) for each in values) or any(
-            callee is iter
-            or hasattr(callee, "__next__")
-            or inspect.isgeneratorfunction(source.unwrap_function(callee))
-            for each in values
-            if isinstance(each, ast.Call)
-            for callee in self._finder.list_members(function, each.func)
-        )
 
     def find_check(self, function: FunctionType, node: ast.expr) -> tuple[FunctionType, ast.AST]:
         """Return the check or the write that keeps an expression in the app."""
         can_follow = self._make_flow().can_follow(function)
-        visits = self._visit_expression(function, node) if can_follow else []
+        calls = self._visit_expression(function, node) if can_follow else []
+        visits = list(chain(*calls))
         suspects = [*filter(self._may_fail, visits), *filter(_may_raise, visits)]
-        suspects += self._list_simulated_effects(visits)
+        suspects += chain(*map(self._list_simulated_effects, calls))
         checks = [(each.frame.function, each.node) for each in suspects if each.node is not node]
         for helper in self.list_helpers(function, node):
             rules = (each for each in _walk(helper) if isinstance(each, ast.Assert | ast.Raise))
@@ -154,24 +157,32 @@ class PrintedChecks:
     def _make_flow(self) -> StaticFlow:
         return StaticFlow(self._code, self._debug_nodes, self._skipped)
 
-    def _visit_expression(self, function: FunctionType, node: ast.expr) -> list[Visit]:
+    def _visit_expression(self, function: FunctionType, node: ast.expr) -> list[list[Visit]]:
+        """Return an expression's visits in each call of its function that may reach it."""
         flow = self._make_flow()
-        for visit in self._visit_function(function):
-            if visit.node is node:
-                flow.evaluate(node, visit.frame)
-        return flow.visits
+        calls = []
+        for call in self._visit_function(function):
+            start = len(flow.visits)
+            for visit in call:
+                if visit.node is node:
+                    flow.evaluate(node, visit.frame)
+            calls.append(flow.visits[start:])
+        return list(filter(None, calls))
 
     def _visit_function(
         self, function: FunctionType, callees: tuple[FunctionType, ...] = ()
-    ) -> list[Visit]:
-        """Return the visits of all calls of a function."""
+    ) -> list[list[Visit]]:
+        """Return the visits of each call of a function."""
         if function not in self._visits:
             flow = self._make_flow()
             unknown = self._make_frame(function, is_entry=False)
             starts = list(self._iter_starts(function, (*callees, function)))
+            calls = []
             for frame in starts or [unknown._replace(is_certain=False)]:
+                start = len(flow.visits)
                 flow.run_function(frame or unknown)
-            self._visits[function] = flow.visits
+                calls.append(flow.visits[start:])
+            self._visits[function] = calls
         return self._visits[function]
 
     def _iter_starts(
@@ -194,7 +205,7 @@ class PrintedChecks:
                 yield None
             elif uses:
                 sites = calls | (uses - {call.func for call in calls})
-                for visit in self._visit_function(caller, callees):
+                for visit in chain(*self._visit_function(caller, callees)):
                     is_data = all(isinstance(each, Interval) for each in visit.values)
                     if visit.node in sites and (visit.helper or not is_data):
                         is_followed = visit.helper and visit.helper.function is function
@@ -268,17 +279,48 @@ def _may_leave_range(visit: Visit) -> bool:
             return not is_constant(visit.values)
         case ast.BinOp(op=ast.RShift()), [_, shifts]:
             return not is_constant(shifts)
-        case ast.BinOp(op=ast.Mult()), factors if not any(map(is_constant, factors)):
-            highs = (max(getattr(each, "high", math.inf) for each in side) for side in factors)
-            return bool(math.prod(highs) > MAX_UINT)
+        case ast.BinOp(op=ast.Add() | ast.Mult() as op), sides:
+            highs = [max(map(_get_upper_bound, side)) for side in sides]
+            is_number = any(isinstance(each, Interval) for each in visit.values)
+            if isinstance(op, ast.Add):
+                return is_number and sum(highs) > MAX_UINT
+            return (is_number or not any(map(is_constant, sides))) and math.prod(highs) > MAX_UINT
+        case ast.Subscript(slice=key), [tables, _] if not isinstance(key, ast.Slice):
+            return any(each is UNKNOWN for each in tables)
+        case ast.Call(keywords=[]), [[builtins.min | builtins.max], _, _, *_]:
+            return False
+        case ast.Call(), [[math.sqrt], squares]:
+            return not all(map(is_unsigned, squares))
         case ast.Call(ast.Name(name) | ast.Attribute(attr=name)), _:
-            return name in _PARTIAL_FUNCTIONS and visit.helper is None
+            return not (name in _SAFE_CALLS or visit.helper or is_constant(visit.values))
     return False
 
 
-def _may_divide_by_zero(visit: Visit) -> bool:
-    is_division = isinstance(visit.node, ast.BinOp) and isinstance(visit.node.op, ast.Div)
-    return is_division and not is_constant(visit.operands[1])
+def _get_upper_bound(value: object) -> float:
+    return abs(value) if isinstance(value, int) else getattr(value, "high", math.inf)
+
+
+def _iterates(node: ast.AST) -> bool:
+    match node:
+        case ast.Attribute(attr="join") | ast.Assign([ast.Tuple() | ast.List()], ast.Name()):
+            return True
+    return isinstance(node, ast.For | ast.comprehension | ast.Starred | ast.In | ast.NotIn)
+
+
+def _may_be_iterator(visit: Visit, printing: Frame) -> bool:
+    """Return whether the printing function passes a variable that a helper may consume."""
+    is_passed = isinstance(visit.node, ast.Name) and visit.frame.function is printing.function
+    return is_passed and any(each is UNKNOWN for each in visit.values)
+
+
+def _may_divide_by_zero(visit: Visit, *, has_plain_numbers: bool) -> bool:
+    """A simulation runs `/` only between Python's own numbers."""
+    match visit.node, visit.operands:
+        case ast.BinOp(op=ast.Div()), [dividends, divisors] if not is_constant(divisors):
+            return has_plain_numbers or not any(
+                isinstance(v, Interval) for v in dividends + divisors
+            )
+    return False
 
 
 def _may_raise(visit: Visit) -> bool:

@@ -124,7 +124,7 @@ class StaticFlow:
                 after = _forget(frame, node)
                 rounds = self._list_rounds(target, self.evaluate(items, frame), after)
                 for index, each in enumerate(rounds):
-                    may_be_over = index > 0 and _has_jump(node)
+                    may_be_over = index > 0 and list(map(type, body)) != [ast.Expr]
                     self._run_block(body, each._replace(is_certain=False) if may_be_over else each)
                 return after
             case ast.Try(body, handlers, orelse, []):
@@ -176,9 +176,21 @@ class StaticFlow:
         truths = set(map(static.get_truth, values))
         if truths in ({True}, {False}):
             return (frame, None) if True in truths else (None, frame)
-        if truths != {CONDITION} or self._may_skip_sides:
+        is_number = any(isinstance(each, Interval) for each in values)
+        if truths != {CONDITION} or self._may_skip_sides or (is_number and self._may_know_zero):
             frame = frame._replace(is_certain=False)
         return frame, frame
+
+    @cached_property
+    def _may_know_zero(self) -> bool:
+        """Whether another test may tell `language.path_condition` if a number is 0."""
+        equalities = ast.Eq, ast.NotEq, ast.In, ast.NotIn, ast.Not, ast.Match
+        tests = [node.test for node in self._nodes if hasattr(node, "test")]
+        tests += (each for n in self._nodes if isinstance(n, ast.BoolOp) for each in n.values)
+        calls = (node for node in self._nodes if isinstance(node, ast.Call) and node.args)
+        tests += (call.args[0] for call in calls if getattr(call.func, "attr", "") == "require")
+        truth_tests = [each for each in tests if not isinstance(each, ast.Compare | ast.BoolOp)]
+        return len(truth_tests) > 1 or any(isinstance(node, equalities) for node in self._nodes)
 
     @cached_property
     def _may_skip_sides(self) -> bool:
@@ -262,7 +274,7 @@ class StaticFlow:
                 return combine(partial(static.apply_operator, ast.Sub(), 0), *operands)
             case ast.UnaryOp(ast.Not()):
                 truths = map(static.get_truth, operands[0])
-                return [not truth if isinstance(truth, bool) else truth for truth in truths]
+                return [not truth if isinstance(truth, bool) else UNKNOWN for truth in truths]
             case ast.Subscript(_, key) if not isinstance(key, ast.Slice):
                 return combine(static.get_item, *operands)
             case ast.Tuple(items) | ast.List(items) | ast.Set(items) if not _has_star(items):
@@ -315,12 +327,18 @@ class StaticFlow:
         return member
 
     @cached_property
+    def _nodes(self) -> list[ast.AST]:
+        trees = filter(None, map(source.parse_function, self._code.functions))
+        return [node for tree in trees for node in ast.walk(tree)]
+
+    @cached_property
     def _assigned_fields(self) -> set[str]:
         """The fields that may hold a constant in a trace. `+=` cannot give them one."""
-        trees = filter(None, map(source.parse_function, self._code.functions))
-        nodes = [node for tree in trees for node in ast.walk(tree)]
-        increased = {node.target for node in nodes if isinstance(node, ast.AugAssign)}
-        fields = (n for n in nodes if isinstance(n, ast.Attribute) and n not in increased)
+        if any(isinstance(node, ast.Name) and node.id == "setattr" for node in self._nodes):
+            return {node.attr for node in self._nodes if isinstance(node, ast.Attribute)}
+        updates = (node for node in self._nodes if isinstance(node, ast.AugAssign))
+        increased = {node.target for node in updates if isinstance(node.op, ast.Add)}
+        fields = (n for n in self._nodes if isinstance(n, ast.Attribute) and n not in increased)
         return {node.attr for node in fields if isinstance(node.ctx, ast.Store)}
 
     def _enter_helper(self, node: ast.expr, operands: list[Values], frame: Frame) -> Frame | None:
@@ -433,7 +451,8 @@ def _read_variable(frame: Frame, name: str) -> Values:
     if name in variables:
         values = frame.variables.get(name, [UNKNOWN])
         may_differ = name in volatile or (name in changing and any(map(_is_mutable, values)))
-        return [UNKNOWN] if may_differ else values
+        # The compiler remembers the side that it has taken for a condition.
+        return [UNKNOWN] if may_differ or any(each is CONDITION for each in values) else values
     if name in function.__globals__ or name in function.__code__.co_freevars:
         return [source.resolve_name(function, name)]
     return [getattr(builtins, name, UNKNOWN)]

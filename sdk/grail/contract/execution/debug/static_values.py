@@ -43,10 +43,8 @@ class Instance:
 
 
 UNKNOWN = Instance(None)
-CONDITION = Instance(bool)
-"""A bool that depends on the call, so that the compiler follows both sides."""
-_ASSIGNED_FLAG = Instance("bool")
-"""A stored bool, to which the call may have assigned a constant."""
+CONDITION = Instance("condition")
+"""A new comparison that depends on the call, so that the compiler follows both sides."""
 
 _OPERATORS: dict[type, Callable[[Any, Any], Any]] = {
     ast.Add: operator.add,
@@ -103,13 +101,13 @@ def from_hint(hint: Any, *, is_input: bool = False, is_stored: bool = True) -> A
     if hint in (int, *values.NUMBERS.values()):
         bounds = getattr(hint, "RANGE", values.Number.RANGE)
         return Interval(bounds[0], bounds[-1], is_input)
-    return _ASSIGNED_FLAG if hint is bool and not is_input else Instance(hint, is_stored)
+    return Instance(hint, is_stored)
 
 
 def get_truth(value: Any) -> Any:
     """Return True, False, `CONDITION` or `UNKNOWN`."""
     if isinstance(value, Interval):
-        return apply_operator(ast.NotEq(), value, 0)
+        return CONDITION if value.is_input else UNKNOWN
     if isinstance(value, Instance):
         return CONDITION if value == CONDITION else UNKNOWN
     return bool(value) if is_constant(value) or type(value) in {tuple, list} else UNKNOWN
@@ -135,13 +133,14 @@ def apply_operator(op: ast.AST, left: Any, right: Any, *, is_compiled: bool = Fa
         return compute(left, right) if isinstance(left, Interval) and right is None else UNKNOWN
     if not ((a := _get_bounds(left)) and (b := _get_bounds(right))) or isinstance(op, ast.Div):
         return UNKNOWN
+    if isinstance(op, ast.Eq | ast.NotEq):
+        return UNKNOWN  # the compiler may know the result from an earlier rule
     if isinstance(op, ast.cmpop):
         outcomes = {compute(a[0], b[1]), compute(a[1], b[0])}
-        if len(outcomes) == 1 and not isinstance(op, ast.Eq | ast.NotEq):
+        if len(outcomes) == 1:
             return outcomes.pop()
         has_input = any(getattr(side, "is_input", False) for side in (left, right))
-        is_open = left is not right and a[0] <= b[1] and b[0] <= a[1]
-        return CONDITION if has_input and is_open else UNKNOWN
+        return CONDITION if has_input and int in (type(left), type(right)) else UNKNOWN
     if a[0] < 0 or b[0] < 0 or (isinstance(op, ast.Sub) and not is_compiled):
         return UNKNOWN if isinstance(op, ast.Pow) else Interval(-inf)
     return Interval(0, b[1] - 1 if isinstance(op, ast.Mod) else inf)
