@@ -6,10 +6,12 @@ from sample_apps.ceremony_keys import held
 from scenarios.desk_world import RESERVE, DeskScene
 from stable_swap import StableSwap
 from uniswap_v2 import Pair
+from uniswap_v3 import PoolV3
 from weighted_pool import WeightedPool
 
 import grail
 from grail import U64, Call, Token, action
+from grail.client.app_calls import _compile_class
 from grail.client.keys.verifying import compile_ceremony_apps
 from grail.errors import InvalidInput, Unsatisfied
 
@@ -165,6 +167,12 @@ def test_a_deploy_or_a_check_says_why_an_exchange_has_no_desk(start):
 
     with start() as net, pytest.raises(InvalidInput, match=r"HookedPool cannot have.*interface"):
         DeskScene.on(net, deploy).net.check()
+
+
+@pytest.mark.nightly
+def test_uniswap_v3_has_too_many_values_for_a_desk():
+    with pytest.raises(InvalidInput, match=r"PoolV3 cannot have.*512"):
+        _compile_class(grail.OrderDesk.make_class(PoolV3))
 
 
 @pytest.mark.nightly
