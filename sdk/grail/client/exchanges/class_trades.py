@@ -128,14 +128,17 @@ class ClassQuoter:
             return self._run_circuit(market, side, units)
         gets = tx.gets()
         new_outputs = len(tx.after) - 1
+        pays_to_sender = False
         for owner, token, paid in tx.payments(tx.own[0]):
             if owner == state.sender:
                 gets[_list_tokens(tx).index(token)] += paid
+                pays_to_sender = True
             else:
                 new_outputs += 1
         gets[-1] -= CARRIER * new_outputs
         then = partial(self._build_next_market, market, tx, side, units)
-        return build_run(tx, gets, _find_token_indexes(market, tx), then, new_outputs)
+        run = build_run(tx, gets, _find_token_indexes(market, tx), then, new_outputs)
+        return run._replace(pays_to_sender=pays_to_sender)
 
     def _build_next_market(self, market: Market, tx: PlainCall, side: int, units: int) -> Market:
         state = self.source.read_state()
