@@ -41,6 +41,7 @@ class Backend(Protocol):
     owner: object
     hooks: BlockHooks
     progress: ProgressFile
+    others_can_mine: bool
     fatal_errors: tuple[type[Exception], ...]
     """The errors of a handler that end the round and reach its caller. Others are only logged."""
 

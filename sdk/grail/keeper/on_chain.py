@@ -102,6 +102,7 @@ class ChainFeed:
 class OnChain:
     """See `Backend`."""
 
+    others_can_mine = True
     fatal_errors: tuple[type[Exception], ...] = ()
 
     def __init__(self, wallet: AsyncWallet, portal: Portal) -> None:

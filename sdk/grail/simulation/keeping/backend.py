@@ -55,6 +55,7 @@ class SimulatedFeed:
 class InSimulation:
     """See `Backend`. A simulated call is never unfinished or displaced."""
 
+    others_can_mine = False
     # If the keeper only logged it, a test that breaks an invariant would pass.
     fatal_errors: tuple[type[Exception], ...] = (InvariantBroken,)
 
