@@ -86,7 +86,8 @@ class OrderCards:
         """Render a wallet's open orders, and its newest finished ones."""
         has_wallet = wallet in wallet_names(self.desk.app.session.store)
         orders = collect_orders(self.desk, wallet, FINISHED_ORDERS) if has_wallet else []
-        table = tag("p", "No orders yet. Place one under Limit.", class_="empty")
+        text = "No orders yet. Place one under Limit." if has_wallet else "No wallet is chosen yet."
+        table = tag("p", text, class_="empty")
         if orders:
             table = render_responsive_table(_COLUMNS, [*map(self._render_row, orders)])
         open_count = sum(order.state == "open" for order in orders)

@@ -24,15 +24,20 @@ function loadPlaySecret() {
   }
 }
 
+// Gets the wallet's cookie, and returns its address.
+async function sendPlaySecret() {
+  const { address } = await callOnce("play", { secret: loadPlaySecret() });
+  // Without the cookie, the page would connect and reload for ever.
+  await callOnce("waiting").catch((error) => Promise.reject(error.error === "NotConnected" ? NO_STORAGE : error));
+  localStorage.setItem(PLAY_UNFUNDED_KEY, "true");
+  return address;
+}
+
 async function connectPlayWallet() {
   if (playState.isConnecting) return;
   playState.isConnecting = true;
   try {
-    const { address } = await callOnce("play", { secret: loadPlaySecret() });
-    // Without the cookie, the page would connect and reload for ever.
-    await callOnce("waiting").catch((error) => Promise.reject(error.error === "NotConnected" ? NO_STORAGE : error));
-    localStorage.setItem(PLAY_UNFUNDED_KEY, "true");
-    rememberConnection({ address, isPlay: true });
+    rememberConnection({ address: await sendPlaySecret(), isPlay: true });
   } catch (error) {
     playState.isConnecting = false;
     throw error;
@@ -66,6 +71,17 @@ function wasPlayWalletConnected() {
 // A restarted server knows no cookies and no keys.
 function reconnectPlayWallet() {
   if (document.getElementById("play") && wasPlayWalletConnected()) connectPlayWallet().catch(showPlayError);
+}
+
+function hasLostPlayWallet(sentView) {
+  return isPlayWallet() && Boolean(sentView.getElementById("play")) && wasPlayWalletConnected();
+}
+
+// An open view connects again without a reload, which would empty its forms.
+async function resumePlayWallet() {
+  await sendPlaySecret();
+  listen();
+  await fundPlayWallet();
 }
 
 // Each view asks until one gets the answer. The faucet pays only once.

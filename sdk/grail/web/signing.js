@@ -10,10 +10,10 @@ const CORRECTABLE_ERRORS = ["InvalidInput", "DecodeError", "Truncated", "Trailin
 
 // For each of the two causes: the notice in the next prompt, and the error after the last one.
 const OVERTAKEN = {
-  notice: "Another call came first, so your signature was not used. Check the new result, and sign again.",
+  notice: "Another call came first, so the last PSBT was not used. Check the new result, and sign again.",
   error: "Refused",
   message: "Another call came first again.",
-  hint: "send the form again, and sign sooner",
+  hint: "other users' calls spend the same coin as your PSBT. Send the form again in a quiet moment, or ask them for a pause",
 };
 const EXPIRED = {
   notice: "New blocks came first, so the last PSBT has expired. Check the new result, and sign again.",
@@ -22,7 +22,7 @@ const EXPIRED = {
   hint: "send the form again and sign sooner, or ask the network's owner for slower blocks, such as one a minute",
 };
 
-const RENEWAL = { rule: "StaleTip" }; // the user has asked for a new PSBT
+const RECONNECT_ADVICE = "Close this dialog, press Connect wallet, and send the form again";
 const DECLINED = { error: "NotSigned", message: "You closed the request for a signature.", hint: "send the form again if you still want it" };
 
 // ---- dialogs
@@ -111,23 +111,29 @@ function renderPromptRows(rows) {
   return [...warnings({ warnings: select("warning").map(([, text]) => text) }), facts([...select("app"), ...select("action"), ...others])];
 }
 
-// Counts the blocks down, so that nobody signs an expired PSBT.
-function renderExpiry(view, { deadline, rows }, renew) {
+// Follows the blocks, the other calls and the connection, so that nobody signs a PSBT in vain.
+function renderExpiry(view, { deadline, rows }, request, leave) {
   const status = element("p", { id: "expiry", role: "status", class: "soft" });
   status.textContent = deadline ? `This PSBT expires ${Object.fromEntries(rows).expires}.` : "This PSBT is valid until one of its coins is spent.";
-  const renewButton = view.renderButton("Get a new PSBT", renew, {});
-  const update = () => {
-    const blocks = deadline - document.getElementById("tip")?.dataset.height;
-    if (blocks > 0) show(status, blocks > 1 ? "soft" : "warn", [`This PSBT expires in ${blocks} block${blocks > 1 ? "s" : ""}, at block ${formatUnits(deadline, 0)}.`]);
-    if (blocks <= 0 && !renewButton.isConnected) show(status, "bad", ["This PSBT has expired: blocks came more quickly than your signature. ", renewButton]);
+  const stopUpdates = () => document.removeEventListener("updated", update);
+  const offerRenewal = (text, rule) => {
+    stopUpdates();
+    show(status, "bad", [text, view.renderButton("Get a new PSBT", () => leave({ rule, isRenewal: true }), {})]);
   };
-  if (deadline) document.addEventListener("updated", update);
-  view.dialog.addEventListener("close", () => document.removeEventListener("updated", update));
+  const update = async () => {
+    if (isPublicSite() && !visitorAddress()) return show(status, "bad", [`Your wallet is no longer connected. ${RECONNECT_ADVICE}.`]);
+    const blocks = deadline ? deadline - document.getElementById("tip")?.dataset.height : NaN;
+    if (blocks <= 0) return offerRenewal("This PSBT has expired: blocks came more quickly than your signature. ", EXPIRED_RULES[0]);
+    if (blocks > 0) show(status, blocks > 1 ? "soft" : "warn", [`This PSBT expires in ${formatUnits(blocks, 0)} block${blocks > 1 ? "s" : ""}, at block ${formatUnits(deadline, 0)}.`]);
+    if (request.key && (await fetchOutcome(request)).overtaken) offerRenewal("Another call came first, so do not sign this PSBT. ", OVERTAKEN_RULES[0]);
+  };
+  document.addEventListener("updated", update);
+  view.dialog.addEventListener("close", stopUpdates);
   return status;
 }
 
 // Resolves to the receipt of the signed PSBT. After a PSBT that the server cannot use, the dialog stays open.
-function askForSignature(needed, { path, body: { wallet } }, notice) {
+function askForSignature(needed, { path, key, body: { wallet } }, notice) {
   return new Promise((resolve, reject) => {
     const view = openDialog("signing", "Check and sign");
     let submission = null;
@@ -139,7 +145,7 @@ function askForSignature(needed, { path, body: { wallet } }, notice) {
       const error = await submission.then(() => null, (thrown) => thrown);
       if (!CORRECTABLE_ERRORS.includes(error?.error)) return view.dialog.close();
       submission = null;
-      throw error.error === "NotConnected" ? { ...error, hint: "this PSBT was not sent. Close this dialog, press Connect wallet, and send the form again" } : error;
+      throw error.error === "NotConnected" ? { ...error, hint: `this PSBT was not sent. ${RECONNECT_ADVICE}` } : error;
     };
     const leave = async (reason) => {
       if (submission) return;
@@ -152,7 +158,7 @@ function askForSignature(needed, { path, body: { wallet } }, notice) {
     view.setBody(
       notice && element("p", { class: "bad" }, notice),
       ...renderPromptRows(needed.rows),
-      renderExpiry(view, needed, () => leave(RENEWAL)),
+      renderExpiry(view, needed, { key, wallet }, leave),
       path === "swap" && renderOrderChoice(view, () => leave(AS_ORDER)),
       element("p", { class: "soft" }, "Your wallet shows no tokens, and may miscount the sats, so you rely on the rows above. This server makes the proof, so it sees private arguments."),
       browserWallet && view.renderButton(`Sign with ${browserWallet.name}`, async () => send(await browserWallet.signPsbt(needed.psbt, needed.inputs))),
@@ -173,7 +179,7 @@ async function signAndSend(needed, request, prompts = 1, notice = "") {
     if ([DECLINED, AS_ORDER].includes(error) && key && (await fetchOutcome({ key, wallet: body.wallet })).state === "paid") return { ...(await callOnce(path, body, key)), earlier: false };
     if (![...OVERTAKEN_RULES, ...EXPIRED_RULES].includes(error.rule)) throw error;
     const cause = EXPIRED_RULES.includes(error.rule) ? EXPIRED : OVERTAKEN;
-    if (prompts >= MAX_PROMPTS && error !== RENEWAL) throw cause;
+    if (prompts >= MAX_PROMPTS && !error.isRenewal) throw cause;
     return callOnce(path, body, key).catch((next) => signAndSend(next.error === "Expired" ? EXPIRED : next, request, prompts + 1, cause.notice));
   }
   if (["cancel", "give-up"].includes(path)) return { receipt: sent };

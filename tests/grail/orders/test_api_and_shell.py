@@ -41,6 +41,15 @@ def fund(chain, address):
     chain.net.mine()
 
 
+def test_a_visitors_first_view_has_their_orders(chain):
+    with closing(chain.net.public_page(play_wallets=True)) as page:
+        visitor = VisitorClient(page)
+        assert "Your orders" in visitor.http.get(f"apps/{POOL}").text
+        fund(chain, visitor.play().address)
+        visitor.send(f"{ORDERS}/place", give="X", amount="100000")
+        assert "Your orders (1)" in visitor.http.get(f"apps/{POOL}").text
+
+
 def test_the_api_places_once_lists_and_cancels(chain, api):
     wish = {"wallet": "bob", "give": "X", "amount": "100000"}
     limit = api.post(f"{ORDERS}/place", **wish, price="1.5 Y")["escrow"]

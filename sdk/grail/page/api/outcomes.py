@@ -13,6 +13,7 @@ from grail.payments.outbox import make_key_lock
 from grail.payments.pending_calls import CallState, is_dropped, list_pending_calls
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
+from grail.payments.status import CONFLICTED, LOST
 from grail.web.api import ApiCall
 
 OutcomeState = Literal["running", "paid", "pending", "unpaid"]
@@ -29,11 +30,13 @@ class Outcome(Struct):
     """What became of a call, and its transaction if it has one.
 
     A `pending` call may still pay. An `unpaid` one has failed, or has not reached this server.
+    It is `overtaken` if another transaction has spent a coin of its newest PSBT.
     """
 
     state: OutcomeState
     txid: str | None = None
     summary: str = ""
+    overtaken: bool = False
 
 
 async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
@@ -55,11 +58,18 @@ async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
                 return _describe_outcome(session, "paid", job)
     sent = session.outbox.get_by_key(payer.script, make_keyed_intent(key, b""))
     if sent is None:
-        return Outcome("unpaid")
+        return Outcome("unpaid", overtaken=_is_overtaken(session, payer.script, key))
     status = session.outbox.status(sent, session.ledger)
     if status.sent and not is_dropped(session, status):
         return _describe_outcome(session, "paid", sent)
     return _describe_outcome(session, "unpaid" if status.dead else "pending", sent)
+
+
+def _is_overtaken(session: Session, script: bytes, key: str) -> bool:
+    for unsigned in session.outbox.prepared.list(script):
+        if get_idempotency_key(unsigned.job.intent) == key:
+            return session.outbox.status(unsigned.job, session.ledger).state in (CONFLICTED, LOST)
+    return False
 
 
 def _describe_outcome(session: Session, state: OutcomeState, job: Outgoing) -> Outcome:

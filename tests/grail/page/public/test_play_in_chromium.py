@@ -86,10 +86,14 @@ def test_V9_a_waiting_call_outlives_its_tab_and_the_wallet_its_server(new_tab):
         expect(already_open.locator("#unanswered")).to_be_empty()
         already_open.close()
 
-        with second.expect_event("load"):
+        quote_swap(second, "11", "USD")
+        with second.expect_response("**/api/play"):
             page.close()
             net.public_page(port=page.port, play_wallets=True, **faucet)
+        net.mine()
+        expect(second.locator("#tip")).to_have_attribute("data-height", str(net.height))
         expect(second.locator("#holds")).to_contain_text("900.00")
+        expect(second.get_by_label("You pay")).to_have_value("11")
         with second.expect_event("load"):
             second.get_by_role("button", name="Disconnect").click()
         second.get_by_role("button", name="Use a play wallet").click()

@@ -57,6 +57,20 @@ def test_a_prompt_counts_blocks_down_and_blames_them_and_not_the_price(net, tab)
     expect(form.locator("output")).not_to_contain_text("slippage")
 
 
+def test_a_prompt_says_that_it_is_overtaken_before_anybody_signs(net, tab):
+    connect(net, tab, "apps/CLUB")
+    form = tab.locator("form#use-join")
+    form.get_by_role("button", name="Preview").click()
+    form.get_by_role("button", name="Send as").click()
+    expect(tab.locator("#expiry")).to_contain_text("in 2 blocks")
+    net.wallet("alice").use(net.app("CLUB").join())
+    expect(tab.locator("#expiry")).to_contain_text("Another call")
+    tab.get_by_role("button", name="Get a new PSBT").click()
+    expect(tab.locator("#expiry")).to_contain_text("in 2 blocks")
+    tab.get_by_role("button", name="Sign with").click()
+    expect(form.locator("output")).to_contain_text("Done")
+
+
 def test_a_payment_that_the_wallet_broadcasts_is_done_and_a_lost_connection_is_named(net, tab):
     key = connect(net, tab, "wallets")
     bob = net.wallet("bob")
@@ -75,6 +89,8 @@ def test_a_payment_that_the_wallet_broadcasts_is_done_and_a_lost_connection_is_n
 
     prepare_payment()
     tab.context.clear_cookies()
+    tab.evaluate("listen()")  # as after a restart of the server
+    expect(tab.locator("#expiry")).to_contain_text("Connect wallet")
     tab.get_by_role("button", name="Sign with").click()
     expect(tab.locator("#signing").get_by_role("alert")).to_contain_text("Connect wallet")
     assert bob.balance().sats == sats + 7_000
