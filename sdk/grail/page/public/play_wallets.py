@@ -5,10 +5,11 @@ Their session schedules every `Operation`, so a route needs no code of its own t
 
 from __future__ import annotations
 
+import copy
 import re
-from collections.abc import Hashable
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import AsyncIterator, Hashable
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, replace
 from typing import Any
 
 import anyio
@@ -23,6 +24,7 @@ from grail.page.public.session import WALLET_NAME, VisitorSession
 from grail.page.public.waiting import TurnQueue, Wait, Waits
 from grail.payments.operation import CoinPolicy, Operation
 from grail.payments.receipt import Receipt
+from grail.payments.recovery import has_paid
 from grail.payments.scheduling import ScheduledCall, SendAttempt
 from grail.payments.session import Session
 from grail.storage.store import Store
@@ -54,6 +56,12 @@ class PlayCapacity:
         self.provers = anyio.CapacityLimiter(limits.PLAY_PROOFS)
 
 
+@dataclass(eq=False)
+class _KeyedRequest:
+    key: str
+    first_error: GrailError | None = None  # of an earlier request with this key
+
+
 class PlaySession(VisitorSession):
     """A visitor's session whose calls wait for their turns and for blocks."""
 
@@ -66,10 +74,38 @@ class PlaySession(VisitorSession):
         self.prover_limiter = capacity.provers
         self._waits = waits
         self._queued_for = set[Hashable]()
+        self._keyed_requests = set[_KeyedRequest]()
 
     def purse(self, script: bytes, **options: Any) -> Purse:
         """See `Session.purse`. Previews and quotes count the coins that a call will wait for."""
         return _add_unconfirmed(super().purse(script, **options))
+
+    @asynccontextmanager
+    async def hold_key(self, script: bytes, key: str) -> AsyncIterator[None]:
+        """Run a request in a `with` block, after those with its key that are in progress.
+
+        If one of those has paid, the block finds its receipt. If one fails, this raises its error:
+        the block would take a new quote, and so lose the first limit.
+        """
+        request = _KeyedRequest(key)
+        self._keyed_requests.add(request)
+        try:
+            with self._waits.track("Your repeat") as wait:
+                async with self.capacity.turns.hold([(script, key)], wait):
+                    if request.first_error is not None:
+                        raise request.first_error
+                    try:
+                        yield
+                    except GrailError as exc:
+                        self._share_error(script, request, exc)
+                        raise
+        finally:
+            self._keyed_requests.remove(request)
+
+    def _share_error(self, script: bytes, first: _KeyedRequest, error: GrailError) -> None:
+        for repeat in self._keyed_requests - {first}:
+            if repeat.key == first.key and not has_paid(self, script, first.key):
+                repeat.first_error = copy.copy(error)  # each answer rewrites its error's text
 
     async def _schedule(self, call: ScheduledCall, attempt: SendAttempt) -> Receipt:
         resources = _list_contested(call.operation)

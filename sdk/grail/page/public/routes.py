@@ -130,11 +130,11 @@ def _limit_proofs(endpoint: Endpoint) -> Endpoint:
         if not isinstance(visitor.session, PlaySession):
             with visitor.proofs.hold(visitor.address):
                 return await endpoint.handle(call, *inputs)
-        capacity = visitor.session.capacity
-        # A repeat waits for the first request with its key, and then gets the same receipt.
-        keys = [(visitor.address, call.once)] if call.once else []
-        with capacity.calls.hold(visitor.address), visitor.waits.track("Your repeat") as wait:
-            async with capacity.turns.hold(keys, wait):
+        session = visitor.session
+        with session.capacity.calls.hold(visitor.address):
+            if not call.once:
+                return await endpoint.handle(call, *inputs)
+            async with session.hold_key(open_local_wallet(session, WALLET_NAME).script, call.once):
                 return await endpoint.handle(call, *inputs)
 
     return replace(endpoint, handle=handle)

@@ -199,6 +199,23 @@ def test_V9_a_call_keeps_its_first_limit_while_its_coins_are_unconfirmed(net, pa
     assert visitor.read_holdings() == FUNDS
 
 
+def test_V9_a_queued_repeat_shares_the_missed_limit_of_its_first_request(net, page, threads):
+    bob = net.wallet("bob")
+    net.wallet("alice").transfer("USD", "15000 USD", bob)
+    net.mine()
+    visitor = arrive(page)
+    first = threads.submit(visitor.send, "swap", "key", 409, **SWAP)
+    wait_until_stalled([visitor], [first])
+    repeat = threads.submit(visitor.send, "swap", "key", 409, **SWAP)
+    until(lambda: is_waiting(visitor, "repeat"))
+    bob.swap("POOL", "USD", "15000 USD")
+    net.mine()
+    assert first.result()["error"] == "LimitMissed"
+    assert repeat.result() == first.result()
+    assert visitor.read_holdings() == FUNDS
+    assert not visitor.send("swap", "key", **SWAP)["earlier"]  # the visitor has been told
+
+
 def test_a_preview_and_max_count_the_coins_that_the_call_waits_for(net, page, threads):
     visitor = arrive(page)
     arguments = {"collateral": "max", "amount": "800 USD"}
