@@ -18,6 +18,7 @@ class ScheduledCall(Protocol):
     """A call of `send`, as far as a scheduler needs it."""
 
     operation: Operation
+    intent: bytes
     attempt_txids: set[Txid]
 
     def step(self, name: str, /) -> None:
@@ -26,6 +27,9 @@ class ScheduledCall(Protocol):
     @property
     def is_repeat(self) -> bool:
         """Whether an earlier call with the same intent has stored a transaction."""
+
+    def check_limits(self) -> None:
+        """Raise `Refused` if the user's limits no longer allow the call."""
 
     def select_funding(self) -> Purse:
         """Return the coins that may pay for an attempt."""

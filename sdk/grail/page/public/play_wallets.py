@@ -15,15 +15,24 @@ from typing import Any
 import anyio
 
 from grail.bitcoin.network import REGTEST
+from grail.bitcoin.tx import Tx
 from grail.client.prices.sharing import AppSharer
 from grail.crypto.schnorr import tagged_hash
 from grail.draft.draft import Purse
-from grail.errors import ChainFull, GrailError, InsufficientFunds, InvalidInput, Unavailable
+from grail.errors import (
+    ChainFull,
+    GrailError,
+    InsufficientFunds,
+    InvalidInput,
+    Superseded,
+    Unavailable,
+)
 from grail.page.public import limits
 from grail.page.public.session import WALLET_NAME, VisitorSession
-from grail.page.public.waiting import TurnQueue, Wait, Waits
+from grail.page.public.waiting import BLOCK, POLL_SECONDS, TurnQueue, Wait, Waits
 from grail.payments.operation import CoinPolicy, Operation
 from grail.payments.receipt import Receipt
+from grail.payments.records import Outgoing
 from grail.payments.recovery import has_paid
 from grail.payments.scheduling import ScheduledCall, SendAttempt
 from grail.payments.session import Session
@@ -75,10 +84,40 @@ class PlaySession(VisitorSession):
         self._waits = waits
         self._queued_for = set[Hashable]()
         self._keyed_requests = set[_KeyedRequest]()
+        self._calls: dict[Wait, ScheduledCall] = {}
+        self._unpublished = set[Wait]()  # of the calls whose transactions the node has refused
 
     def purse(self, script: bytes, **options: Any) -> Purse:
         """See `Session.purse`. Previews and quotes count the coins that a call will wait for."""
         return _add_unconfirmed(super().purse(script, **options))
+
+    async def publish(self, tx: Tx) -> None:
+        """See `Session.publish`. A scheduled call waits here until the node has room.
+
+        It keeps its coins locked, or the wallet's other calls would take it for interrupted. It
+        keeps its turn too: operators who have signed it refuse every other call of its app.
+        """
+        while True:
+            height = self.ledger.height
+            try:
+                return await super().publish(tx)
+            except ChainFull:
+                if (wait := self._find_wait(tx)) is None:
+                    raise
+            call = self._calls[wait]
+            self._unpublished.add(wait)
+            try:
+                await self._wait_for_block(call, wait, height)
+            finally:
+                self._unpublished.remove(wait)
+            call.check_limits()
+            call.step("publish")
+
+    def _find_wait(self, tx: Tx) -> Wait | None:
+        """Return the `Wait` of the scheduled call that has stored a transaction, if any."""
+        job = self.outbox.pending.get(tx.txid)
+        waits = (wait for wait, call in self._calls.items() if job and job.intent == call.intent)
+        return next(waits, None)
 
     @asynccontextmanager
     async def hold_key(self, script: bytes, key: str) -> AsyncIterator[None]:
@@ -116,13 +155,15 @@ class PlaySession(VisitorSession):
                 f"{call.operation.name} not done: your earlier call is still in progress",
                 hint="wait until it has ended, and check its result before you send another",
             )
-        self._queued_for |= own_queues
-        try:
-            with self._waits.track(f"Your call “{call.operation.name}”") as wait:
+        with self._waits.track(f"Your call “{call.operation.name}”") as wait:
+            self._queued_for |= own_queues
+            self._calls[wait] = call
+            try:
                 await self._prepare_max(call, wait)
                 receipt = await self._send_in_turn(call, attempt, resources, wait)
-        finally:
-            self._queued_for -= own_queues
+            finally:
+                self._queued_for -= own_queues
+                del self._calls[wait]
         if receipt.earlier and receipt.txid in call.attempt_txids:  # stored before a block came
             return replace(receipt, earlier=False)
         return receipt
@@ -141,20 +182,49 @@ class PlaySession(VisitorSession):
         self, call: ScheduledCall, attempt: SendAttempt, resources: set[Hashable], wait: Wait
     ) -> Receipt:
         """A call waits for a block without its turn, since others may not need that block."""
+        unsent_jobs = list[Outgoing]()
         while True:
+            await self._wait_for_unpublished(call, wait)
             call.step("wait for a turn")
             async with self.capacity.turns.hold(resources, wait):
+                self._check_not_cancelled(unsent_jobs)
                 height = self.ledger.height
                 try:
                     return await attempt()
                 except ChainFull:
                     pass
                 except InsufficientFunds:
+                    if self._unpublished:
+                        continue
                     funding = call.select_funding()
                     if not _list_unconfirmed(funding) and height == self.ledger.height:
                         raise
                     call.operation.build(_add_unconfirmed(funding))  # raises if no block helps
+                unsent_jobs = self._list_unsent(call)
             await self._wait_for_block(call, wait, height)
+
+    async def _wait_for_unpublished(self, call: ScheduledCall, wait: Wait) -> None:
+        """Wait without a turn for the wallet's calls that keep coins locked until a block."""
+        with wait.show(BLOCK):
+            while self._unpublished:
+                call.step("wait for a block")
+                wait.check()
+                await anyio.sleep(POLL_SECONDS)
+
+    def _list_unsent(self, call: ScheduledCall) -> list[Outgoing]:
+        jobs = self.outbox.list_unsettled(self.ledger)
+        return [job for job, status in jobs if job.intent == call.intent and not status.displaced]
+
+    def _check_not_cancelled(self, jobs: list[Outgoing]) -> None:
+        """Raise `Superseded` if the visitor has cancelled a job. A new attempt would undo that."""
+        for job in jobs:
+            status = self.outbox.status(job, self.ledger)
+            if status.cancelled:
+                raise Superseded(
+                    f"{job.what} not done: your transaction {status.by} has spent its coins",
+                    winner=str(status.by),
+                    hint="send the same request again if you still want it: it pays only once",
+                )
 
     async def _wait_for_block(self, call: ScheduledCall, wait: Wait, height: int) -> None:
         call.step("wait for a block")

@@ -24,6 +24,7 @@ from grail.page.public.server import PublicPage
 from grail.page.public.session import ONLY_AUTHOR_MINES, VisitorSession
 from grail.page.public.waiting import TurnQueue, Wait
 from grail.payments import steps
+from grail.payments.session import Session
 from grail.storage.store import WALLETS
 from grail.wallet import seed_words
 
@@ -96,6 +97,19 @@ def delay_next_proof(monkeypatch):
 
     monkeypatch.setattr(steps, "prove_transaction", prove_first_slowly)
     return started, may_finish
+
+
+def refuse_until_next_block(net, monkeypatch):
+    """Let the node refuse transactions, as if others had filled the cluster during the proof."""
+    height = net.height
+    publish = Session.publish
+
+    async def publish_after_block(session, tx):
+        if await session.node.getblockcount() == height:
+            raise ChainFull("full")
+        await publish(session, tx)
+
+    monkeypatch.setattr(Session, "publish", publish_after_block)
 
 
 # ---- the key
@@ -339,6 +353,34 @@ def test_a_payment_that_waited_for_room_in_the_mempool_is_no_repeat(
         wait_until_stalled([visitor], [payment])
     net.mine()
     assert not payment.result()["earlier"]
+
+
+def test_V9_no_other_call_cancels_a_payment_that_waits_for_room(net, page, threads, monkeypatch):
+    visitor, shop = arrive(page), VisitorClient(page).play()
+    net.mine()
+    refuse_until_next_block(net, monkeypatch)
+    payment = threads.submit(visitor.send, "pay", "a", amount="100000", to=shop.address)
+    wait_until_stalled([visitor], [payment])
+    deposit = threads.submit(visitor.send, "deposit", "b", sats="50000")
+    until(lambda: deposit.done() or is_waiting(visitor, "“deposit” waits for a block"))
+    pending = visitor.get("wallets/my-wallet/pending")
+    net.mine()
+    assert not payment.result()["warnings"] + deposit.result()["warnings"]
+    assert [(call["key"], call["state"]) for call in pending] == [("a", "running")]
+    assert shop.read_holdings()["sats"] == 100_000
+
+
+def test_V9_a_waiting_call_that_was_cancelled_does_not_pay(net, page, threads, monkeypatch):
+    visitor = arrive(page)
+    net.mine()
+    with monkeypatch.context() as patches:  # operators find the cluster full
+        patches.setattr(steps, "sign_transaction", AsyncMock(side_effect=ChainFull("full")))
+        swap = threads.submit(visitor.send, "swap", "key", 409, **SWAP)
+        wait_until_stalled([visitor], [swap])
+    visitor.send("give-up")
+    net.mine()
+    assert swap.result()["error"] == "Superseded"
+    assert visitor.read_holdings()["USD"] == FUNDS["USD"]
 
 
 def test_an_error_page_names_no_python_call(page, monkeypatch):
