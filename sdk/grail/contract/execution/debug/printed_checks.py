@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import is_dataclass
 from enum import EnumType
 from itertools import chain
-from types import FunctionType
+from types import FunctionType, NoneType
 from typing import Any, get_origin
 
 from grail.contract.app_class.call import Call
@@ -47,7 +47,8 @@ _SAFE_CALLS = frozenset(
     | {"center", "ljust", "rjust", "zfill", "lstrip", "rstrip", "strip"}
 )
 """The functions and methods whose success does not depend on the size of a number."""
-_BRANCHES = ast.If, ast.IfExp, ast.Match, ast.BoolOp
+_PLAIN_TYPES = Interval, NoneType, bool, float, int, str
+_BRANCHES = ast.If, ast.IfExp, ast.Match, ast.BoolOp, ast.Try
 
 
 class PrintedChecks:
@@ -245,8 +246,11 @@ def _forwards_arguments(method: Any) -> bool:
 
 
 def _surely_gets_number(visit: Visit) -> bool:
-    has_number = any(all(isinstance(v, Interval) for v in values) for values in visit.operands)
-    return has_number and visit.frame.is_certain
+    """Return whether an operation gets a number of the app, and no object that may overload it."""
+    inputs = visit.operands[1:] if isinstance(visit.node, ast.Call) else visit.operands
+    has_number = any(all(isinstance(v, Interval) for v in values) for values in inputs)
+    is_plain = all(type(value) in _PLAIN_TYPES for value in chain(*inputs))
+    return has_number and is_plain and visit.frame.is_certain
 
 
 def _mixes_floats(visit: Visit) -> bool:
