@@ -24,6 +24,7 @@ from grail.errors import (
     GrailError,
     InsufficientFunds,
     InvalidInput,
+    Refused,
     Superseded,
     Unavailable,
 )
@@ -193,6 +194,10 @@ class PlaySession(VisitorSession):
                     return await attempt()
                 except ChainFull:
                     pass
+                except Refused as exc:
+                    # Operators may have signed an outside rival for which the node has no room.
+                    if exc.rule != "OutpointTaken":
+                        raise
                 except InsufficientFunds:
                     if self._unpublished:
                         continue

@@ -7,6 +7,7 @@ from grail.draft.assembled import Assembled
 from grail.errors import ChainFull
 from grail.node import cluster_limits
 from grail.node.cluster_limits import MAX_CLUSTER_COUNT, MAX_CLUSTER_VSIZE
+from grail.node.node import MempoolCluster
 from grail.payments.ancestor_fees import measure_cluster
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.send_context import SendContext
@@ -24,26 +25,36 @@ async def check_cluster_room(
         return
     cluster = await measure_cluster(session.ledger, assembled.tx)
     vsize = assembled.vsize
-    waiting = f"{len(cluster.txids)} related transactions of {cluster.vsize:,} vB wait for a block"
-    hint = WAIT_FOR_BLOCK_HINT
-    if not cluster_limits.has_room(cluster, vsize):
-        if is_fee_bump:
-            hint += '; or, if the last one is yours, raise its fee with by="replacement"'
-        raise ChainFull(
-            f"{waiting}, and another of {vsize:,} vB does not fit: nodes accept a cluster of at "
-            f"most {MAX_CLUSTER_COUNT} transactions and {MAX_CLUSTER_VSIZE:,} vB",
-            hint=hint,
-        )
+    check_fits(cluster, vsize, is_fee_bump=is_fee_bump)
     min_fee = cluster_limits.compute_last_place_fee(cluster, vsize)
     if is_fee_bump or assembled.fee >= min_fee:
         return
+    hint = WAIT_FOR_BLOCK_HINT
     needs_operators = any(spend.guarded is not None for spend in assembled.spends)
     if needs_operators and min_fee <= min(policy.max_fee, policy.max_fee_rate * vsize):
         hint += f"; or allow that fee with fee_limit={min_fee * 11 // 10}, or --fee-limit"
     else:
         hint += "; if one of them is yours, wallet.raise_fee() makes it confirm sooner"
     raise ChainFull(
-        f"{waiting}, and the last place in their cluster is for a fee bump: got a fee of "
-        f"{amount(assembled.fee)}, expected at least {amount(min_fee)}",
+        f"{_describe_cluster(cluster)}, and the last place in their cluster is for a fee bump: "
+        f"got a fee of {amount(assembled.fee)}, expected at least {amount(min_fee)}",
         hint=hint,
     )
+
+
+def check_fits(cluster: MempoolCluster, vsize: int, *, is_fee_bump: bool = False) -> None:
+    """Raise `ChainFull` if Bitcoin Core 31 would refuse another transaction of `vsize` vB."""
+    if cluster_limits.has_room(cluster, vsize):
+        return
+    hint = WAIT_FOR_BLOCK_HINT
+    if is_fee_bump:
+        hint += '; or, if the last one is yours, raise its fee with by="replacement"'
+    raise ChainFull(
+        f"{_describe_cluster(cluster)}, and another of {vsize:,} vB does not fit: nodes accept a "
+        f"cluster of at most {MAX_CLUSTER_COUNT} transactions and {MAX_CLUSTER_VSIZE:,} vB",
+        hint=hint,
+    )
+
+
+def _describe_cluster(cluster: MempoolCluster) -> str:
+    return f"{len(cluster.txids)} related transactions of {cluster.vsize:,} vB wait for a block"

@@ -17,7 +17,8 @@ from scenarios.public_world import FAUCET_SATS, VisitorClient, deploy_apps
 
 import grail
 from grail.bitcoin.network import SIGNET
-from grail.errors import ChainFull, InvalidInput, QuorumNotReached
+from grail.errors import ChainFull, InvalidInput, QuorumNotReached, Refused
+from grail.node.cluster_limits import MAX_CLUSTER_COUNT
 from grail.page.public import limits
 from grail.page.public.play_wallets import derive_play_account
 from grail.page.public.server import PublicPage
@@ -353,6 +354,50 @@ def test_a_payment_that_waited_for_room_in_the_mempool_is_no_repeat(
         wait_until_stalled([visitor], [payment])
     net.mine()
     assert not payment.result()["earlier"]
+
+
+def test_V9_swaps_wait_unsigned_while_payments_fill_the_pools_cluster(net, page, threads):
+    filler, *traders = (arrive(page) for _ in range(3))
+    net.mine()
+    filler.send("swap", **SWAP)
+    for _ in range(MAX_CLUSTER_COUNT - 1):
+        filler.send("pay", amount="900000", to=filler.address)
+    swaps = [threads.submit(trader.send, "swap", "key", **SWAP) for trader in traders]
+    until(
+        lambda: (
+            all(is_waiting(trader, "swap” waits") for trader in traders)
+            or any(swap.done() for swap in swaps)
+        )
+    )
+    assert not any(trader.get("wallets/my-wallet/pending") for trader in traders)
+    wait_until_stalled(traders, swaps)
+    net.mine()
+    assert [swap.result()["gets"]["USD"] for swap in swaps] == ["-10000"] * 2
+
+
+def test_V9_a_signed_swap_keeps_its_turn_until_the_node_has_it(net, page, threads, monkeypatch):
+    first, second = arrive(page), arrive(page)
+    net.mine()
+    refuse_until_next_block(net, monkeypatch)
+    signed = threads.submit(first.send, "swap", **SWAP)
+    wait_until_stalled([first], [signed])
+    queued = threads.submit(second.send, "swap", **SWAP)
+    until(lambda: is_waiting(second, "its turn"))
+    net.mine()
+    assert signed.result()["gets"]["USD"] == queued.result()["gets"]["USD"] == "-10000"
+
+
+def test_V9_a_call_waits_for_a_rival_that_only_operators_have(net, page, threads, monkeypatch):
+    visitor = arrive(page)
+    net.mine()
+    with monkeypatch.context() as patches:
+        patches.setattr(Session, "sign", AsyncMock(side_effect=Refused("OutpointTaken", "taken")))
+        swap = threads.submit(visitor.send, "swap", **SWAP)
+        wait_until_stalled([visitor], [swap])
+    net.wallet("alice").swap("POOL", "USD", "1 USD")
+    net.mine()
+    assert not swap.result()["earlier"]
+    assert visitor.read_holdings()["USD"] == 90_000
 
 
 def test_V9_no_other_call_cancels_a_payment_that_waits_for_room(net, page, threads, monkeypatch):
