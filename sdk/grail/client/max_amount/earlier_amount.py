@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from grail.bitcoin.tx import Tx
 from grail.payments.block_state import charms_at
 from grail.payments.operation import get_idempotency_key
 from grail.payments.recovery import list_retryable
 from grail.payments.send import Payer
+from grail.payments.session import Session
+from grail.payments.status import find_output
 from grail.protocol.charms import spell
-from grail.protocol.charms.app import App, units
+from grail.protocol.charms.app import NFT, App, units
+from grail.types import OutPoint
 
 
 def find_earlier_amount(
@@ -26,16 +34,40 @@ def find_earlier_amount(
         jobs += (unsigned.job for unsigned in session.outbox.prepared.list(script, intent))
     amounts = []
     for job in jobs:
-        tx = job.psbt.tx
-        inputs = [outpoint for outpoint in job.coins if token in charms_at(session, outpoint)]
+        own_inputs = [at for at in job.spends if _is_own_token_coin(session, at, script, token)]
         # Without a key, the user has ended that call by spending its tokens, and this one is new.
-        if once is None and not all(map(ledger.coin, inputs)):
+        if once is None and not all(map(ledger.coin, own_inputs)):
             continue
-        if (tx_spell := spell.readable(tx)) is None:
-            continue
-        spent = sum(units(charms_at(session, outpoint), token) for outpoint in inputs)
-        outputs = zip(tx.outputs, tx_spell.outs, strict=False)
-        change = sum(units(charms, token) for output, charms in outputs if output.script == script)
-        if spent > change:
-            amounts.append(spent - change)
+        if given := _count_given_units(session, job.psbt.tx, own_inputs, script, token):
+            amounts.append(given)
     return min(amounts, default=None)
+
+
+def _is_own_token_coin(session: Session, at: OutPoint, script: bytes, token: App) -> bool:
+    output = find_output(at, session.ledger)
+    return output is not None and output.script == script and token in charms_at(session, at)
+
+
+def _count_given_units(
+    session: Session, tx: Tx, own_inputs: Sequence[OutPoint], script: bytes, token: App
+) -> int:
+    """Return the units that a transaction takes from the wallet, not counting what it buys back."""
+    if (tx_spell := spell.readable(tx)) is None:
+        return 0
+    spent = sum(units(charms_at(session, at), token) for at in own_inputs)
+    outputs = zip(tx.outputs, tx_spell.outs, strict=False)
+    change = sum(units(charms, token) for output, charms in outputs if output.script == script)
+    # A circular swap pays its proceeds like change, so only its first pool shows what it has sold.
+    gains = Counter[frozenset[App]]()
+    for created in tx_spell.outs:
+        gains[_get_nfts(created)] += units(created, token)
+    for txin in tx.inputs:
+        charms = charms_at(session, txin.outpoint)
+        gains[_get_nfts(charms)] -= units(charms, token)
+    largest_gain = max((gain for nfts, gain in gains.items() if nfts), default=0)
+    return max(spent - change, largest_gain, 0)
+
+
+def _get_nfts(charms: Mapping[App, Any]) -> frozenset[App]:
+    """Return what identifies an app's coin before and after a call."""
+    return frozenset(app for app in charms if app.tag == NFT)

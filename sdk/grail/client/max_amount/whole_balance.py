@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 
 from grail.client.max_amount.earlier_amount import find_earlier_amount
 from grail.client.max_amount.remainders import NOT_TAKEN, describe_remainder, make_empty_error
+from grail.display import amount
 from grail.display.amounts import SATS_DENOMINATION
 from grail.display.key_figures import abbreviate_token
 from grail.draft.draft import Purse
-from grail.errors import ChainFull
+from grail.errors import ChainFull, LimitMissed
 from grail.payments.coin_selection import protect_payments, select_funding
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.operation import CoinPolicy
@@ -91,7 +93,22 @@ class WholeBalance:
             remainder[f"in {kind}"] += self._count_units([coin])
         if self._asset is not None:
             remainder["beyond the call's first amount"] = spendable - self.initial_units
+            unchecked = session.ledger.unchecked(self._script).get(self._asset, 0)
+            remainder["from an app whose rules this machine lacks"] = unchecked
         return describe_remainder(self._token, remainder)
+
+    @contextmanager
+    def explain_missed_limit(self) -> Iterator[None]:
+        """Add the first amount to the hint of a `LimitMissed`, if the balance has grown since."""
+        try:
+            yield
+        except LimitMissed as error:
+            if self._count_units(self._select_funding().coins) > self.initial_units:
+                error.hint = (
+                    f'"max" stands for {amount(self.initial_units, self._token)}, as in the first '
+                    f"attempt of this call. To give more, write the number. Otherwise, {error.hint}"
+                )
+            raise
 
     def _list_awaited(self, funding: Purse) -> list[Coin]:
         """Return the coins for which a scheduled call can wait. A preview has no intent."""
@@ -130,6 +147,10 @@ class FixedAmount:
     def describe_remainder(self, _unused: int = 0) -> str:
         """Return no warning, since the user expects a remainder."""
         return ""
+
+    def explain_missed_limit(self) -> AbstractContextManager[None]:
+        """Add nothing, since the user knows the amount."""
+        return nullcontext()
 
 
 async def resolve_amount(

@@ -5,6 +5,7 @@ import re
 import threading
 import warnings
 from contextlib import contextmanager, nullcontext
+from functools import partial
 
 import pytest
 from drivers.outside_wallet import OutsideWallet
@@ -16,8 +17,10 @@ import grail
 from grail.apps.batch.rules import Exchange
 from grail.calls.user_warnings import MaxWarning
 from grail.client.max_amount import map_entries, sweep
+from grail.client.max_amount.earlier_amount import find_earlier_amount
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Unavailable
 from grail.payments import send, steps
+from grail.payments.recovery import list_retryable
 from grail.wallet import coins
 from grail.wallet.names import Labels
 
@@ -71,12 +74,12 @@ def stop_mining(net, monkeypatch):
 
 
 @contextmanager
-def interrupted():
-    async def fail(*_):
+def interrupted(step="sign_transaction"):
+    def fail(*_, **__):
         raise Unavailable("no answer")
 
     with pytest.MonkeyPatch.context() as patch, pytest.raises(Unavailable):  # noqa: PT012
-        patch.setattr(steps, "sign_transaction", fail)
+        patch.setattr(steps, step, fail)
         yield
 
 
@@ -121,6 +124,57 @@ def test_a_repeat_does_not_sell_later_units_to_reach_its_limit(net, bob, once):
         with pytest.raises(LimitMissed):
             bob.swap("POOL", "USD", "max", min_out=29_000, once=once)
     assert bob.balance("USD") == 530_000
+
+
+@on_chain
+def test_a_repeat_under_a_key_does_not_count_the_reserve_of_the_pool(net, bob):
+    give(net, "USD", bob, 30_000)
+    bob.swap("POOL", "USD", "max", once="leave")
+    give(net, "USD", bob, 500_000)
+    [job] = list_retryable(net.session, bob.script, "leave")
+    first_amount = find_earlier_amount(bob.inner, net.token("USD"), job.intent, with_psbts=False)
+    assert first_amount == 30_000
+
+
+@on_chain
+@pytest.mark.filterwarnings("ignore:.*price impact")
+def test_the_repeat_of_a_circular_swap_does_not_sell_later_units(net, bob):
+    alice = net.wallet("alice")
+    alice.create_pool("USD", 11 * 10**7, "GOLD", 10**8, name="DEAR")
+    give(net, "USD", bob, 50_000)
+    arbitrage = partial(bob.swap, ["POOL", "DEAR"], "USD", "max", min_out=54_000, once="cycle")
+    with interrupted():
+        arbitrage()
+    give(net, "USD", bob, 5_000_000)
+    alice.swap("POOL", "USD", 5 * 10**7, min_out=30_000_000)
+    with pytest.raises(LimitMissed):
+        arbitrage()
+    assert bob.balance("USD") == 5_050_000
+
+
+@on_chain
+@pytest.mark.parametrize(
+    ("name", "limit"), [("swap", 520_000), ("remove_liquidity", (520_000, 520_000))]
+)
+def test_a_missed_limit_names_the_amount_of_a_declined_psbt(net, name, limit):
+    asset, arguments = CALLS[name]
+    erin = net.import_wallet(f"erin-declines-{name}", OutsideWallet().descriptor)
+    net.faucet(erin, 100_000)
+    give(net, asset, erin, 30_000)
+    getattr(erin.prepare, name)(*arguments)
+    give(net, asset, erin, 500_000)
+    with pytest.raises(LimitMissed) as caught:
+        getattr(erin.prepare, name)(*arguments, min_out=limit)
+    assert "30,000" in caught.value.hint
+
+
+@on_chain
+def test_units_that_this_machine_cannot_check_are_named(net, bob, monkeypatch):
+    give(net, "USD", bob, 30_000)
+    unchecked = {net.token("USD"): 500_000}
+    monkeypatch.setattr(type(net.session.ledger), "unchecked", lambda *_: unchecked)
+    with pytest.warns(MaxWarning, match="500,000 USD"):
+        bob.transfer("USD", "max", "alice")
 
 
 @on_chain
@@ -373,6 +427,41 @@ def test_the_fee_can_be_raised_only_with_other_coins(net, bob, monkeypatch):
     with pytest.raises(InsufficientFunds):
         bob.raise_fee(receipt, 20)
     net.wallet("alice").raise_fee(receipt, 20)
+
+
+@on_chain
+@pytest.mark.parametrize("change", [None, 400])
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_fee_bump_with_other_coins_is_the_same_payment(net, bob, change, is_killed, monkeypatch):
+    alice = net.wallet("alice")
+    sats = "max" if change is None else bob.balance("sats") - change - 308
+    stop_mining(net, monkeypatch)
+    receipt = bob.pay(sats, alice, once="leave")
+    alice.pay(30_000, bob, fee_rate=200, fee_limit=10**6)
+    net.mine(min_fee_rate=20)
+    with interrupted("mark_broadcast") if is_killed else nullcontext():
+        bob.raise_fee(receipt, 30, by="replacement")
+    net.mine(7)
+    alice.pay(10**6, bob)
+    net.mine()
+    balance = bob.balance("sats")
+    assert net.tx_status(receipt).state == "replaced"
+    assert bob.pay(sats, alice, once="leave").earlier
+    assert bob.balance("sats") == balance
+
+
+@on_chain
+def test_a_psbt_with_more_coins_does_not_pass_for_the_fee_bump_of_another_call(net):
+    keys = OutsideWallet()
+    erin = net.import_wallet("erin-twice", keys.descriptor)
+    give(net, "sats", erin, 50_000, 5_000)
+    first = erin.prepare.pay(49_000, "alice", once="first")
+    second = erin.prepare.pay(49_000, "alice", once="second", fee_rate=20)
+    erin.submit(keys.sign(second.psbt))
+    give(net, "sats", erin, 60_000)
+    repeat = erin.prepare.pay(49_000, "alice", once="first")
+    assert repeat.psbt != first.psbt
+    assert not erin.submit(keys.sign(repeat.psbt)).earlier
 
 
 @on_chain
