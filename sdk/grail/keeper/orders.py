@@ -35,9 +35,10 @@ OrderTest = Callable[[PlacedOrder], bool]
 
 
 class FillQueue:
-    """Cuts orders into batches, the oldest first, with at most three quotes for each order.
+    """Cuts orders into batches, the oldest first. A batch looks at a bounded number of them.
 
-    An order that misses its limit leaves the queue. One that would push an older order below its
+    An order that misses its limit on its own leaves the queue. One that misses it only in this
+    batch stays, since the batch may never be sent. One that would push an older order below its
     limit begins the next batch.
     """
 
@@ -58,20 +59,23 @@ class FillQueue:
         batch = [first]
         total = first.amount_in
         highest_limit = _get_limit(first)
-        while queue and len(batch) < MAX_ROWS:
+        postponed = list[tuple[int, PlacedOrder]]()
+        while queue and len(batch) < MAX_ROWS and len(postponed) < MAX_ROWS:
             _, order = queue[0]
-            if is_ready(order):
+            if is_ready(order) and _can_fill_alone(market, order):
                 rate = _quote_rate(market, order.direction.side, total + order.amount_in)
                 if rate is None:  # the exchange may have a maximum
-                    if _can_fill_alone(market, order):
-                        break
-                elif rate >= _get_limit(order):
-                    if rate < highest_limit:
-                        break
+                    break
+                if rate < _get_limit(order):
+                    postponed.append(queue[0])
+                elif rate < highest_limit:
+                    break
+                else:
                     batch.append(order)
                     total += order.amount_in
                     highest_limit = max(highest_limit, _get_limit(order))
             queue.popleft()
+        queue.extendleft(reversed(postponed))
         return batch
 
 

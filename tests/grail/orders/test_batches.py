@@ -56,3 +56,20 @@ def test_L15_an_order_that_the_network_rejects_stops_no_other(sim, monkeypatch, 
     monkeypatch.setattr(sim.dora, "use", reject_poison)
     assert len(sim.serve()) == 1
     assert sim.desk.orders() == [poison]
+
+
+def test_L15_a_rejected_large_order_does_not_hide_the_orders_behind_it(sim, monkeypatch):
+    place_raw(sim, sim.x, 10**8, 1)
+    [large] = sim.desk.orders()
+    for _ in range(40):
+        place_raw(sim, sim.x, 100_000, 99_000)  # only the large order's price impact is too much
+    use = sim.dora.use
+
+    def reject_large(call, **options):
+        if large in call.given[0]:
+            raise InvalidInput(repr(call))
+        return use(call, **options)
+
+    monkeypatch.setattr(sim.dora, "use", reject_large)
+    assert sim.serve()
+    assert sim.desk.orders() == [large]
