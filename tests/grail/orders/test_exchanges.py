@@ -87,6 +87,26 @@ class Rewarding(grail.PooledApp):
         tx.mint(amount)
 
 
+class Rebating(Rewarding):
+    def start(self, tx: Call):
+        tx.pay_in(self.y, RESERVE)
+        tx.pay_in(grail.SATS, 100_000)
+
+    @action
+    def sell(self, tx: Call, token: Token, amount: U64):
+        tx.pay_in(token, amount)
+        tx.pay_out(self.y if token == self.x else self.x, amount)
+        tx.pay_out(grail.SATS, 20_000)
+
+
+class Tolling(Rewarding):
+    @action
+    def sell(self, tx: Call, token: Token, amount: U64):
+        tx.pay_in(token, amount)
+        tx.pay_out(self.y if token == self.x else self.x, amount)
+        tx.pay_in(grail.SATS, 5_000)
+
+
 def check_round_trip(scene):
     order, quote = scene.place(), scene.quote()
     assert not scene.serve()
@@ -158,6 +178,13 @@ def test_an_exchange_that_pays_its_sender_by_name_has_no_desk(start):
 def test_an_exchange_whose_rewards_would_stay_in_the_desk_has_none(start):
     with start() as net, pytest.raises(InvalidInput, match="also pays FARM"):
         DeskScene.on(net, lambda w, x, y: w.deploy(Rewarding(x=x, y=y), name="FARM"))
+
+
+@pytest.mark.parametrize("start", NETWORKS)
+@pytest.mark.parametrize(("exchange", "reason"), [(Rebating, "pays sats"), (Tolling, "costs sats")])
+def test_an_exchange_that_pays_or_charges_sats_has_no_desk(start, exchange, reason):
+    with start() as net, pytest.raises(InvalidInput, match=reason):
+        DeskScene.on(net, lambda w, x, y: w.deploy(exchange(x=x, y=y)))
 
 
 @pytest.mark.parametrize("start", NETWORKS)

@@ -49,6 +49,7 @@ def build_run(
         max(-gets[-1], 0),
         CARRIER * new_outputs,
         any(units < 0 and index not in token_indexes for index, units in enumerate(gets[:-1])),
+        rebate=max(gets[-1], 0),
     )
 
 

@@ -67,6 +67,7 @@ class Run(NamedTuple):
     - `called`, `read`: the other apps that the call makes act, and that it reads, at any depth.
     - `other_tokens`: the names of third tokens that the sender gets, for a failed trade's hint.
     - `pays_to_sender`: whether it pays `to=` the sender, which an app would have to collect.
+    - `rebate`: the sats that the sender gets.
     """
 
     gets: tuple[int, int]
@@ -79,6 +80,12 @@ class Run(NamedTuple):
     read: frozenset[Contract] = frozenset()
     other_tokens: tuple[str, ...] = ()
     pays_to_sender: bool = False
+    rebate: int = 0
+
+    @property
+    def is_costly(self) -> bool:
+        """Whether the sender pays more than one of the two tokens and the outputs' sats."""
+        return self.takes_more or self.sats > min(self.carriers, MAX_CARRIER_SATS)
 
 
 class Fill(NamedTuple):
@@ -267,8 +274,7 @@ class Market:
             raise InvalidInput(message, hint=exc.hint or "try another amount") from exc
         amount_in = -run.gets[side]
         amount_out = run.gets[1 - side]
-        is_costly = run.takes_more or run.sats > min(run.carriers, MAX_CARRIER_SATS)
-        if amount_in > units or amount_out < 0 or is_costly:
+        if amount_in > units or amount_out < 0 or run.is_costly:
             raise InvalidInput(
                 f"{self.name} would take more than "
                 f"the {amount(units, self.denomination(side))} offered",

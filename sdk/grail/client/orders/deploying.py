@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from typing import Any
 
 from grail.apps.orders.rules import DeskClass, make_desk_class
-from grail.client.exchanges.market import COARSE_UNITS, Fill, Market
+from grail.client.exchanges.market import COARSE_UNITS, Market, Run
 from grail.client.orders.reader import TOKEN_FIELDS
 from grail.contract.app_class.interfaces.signatures import uses_app_values
 from grail.contract.execution.merging.running import TooManyWays
 from grail.contract.pooled_app import PooledApp
-from grail.errors import InvalidInput
+from grail.errors import GrailError, InvalidInput
 
 TRIAL_SENDER = b"\x51\x20" + bytes(32)
 """Stands for the desk's script before its deploy."""
@@ -19,14 +19,20 @@ TRIAL_SENDER = b"\x51\x20" + bytes(32)
 
 def build_desk(exchange_class: type, market: Market) -> PooledApp:
     """Return the argument of `wallet.deploy`. `market` is the exchange for `TRIAL_SENDER`."""
-    for trade in _iter_trial_trades(market):
-        if trade.run.other_tokens:
+    for run in _iter_trial_runs(market):
+        if run.is_costly:
+            raise InvalidInput(
+                f"{market.name} cannot have an order desk: a trade also costs sats or a third "
+                "token, which an order does not hold",
+                hint="trade there by calling its action",
+            )
+        if extras := [*run.other_tokens, *(["sats"] if run.rebate else [])]:
             raise InvalidInput(
                 f"{market.name} cannot have an order desk: a trade also pays "
-                f"{' and '.join(trade.run.other_tokens)}, which a desk cannot pass on to orders",
+                f"{' and '.join(extras)}, which a desk cannot pass on to orders",
                 hint="trade there by direct swaps",
             )
-        if trade.run.pays_to_sender:
+        if run.pays_to_sender:
             raise InvalidInput(
                 f"{market.name} cannot have an order desk: it pays with to=tx.sender, and such a "
                 "payment reaches a calling app only in a later transaction",
@@ -38,15 +44,18 @@ def build_desk(exchange_class: type, market: Market) -> PooledApp:
     return make_desk_class(exchange_class)(**fields)
 
 
-def _iter_trial_trades(market: Market) -> Iterator[Fill]:
+def _iter_trial_runs(market: Market) -> Iterator[Run]:
     """Yield an accepted trade in each direction, if any. An exchange may limit a trade's size."""
     for side, reserve in enumerate(market.reserves):
         units = max(reserve >> 4, COARSE_UNITS)
         while units:
-            if (trade := market.tried(side, units)) is not None:
-                yield trade
+            try:
+                run = market.run(side, units)
+            except GrailError:
+                units >>= 4
+            else:
+                yield run
                 break
-            units >>= 4
 
 
 def explain_compile_error(app: type, error: InvalidInput) -> InvalidInput:
