@@ -240,6 +240,32 @@ def test_an_owner_cancels_with_only_seed_words_and_the_desks_id(chain, tmp_path,
     assert bob.balance(chain.x) == RESERVE
 
 
+def test_a_new_machine_opens_a_desk_by_its_class_while_the_operators_are_down(chain, tmp_path):
+    order = chain.place()
+    chain.net.network.kill("operator-01")
+    try:
+        net = keeping_in(tmp_path / "new machine", chain.net)
+        desk = grail.OrderDesk(net, str(chain.desk.contract), grail.Pool)
+        assert [each.handle for each in desk.orders()] == [order.handle]
+    finally:
+        chain.net.network.restart("operator-01")
+
+
+def test_an_owner_is_led_to_a_take_back_if_the_deploy_was_undone(chain):
+    net, bob, dora = chain.net, chain.bob, chain.dora
+    desk = grail.OrderDesk.deploy(net, dora, chain.pool)
+    [main_utxo] = net.session.ledger.holders(desk.contract.nft)
+    bob.place(desk.sell(chain.x, 100_000, delay=144))
+    dora.spend_twice(next(r for r in net.receipts if r.txid == main_utxo.outpoint.txid))
+    net.travel(146)
+    with pytest.raises(InvalidInput) as caught:
+        desk.orders(bob)
+    assert f'net.app("{desk.contract}"); wallet.take_back(' in caught.value.hint
+    app = net.app(str(desk.contract))
+    bob.take_back(app, app.positions[0])
+    assert bob.balance(chain.x) == RESERVE
+
+
 def test_a_cancel_becomes_a_take_back_and_names_the_height_before(scene):
     net, desk, bob = scene.net, scene.desk, scene.bob
     usual = scene.place()

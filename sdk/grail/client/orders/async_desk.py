@@ -51,7 +51,9 @@ class AsyncOrderDesk:
 
             desk_class = make_desk_class(exchange_class)
         desk = await find_chosen_desk(session, contract) or contract
-        return cls(await find_app(session, desk, desk_class))
+        app = await find_app(session, desk, desk_class)
+        await session.refresh()  # the ledger may only now have the rules to check the desk's coins
+        return cls(app)
 
     @classmethod
     @tracks_payments

@@ -14,6 +14,7 @@ from grail.client.exchanges.market import Market
 from grail.client.exchanges.on_chain import build_market_at
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import STATES_BY_ACTION, PlacedOrder
+from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
 from grail.draft.escrow import TERMS_PREFIX, Terms
 from grail.errors import InvalidInput
@@ -34,7 +35,7 @@ class ChainDeskReader(DeskReader):
     def __init__(self, app: AsyncDeployedApp) -> None:
         self._session = app.session
         self._escrow_terms: dict[OutPoint, Terms] = {}
-        chain = app.now()
+        chain = _load_desk(app)
         names = [name for name, _ in app.description.main_utxo.fields]
         if (peer := chain.peers.get(names.index("exchange"))) is None:
             raise InvalidInput(f"{app.name} names no app of this network", hint="do not use it")
@@ -65,7 +66,7 @@ class ChainDeskReader(DeskReader):
     def iter_open(self, owner: Any) -> Iterator[PlacedOrder]:
         """See `DeskReader`."""
         script = None if owner is None else self._session.payee(owner)
-        chain = self.app.now()
+        chain = _load_desk(self.app)
         views = self.app.views(chain)
         holders = map(self._session.ledger.holders, chain.known_tokens())
         coins = {coin.outpoint: coin for token_coins in holders for coin in token_coins}
@@ -82,7 +83,7 @@ class ChainDeskReader(DeskReader):
     def iter_all(self, owner: Any) -> Iterator[PlacedOrder]:
         """See `DeskReader`."""
         script = None if owner is None else self._session.payee(owner)
-        views = self.app.views(self.app.now())
+        views = self.app.views(_load_desk(self.app))
         # Anybody can publish an escrow in another's name that no action can take.
         valid = {order.handle for order in self.iter_open(owner)}
         for tx in self._session.ledger.newest():
@@ -105,7 +106,7 @@ class ChainDeskReader(DeskReader):
             if isinstance(order, str) and not any(map(ledger.ever_seen, txids)):
                 raise self._make_unknown_order_error()  # it may be mistyped
             return None
-        for placed in self._iter_orders_in(self.app.views(self.app.now()), tx, None):
+        for placed in self._iter_orders_in(self.app.views(_load_desk(self.app)), tx, None):
             if not isinstance(handle, OutPoint) or placed.handle == handle:
                 return placed
         raise self._make_unknown_order_error()
@@ -157,3 +158,16 @@ class ChainDeskReader(DeskReader):
                     payout = call.outs[row.output].get(self.pair[1 - order.direction.side], 0)
                     return replace(order, state=state, amount_out=payout * (state == "filled"))
         return replace(order, state="taken back")
+
+
+def _load_desk(app: AsyncDeployedApp) -> AppOnChain:
+    """Return the desk's state. If its deploy was undone, the error leads owners to their tokens."""
+    try:
+        return app.now()
+    except InvalidInput as error:
+        if app.escrows():
+            error.hint = (
+                "its deploy was undone, but it has open orders. After an order's delay, take it "
+                f'back: app = net.app("{app.contract}"); wallet.take_back(app, app.positions[0])'
+            )
+        raise
