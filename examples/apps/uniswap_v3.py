@@ -7,6 +7,8 @@ numbers from prices and amounts, as `main` shows.
 
 Give `mint` both `max0` and `max1`: where no liquidity lies, anybody can move the price for free.
 `decrease(position, "max")` closes a position. To move a range, close it and mint another.
+Send these calls with their limits, and not as previews: a position stores the fee growth, so any
+trade in its range outdates a preview.
 
 It differs from Uniswap in these ways:
 
@@ -303,7 +305,7 @@ class PoolV3(grail.PooledApp):
         """Open a position for at most `max0` and `max1`, and return its id."""
         tx.require(-END < lower < upper < END, "this is not a range of ticks")
         for tick in lower, upper:
-            tx.require(tick % self.spacing == 0, "a tick must be a multiple of the spacing")
+            tx.require(tick % self.spacing == 0, "a tick is off the spacing: use price_to_tick")
         tx.require(liquidity >= self.min_liquidity, "the position is too small")
         position = self.next_id
         self.next_id += 1
