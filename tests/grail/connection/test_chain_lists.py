@@ -303,3 +303,25 @@ def test_the_api_quotes_an_exact_output_and_reports_the_swap(net):
         )
         assert list(path["wrote"]) == ["EX.last_sale[alice]", "EX2.last_sale[alice]"]
         assert len(path["events"]) == 2
+
+
+def test_a_balance_has_the_name_that_another_program_gave_a_token():
+    with grail.local(1, 1, proofs=False, automine=True) as net, net.connect() as other:
+        bob = net.wallet("bob")
+        alice = other.wallet("alice")
+        alice.transfer(alice.issue(1_000, "LATE").token, 10, bob.address)
+        assert bob.balance().held()["LATE"] == 10
+
+
+def test_the_apps_and_tokens_of_a_simulation_get_hints_on_a_chain():
+    sim = grail.simulate()
+    furnish(sim)
+    gold, usd = sim.token("GOLD"), sim.token("USD")
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        with pytest.raises(InvalidInput) as foreign_call:
+            alice.use(sim.app("EX").sell(gold, 10))
+        with pytest.raises(InvalidInput) as foreign_token:
+            alice.deploy(Exchange(gold=gold, usd=usd))
+    assert "sim.replay(net)" in foreign_call.value.hint
+    assert "net.token(" in foreign_token.value.hint
