@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import logging
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -11,22 +12,28 @@ from functools import partial
 from typing import Protocol, TypeVar
 
 from grail.apps.token.transactions import draft_transfer
-from grail.calls.open_payments import detach_context
+from grail.calls.open_payments import detach_context, tracks_payments
 from grail.calls.sync_calls import Portal
 from grail.client.wallet import AsyncWallet
-from grail.errors import ChainFull, InsufficientFunds, Unavailable
+from grail.draft.assembled import Assembled
+from grail.draft.draft import Purse
+from grail.draft.fee_limit import FeeLimit
+from grail.errors import ChainFull, GrailError, InsufficientFunds, Unavailable
 from grail.page.public import limits
 from grail.page.public.faucet_offer import FaucetOffer
 from grail.page.public.waiting import POLL_SECONDS, TURN, Wait
 from grail.payments.coin_selection import has_locked_coins
-from grail.payments.operation import get_idempotency_key
+from grail.payments.operation import CoinPolicy, Operation, make_intent
 from grail.payments.receipt import Receipt
 from grail.payments.recovery import has_paid
-from grail.payments.send import retry_while_coins_locked
+from grail.payments.send import retry_while_coins_locked, send
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
 
 T = TypeVar("T")
+
+_TRANSFER = "faucet transfer"
+"""The name of the faucet's transfers, which tells them from the author's own calls."""
 
 
 class FaucetConnection(Protocol):
@@ -57,7 +64,7 @@ class Faucet:
     def pay(self, address: str, wait: Wait) -> tuple[Receipt, list[str]]:
         """Pay what a visitor has not got yet. Raises `Unavailable` if the sats are used up.
 
-        Returns the receipt of the sats, and a warning for each token that is used up.
+        Returns the receipt of the sats, and a warning for each token that cannot be paid.
         """
         if address in self._receipts and self._has_paid_all(address):  # a revert undoes payments
             return replace(self._receipts[address], earlier=True), []
@@ -117,11 +124,16 @@ class Faucet:
             transfer = partial(self._connection.portal.call, self._transfer, token, address)
             try:
                 has_new_tokens |= self._retry_after_blocks(transfer, wait)
-            except InsufficientFunds:
+            except Unavailable:  # a later request may succeed
+                raise
+            except GrailError as exc:  # it may last, and must not withhold the sats
                 name = self._connection.session.labels.show(token)
+                if not isinstance(exc, InsufficientFunds):
+                    logging.getLogger(__name__).warning("the faucet cannot pay %s: %s", name, exc)
                 warnings.append(f"The faucet cannot pay {name} now. Tell the site's author.")
         return has_new_tokens, warnings
 
+    @tracks_payments
     async def _transfer(self, token: App, address: str) -> bool:
         """Return whether this call has paid."""
         session = self._connection.session
@@ -130,35 +142,48 @@ class Faucet:
         key = _make_token_key(address, token)
         if has_paid(session, account.script, key):  # perhaps another amount, before a restart
             return False
-        await self._check_cancels_nothing(account.script, token, key)
         if session.automine:
             session = copy.copy(session)  # everybody else's transactions still get their blocks
             session.node = session.node.without_automine()
-        wallet = AsyncWallet(session, account, shown=False)
-        await wallet.transfer(token, self.offer.tokens[token], address, once=key)
+        operation = _plan_transfer(session, token, self.offer.tokens[token], address)
+        await _check_cancels_nothing(session, account.script, operation, key)
+        await send(AsyncWallet(session, account, shown=False), operation, once=key)
         return True
 
-    async def _check_cancels_nothing(self, script: bytes, token: App, key: str) -> None:
-        """Raise `InsufficientFunds` if a transfer needs the coins of the author's pending calls.
 
-        It would cancel them. It may cancel the faucet's own, which a visitor can ask for again.
-        """
-        session = self._connection.session
-        own_suffixes = tuple(_make_token_key("", offered) for offered in self.offer.tokens)
+def _plan_transfer(session: Session, token: App, units: int, address: str) -> Operation:
+    """Return a transfer whose identity leaves out the amount, which a restart may change.
 
-        async def check() -> None:
-            await session.refresh()
-            jobs = session.outbox.find_pending(script)
-            pending_keys = [get_idempotency_key(job.intent) or "" for job in jobs]
-            if key in pending_keys:  # the transfer has its coins already
-                return
-            has_authors_calls = any(not other.endswith(own_suffixes) for other in pending_keys)
-            if has_authors_calls or has_locked_coins(session, script):
-                funding = session.purse(script, unconfirmed=True)
-                units = self.offer.tokens[token]
-                draft_transfer(session.context(), funding, token, units, to=script)
+    A repeat then finishes or replaces an unsent transfer of another amount. `wallet.transfer` would
+    reject its key for ever.
+    """
+    payee = session.payee(address)
 
-        await retry_while_coins_locked(session, script, check)
+    def build(funding: Purse) -> Assembled:
+        return draft_transfer(session.context(), funding, token, units, to=payee)
+
+    fee_limit = FeeLimit(None, units if token == session.zkbtc.token else 0)
+    return Operation(_TRANSFER, [str(token), payee], build, fee_limit, coins=CoinPolicy.UNCONFIRMED)
+
+
+async def _check_cancels_nothing(
+    session: Session, script: bytes, transfer: Operation, key: str
+) -> None:
+    """Raise `InsufficientFunds` if a transfer needs the coins of the author's pending calls.
+
+    It would cancel them. It may cancel the faucet's own, which a visitor can ask for again.
+    """
+    intent = make_intent(transfer.name, transfer.identity, key)
+
+    async def check() -> None:
+        await session.refresh()
+        has_authors_calls = any(
+            job.what != _TRANSFER for job in session.outbox.find_pending(script)
+        )
+        if has_authors_calls or has_locked_coins(session, script):
+            transfer.build(session.purse(script, unconfirmed=True, intent=intent))
+
+    await retry_while_coins_locked(session, script, check)
 
 
 def _make_token_key(address: str, token: App) -> str:

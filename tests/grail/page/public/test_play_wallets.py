@@ -20,6 +20,7 @@ from grail.bitcoin.network import SIGNET
 from grail.errors import ChainFull, InvalidInput, QuorumNotReached, Refused
 from grail.node.cluster_limits import MAX_CLUSTER_COUNT
 from grail.page.public import limits
+from grail.page.public.faucet import Faucet
 from grail.page.public.play_wallets import derive_play_account
 from grail.page.public.server import PublicPage
 from grail.page.public.session import ONLY_AUTHOR_MINES, VisitorSession
@@ -495,6 +496,45 @@ def test_V6_the_faucet_cancels_no_pending_call_of_the_author(net, open_page):
     assert len(carol.retry()) == 1
     visitor.post("faucet")
     assert visitor.read_holdings() == {"sats": FAUCET_SATS, "USD": 1_000}
+
+
+@pytest.mark.parametrize(
+    ("offer", "has_newcomer", "tokens"),
+    [
+        ("500 USD", False, {"USD": 100_000}),
+        ("500 USD", True, {"USD": 50_000}),
+        ("2 GOLD", False, {"GOLD": 20_000}),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:a call was cut short")
+def test_V6_an_unsent_transfer_locks_nobody_out_after_a_restart_with_another_offer(
+    net, open_page, monkeypatch, *, offer, has_newcomer, tokens
+):
+    donor = net.wallet(f"donor-{tokens.get('USD', 0)}")
+    net.wallet("alice").transfer("USD", "5000 USD", donor)
+    net.wallet("alice").transfer("GOLD", "5 GOLD", donor)
+    net.mine()
+    page = open_page(faucet_wallet=donor.name)
+    visitor = VisitorClient(page).play()
+    with monkeypatch.context() as patches:
+        patches.setattr(limits, "WAIT_SECONDS", 0)
+        patches.setattr(Session, "publish", AsyncMock(side_effect=ChainFull("full")))
+        visitor.post("faucet", 503)
+    page.close()
+    page = open_page(faucet_wallet=donor.name, faucet_tokens=[offer])
+    if has_newcomer:  # whose transfer takes the coins of the unsent one
+        arrive(page)
+    returned = VisitorClient(page).play(visitor.secret)
+    assert not returned.post("faucet")["warnings"]
+    net.mine()
+    assert returned.read_holdings() == {"sats": FAUCET_SATS, **tokens}
+
+
+def test_a_token_that_cannot_be_paid_does_not_withhold_the_sats(page, monkeypatch):
+    monkeypatch.setattr(Faucet, "_transfer", AsyncMock(side_effect=InvalidInput("fee too high")))
+    visitor = VisitorClient(page).play()
+    assert len(visitor.post("faucet")["warnings"]) == len(OPTIONS["faucet_tokens"])
+    assert visitor.read_holdings() == {"sats": FAUCET_SATS}
 
 
 def test_a_revert_undoes_visitors_calls_and_the_faucets_payments(net, page):
