@@ -35,6 +35,7 @@ from grail.contract.app_class.utxo_classes import Held
 from grail.contract.datatypes import values
 from grail.contract.datatypes.composites.packed import Packed, is_record
 from grail.contract.datatypes.composites.runs import ORIGINAL_CLASS_ATTRIBUTE, member_in
+from grail.contract.execution.debug.printing import find_print_guard
 from grail.contract.execution.plain.constants import COLLECTIONS, SCALARS, is_plain_data, is_table
 from grail.contract.execution.plain.frozen import (
     ClassCopier,
@@ -94,6 +95,9 @@ def _needs_deep_copy(shallow: ClassCopier, shared: object) -> bool:
         return cast(type, shared).__module__ != "enum"
     if _has_class_constants(shallow, shared):
         return True
+    guard = find_print_guard(shared.__code__) if isinstance(shared, FunctionType) else None
+    if guard and guard.effects.kept:
+        return True  # another app may install a guard without these checks in the original
     return _is_duplicated(shallow, shared) or _reads_data(shared)
 
 

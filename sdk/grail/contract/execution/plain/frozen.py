@@ -65,6 +65,7 @@ class ClassCopier:
         self._originals: list[object] = []  # keeps each `id` in `_copies` unique
         self._saved_constants = constants or {}
         self._has_debug_code = False
+        self._app_and_bases: list[type[Pooled]] = []
         self.constants: dict[tuple[str, str], object] = {}
         self.functions: list[FunctionType] = []
         """The copies of the app's functions."""
@@ -245,7 +246,11 @@ class ClassCopier:
         if old is object or (not is_user_class and not issubclass(old, self._roots)):
             return cast(type, self._mark_shared(old))
         if not self.functions and not self._originals and issubclass(old, Pooled):
-            printing.install_print_guards(collect_app_code(old))
+            # The bases need guards for the summary of a pickle, which has overridden methods too.
+            # But a subclass may give an inherited print a check, so its own guards come last.
+            self._app_and_bases.append(old)
+            for app in reversed(self._app_and_bases):
+                printing.install_print_guards(collect_app_code(app))
         return self._copy_class(old, {ORIGINAL_CLASS_ATTRIBUTE: old} if is_dataclass(old) else {})
 
     def _copy_class(self, old: type, namespace: Mapping[str, object]) -> type:
