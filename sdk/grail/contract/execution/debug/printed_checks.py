@@ -15,22 +15,25 @@ import re
 from collections.abc import Collection, Iterator
 from dataclasses import is_dataclass
 from enum import EnumType
+from functools import cached_property
 from itertools import chain
-from types import FunctionType, NoneType
-from typing import Any, get_origin
+from types import BuiltinFunctionType, FunctionType, ModuleType, NoneType
+from typing import Any, get_args, get_origin
 
 from grail.contract.app_class.call import Call
 from grail.contract.app_class.utxo_classes import is_action, is_view_method
 from grail.contract.datatypes.declarations.app_code import AppCode
-from grail.contract.datatypes.maps.declared import Map
-from grail.contract.datatypes.values import Number, Wide, ceil_div, mul_div
+from grail.contract.datatypes.maps.declared import Map, Set
+from grail.contract.datatypes.values import Number, Owner, Wide, ceil_div, mul_div
 from grail.contract.execution.debug.printed_effects import EffectFinder, has_alias, list_variables
 from grail.contract.execution.debug.static_flow import BoundMethod, Frame, StaticFlow, Visit
 from grail.contract.execution.debug.static_values import (
     UNKNOWN,
     Instance,
     Interval,
+    Values,
     from_hint,
+    get_item,
     is_constant,
     is_unsigned,
 )
@@ -48,6 +51,7 @@ _SAFE_CALLS = frozenset(
 )
 """The functions and methods whose success does not depend on the size of a number."""
 _PLAIN_TYPES = Interval, NoneType, bool, float, int, str
+_CODE_TYPES = BoundMethod, BuiltinFunctionType, FunctionType, ModuleType
 _BRANCHES = ast.If, ast.IfExp, ast.Match, ast.BoolOp, ast.Try
 
 
@@ -72,7 +76,7 @@ class PrintedChecks:
             return False
         calls = self._visit_expression(function, node)
         visits = list(chain(*calls))
-        if any(map(self._may_fail, visits)) or any(map(_may_raise, visits)):
+        if any(map(self._may_fail, visits)) or any(map(self._may_raise, visits)):
             return False
         if any(map(self._list_simulated_effects, calls)):
             return False
@@ -105,7 +109,7 @@ class PrintedChecks:
         can_follow = self._make_flow().can_follow(function)
         calls = self._visit_expression(function, node) if can_follow else []
         visits = list(chain(*calls))
-        suspects = [*filter(self._may_fail, visits), *filter(_may_raise, visits)]
+        suspects = [*filter(self._may_fail, visits), *filter(self._may_raise, visits)]
         suspects += chain(*map(self._list_simulated_effects, calls))
         checks = [(each.frame.function, each.node) for each in suspects if each.node is not node]
         for helper in self.list_helpers(function, node):
@@ -135,8 +139,8 @@ class PrintedChecks:
     def _may_fail(self, visit: Visit) -> bool:
         if visit.helper is not None:
             return False  # its own nodes have visits
-        if any(self._has_effect(value) for values in visit.operands for value in values):
-            return True  # a function is passed on
+        if any(map(_is_authors_function, chain(*visit.operands))):
+            return True  # it runs, or is passed on, without visits
         match visit.node:
             case ast.Call(ast.Name(name)):
                 if name in list_variables(visit.frame.function):
@@ -149,11 +153,62 @@ class PrintedChecks:
                     return True  # it may extend the caller's list
         return bool(self._finder.find_node_effect(visit.frame.function, visit.node, in_print=False))
 
-    def _has_effect(self, callee: object) -> bool:
-        function = callee.function if isinstance(callee, BoundMethod) else callee
-        return isinstance(function, FunctionType) and bool(
-            self._finder.find_member_effect(function)
-        )
+    def _may_raise(self, visit: Visit) -> bool:
+        """Return whether an operation may reject some values, also in code that has no visits."""
+        if visit.helper is not None:
+            return False
+        match visit.node, visit.operands:
+            case ast.Attribute(attr=name), [owners] if not all(map(_is_known, visit.values)):
+                is_typed = all(isinstance(getattr(each, "hint", None), type) for each in owners)
+                is_own = any(name in names for names in self._methods.values())
+                if is_own or not (is_typed or name in _SAFE_CALLS):
+                    return True  # it may be a property or a method, or its owner None
+            case (ast.Subscript(), [tables, keys]) | (ast.Compare(), [keys, tables]) if any(
+                map(_is_map, tables)
+            ):
+                return not all(self._can_read(table, keys) for table in tables)
+            case ast.Call(), [[BoundMethod(dict.get, table)], keys, *_]:
+                return not self._can_read(table, keys)
+        if isinstance(visit.node, ast.Name | ast.Attribute):  # every object enters through these
+            return any(map(self._may_have_special_method, visit.values))
+        return _may_reject_operands(visit)
+
+    def _can_read(self, table: Any, keys: Values) -> bool:
+        """A map rejects a key outside its type, and a missing enum that has no member for 0."""
+        if not _is_map(table):
+            return False
+        has_default = isinstance(get_item(table, UNKNOWN), Interval) or not self._code.has_enums
+        hint = get_args(table.hint)[0]
+        if isinstance(bounds := from_hint(hint), Interval):
+            fits = (is_unsigned(key) and _get_upper_bound(key) <= bounds.high for key in keys)
+        else:
+            fits = (hint is Owner or getattr(key, "hint", None) is hint for key in keys)
+        return has_default and all(fits)
+
+    @cached_property
+    def _methods(self) -> dict[type, set[str]]:
+        """The names of the author's code in each class. No call runs the app's constructor."""
+        written = set(filter(_is_written, self._code.reachable))
+        return {
+            class_: {
+                name
+                for base in class_.__mro__
+                for name, member in vars(base).items()
+                if isinstance(member, cached_property) or source.unwrap_function(member) in written
+                if not (name.startswith("__init") and class_ in self._code.app.__mro__)
+            }
+            for class_ in self._code.objects
+            if isinstance(class_, type)
+        }
+
+    def _may_have_special_method(self, value: Any) -> bool:
+        """Return whether Python may run the author's code for a value, as `f"{value}"` does."""
+        hint = getattr(value, "hint", None)
+        if type(value) in _PLAIN_TYPES or isinstance(value, _CODE_TYPES) or hint is Call:
+            return False
+        app = self._code.app
+        names = self._methods[app] if hint is app else chain(*self._methods.values())
+        return any(name.startswith("__") for name in names)
 
     def _make_flow(self) -> StaticFlow:
         return StaticFlow(self._code, self._debug_nodes, self._skipped)
@@ -327,7 +382,25 @@ def _may_divide_by_zero(visit: Visit, *, has_plain_numbers: bool) -> bool:
     return False
 
 
-def _may_raise(visit: Visit) -> bool:
+def _is_authors_function(value: object) -> bool:
+    function = value.function if isinstance(value, BoundMethod) else value
+    return isinstance(function, FunctionType) and source.is_outside_sdk(function)
+
+
+def _is_written(function: FunctionType) -> bool:
+    """A dataclass wraps the `__repr__` that it generates."""
+    return not source.is_generated(source.unwrap_function(inspect.unwrap(function)) or function)
+
+
+def _is_known(member: object) -> bool:
+    return member is not UNKNOWN and not isinstance(member, cached_property)
+
+
+def _is_map(value: object) -> bool:
+    return get_origin(getattr(value, "hint", None)) in {Map, Set}
+
+
+def _may_reject_operands(visit: Visit) -> bool:
     """Return whether an operation rejects some values of the app."""
     match visit.node, visit.operands:
         case (ast.BinOp(op=ast.FloorDiv() | ast.Mod()), [dividends, divisors]) | (
@@ -340,9 +413,8 @@ def _may_raise(visit: Visit) -> bool:
             return not is_constant(divisors)
         case ast.Call(ast.Attribute(attr="index")), _:
             return not is_constant(visit.values)
-        case ast.Subscript(slice=key), [tables, keys] if not isinstance(key, ast.Slice):
-            is_map = all(get_origin(getattr(each, "hint", None)) is Map for each in tables)
-            return not (is_map or is_constant(keys))
+        case ast.Subscript(slice=key), [_, keys] if not isinstance(key, ast.Slice):
+            return not is_constant(keys)
         case ast.Call(), [[callee], *arguments]:
             is_conversion = callee is Number or callee is Wide or isinstance(callee, EnumType)
             return is_conversion and not is_constant(arguments)
