@@ -18,7 +18,7 @@ from grail.contract.execution.debug.printed_effects import EffectFinder, has_ali
 from grail.contract.reflection import source
 
 _PLAIN_DECORATORS = frozenset({"staticmethod", "classmethod", "property"})
-_TEXT_OPERATORS = frozenset({"__add__", "__radd__", "__getitem__", "__setitem__", "__missing__"})
+_TEXT_OPERATORS = frozenset({"__add__", "__radd__", "__getattr__", "__getattribute__"})
 
 
 class MessageFlow:
@@ -40,7 +40,7 @@ class MessageFlow:
     def is_only_message(self, text: ast.AST) -> bool:
         """Return whether no code looks into a text."""
         if any(function.__name__ in _TEXT_OPERATORS for function in self._code.functions):
-            return False  # `a + text` or `a[text]` may run code of the app
+            return False  # `a + text` or `getattr(a, text)` may run code of the app
         whole = parent if isinstance(parent := self._parents.get(text), ast.BinOp) else text
         is_never_empty = not isinstance(whole, ast.Call) and any(
             isinstance(part, ast.Constant) and part.value for part in ast.iter_child_nodes(whole)
@@ -55,14 +55,21 @@ class MessageFlow:
         return True
 
     def _stays_in_message(self, node: ast.AST) -> bool:
-        """Return whether a node is in a message, where neither `:=` nor a rule gets it."""
+        """Return whether a node is a whole message, or a part of one that decides nothing."""
+        message = node
+        while (parent := self._parents.get(message)) and parent in self._messages:
+            message = parent
+        if message is node:
+            return node in self._messages
+        match parent:
+            case ast.keyword() | ast.Call(ast.Attribute()):
+                return False  # each call computes the message of `tx.require`, and may fail in it
         finder = EffectFinder(self._code)
-        while (parent := self._parents.get(node)) and parent in self._messages:
-            has_effect = finder.find_node_effect(self._functions[node], parent, in_print=False)
-            if has_effect or isinstance(parent, ast.NamedExpr):
-                return False
-            node = parent
-        return node in self._messages
+        return not any(
+            isinstance(part, ast.NamedExpr)
+            or finder.find_node_effect(self._functions[node], part, in_print=False)
+            for part in ast.walk(message)
+        )
 
     def _asks_for_message(self, node: ast.AST) -> bool:
         match self._parents.get(node):
@@ -102,15 +109,10 @@ class MessageFlow:
                 return [parent]
             case ast.Expr() | ast.Attribute(attr="append"):
                 return []
-            # A trace rejects a name, a key or an event that is formatted from a runtime value.
-            case (
-                ast.Call(ast.Name("getattr"), [_, key])
-                | ast.Call(ast.Name("setattr"), [ast.Name("self"), key, _])
-                | ast.Subscript(_, key, ast.Load())
-                | ast.Subscript(ast.Attribute(ast.Name("self")), key)
+            # No attribute has the name that a trace formats from a runtime value, so these fail.
+            case ast.Call(ast.Name("getattr"), [_, key]) | ast.Call(
+                ast.Name("setattr"), [ast.Name("self"), key, _]
             ) if key is node:
-                return []
-            case ast.Call(ast.Attribute(ast.Name("tx"), "emit")):
                 return []
             case ast.Call():
                 return self._enter_helper(parent, node)
