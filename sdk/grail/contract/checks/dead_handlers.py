@@ -13,7 +13,7 @@ from types import FunctionType
 from grail.contract.checks.source_index import SourceIndex, walk_source
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.execution.tracer_checks.observations import Observations
-from grail.contract.language.public_names import type_name
+from grail.contract.language.public_names import is_map
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import RefusalKind
 from grail.zk.circuit import Circuit
@@ -70,8 +70,8 @@ def _reads_only_maps(
 ) -> bool:
     nodes = (node for statement in body for node in ast.walk(statement))
     tables = (node.value for node in nodes if isinstance(node, ast.Subscript))
-    values = (value for table in tables for value in observations.list_values(function, table))
-    return {type_name(type(value)) for value in values} == {"Map"}
+    values = [value for table in tables for value in observations.list_values(function, table)]
+    return bool(values) and all(map(is_map, values))
 
 
 def _iter_handlers(

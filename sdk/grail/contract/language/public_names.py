@@ -52,6 +52,11 @@ def type_name(kind: type) -> str:
     return _PUBLIC_NAMES.get(kind.__name__, kind.__name__) if is_sdk_class else kind.__name__
 
 
+def is_map(value: object) -> bool:
+    """Whether an app's author knows a value as a `Map`. Several classes stand for one."""
+    return type_name(type(value)) == "Map"
+
+
 def format_python_error(error: Exception) -> str:
     """Return the message of a built-in error, with the public name of each class in it."""
     return _CLASS_NAME_IN_ERROR.sub(lambda match: _PUBLIC_NAMES.get(match[0], match[0]), str(error))
