@@ -30,6 +30,7 @@ from grail.contract.execution.debug.static_values import (
 )
 from grail.contract.execution.debug.value_classes import get_hint
 from grail.contract.reflection import source
+from grail.runtime.code_origin import is_compiler_class
 
 Variables = Mapping[str, Values]
 
@@ -196,7 +197,7 @@ class StaticFlow:
     def _may_skip_sides(self) -> bool:
         """Whether the compiler may try `Plan.is_fallback`, which skips impossible sides."""
         bases = (base for each in self._code.classes for base in each.__mro__)
-        owners = [base for base in bases if not base.__module__.startswith("grail.contract.")]
+        owners = [base for base in bases if not is_compiler_class(base)]
         hints = [
             get_hint(owner, name)
             for owner in (*owners, *self._code.functions)
