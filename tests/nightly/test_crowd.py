@@ -18,6 +18,7 @@ def test_thirty_follow_the_teaching_page_without_an_error() -> None:
     assert class_crowd.play(30)
 
 
+@pytest.mark.usefixtures("interruptible_children")
 def test_V9_thirty_play_wallets_swap_and_ten_borrow() -> None:
     play_crowd.run_on_devnet(scale_count(30, minimum=6))
 
