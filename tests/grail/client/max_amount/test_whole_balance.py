@@ -458,6 +458,8 @@ def test_a_psbt_with_more_coins_does_not_pass_for_the_fee_bump_of_another_call(n
     first = erin.prepare.pay(49_000, "alice", once="first")
     second = erin.prepare.pay(49_000, "alice", once="second", fee_rate=20)
     erin.submit(keys.sign(second.psbt))
+    [unsigned] = net.session.outbox.prepared.list(erin.script)
+    assert net.session.outbox.status(unsigned.job, net.session.ledger).displaced
     give(net, "sats", erin, 60_000)
     repeat = erin.prepare.pay(49_000, "alice", once="first")
     assert repeat.psbt != first.psbt
