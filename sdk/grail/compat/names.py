@@ -254,6 +254,7 @@ NAMES: dict[str, str | tuple[str, str]] = {
     "grail.submission.fate:OVERTAKEN": "grail.submission.status:CONFLICTED",
     "grail.submission.network_access:NetworkAccess": "grail.submission.session:Session",
     "grail.submission.outbox:MAX_FILE": "grail.submission.records:MAX_SENT_FILE",
+    "grail.submission.outbox:same_but_fee": "grail.payments.status:same_but_fee",
     "grail.submission.reserved:Reserved": (
         "grail.compat.payments:Reserved",
         "Outbox and coin_selection",
