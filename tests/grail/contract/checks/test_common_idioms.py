@@ -299,6 +299,11 @@ HINTS = {
         "`amount`",
         {"value": "amount"},
     ),
+    "allow_zero": (
+        ["tx.pay_in(SATS, n, allow_zero=True) #!"],
+        "allow_zero",
+        {", allow_zero=True": ""},
+    ),
 }
 
 

@@ -47,6 +47,8 @@ _HINTS_BY_MESSAGE = {
     "support item assignment": "a map's key may be a tuple: Map[tuple[Owner, Owner], U64]",
     "coin.__init__": "name each field: self.Locker(owner=tx.sender)",
     "tx.emit(": 'name each value: tx.emit("Voted", who=tx.sender)',
+    "tx.pay_in() got an unexpected keyword argument 'allow_zero'": "leave allow_zero out: "
+    "tx.pay_in always accepts 0",
     "tx.open(": "write tx.open(coin, {token: amount})",
     "'Hash'": "a hash can be compared, stored and hashed, but it is not a number",
     "'Bytes32'": "a Bytes32 can be compared, stored and hashed, but it is not a number",
