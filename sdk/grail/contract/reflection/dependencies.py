@@ -205,7 +205,7 @@ class _DependencyWalk:
         if kind in (dict, MappingProxyType):
             return tuple(value.items())
         if kind in (set, frozenset):
-            # The order of strings differs between processes, and `watching.set_order` checks it.
+            # The order of strings differs between processes, and `set_order.py` checks it.
             return tuple(sorted(value) if {*map(type, value)} == {str} else value)
         if isinstance(value, Enum):
             return tuple(item for item in vars(value).items() if item[0] != "_inverted_")
