@@ -102,7 +102,7 @@ async function fundPlayWallet() {
 // A new view asks at least once, because the call of a closed tab may still wait.
 async function followWaiting() {
   const isBusy = playState.isFunding || unansweredAttempts.size || document.querySelector("form[aria-busy]");
-  if (!document.hidden && (isBusy || playState.mayBeWaiting)) {
+  if (!document.hidden && !needsConnection() && (isBusy || playState.mayBeWaiting)) {
     const texts = await callOnce("waiting").catch(() => []);
     playState.mayBeWaiting = texts.length > 0;
     const notice = document.getElementById("waiting");

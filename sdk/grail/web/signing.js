@@ -2,6 +2,7 @@
 "use strict";
 
 const MAX_PROMPTS = 3;
+const OVERTAKEN_POLL_MS = 2000;
 // The rules by which a signed PSBT is rejected after another call of the app, and after new blocks.
 const OVERTAKEN_RULES = ["InputSpent", "OutpointTaken"];
 const EXPIRED_RULES = ["StaleTip", "HeightStale"];
@@ -115,18 +116,33 @@ function renderPromptRows(rows) {
 function renderExpiry(view, { deadline, rows }, request, leave) {
   const status = element("p", { id: "expiry", role: "status", class: "soft" });
   status.textContent = deadline ? `This PSBT expires ${Object.fromEntries(rows).expires}.` : "This PSBT is valid until one of its coins is spent.";
-  const stopUpdates = () => document.removeEventListener("updated", update);
+  let pollTimer = null;
+  let isFollowing = true;
+  const stopUpdates = () => {
+    isFollowing = false;
+    clearTimeout(pollTimer);
+    document.removeEventListener("updated", update);
+  };
   const offerRenewal = (text, rule) => {
     stopUpdates();
     show(status, "bad", [text, view.renderButton("Get a new PSBT", () => leave({ rule, isRenewal: true }), {})]);
   };
-  const update = async () => {
-    if (isPublicSite() && !visitorAddress()) return show(status, "bad", [`Your wallet is no longer connected. ${RECONNECT_ADVICE}.`]);
+  const checkOvertaken = async () => {
+    const { overtaken } = await fetchOutcome(request);
+    if (overtaken && isFollowing) offerRenewal("Another call came first, so do not sign this PSBT. ", OVERTAKEN_RULES[0]);
+  };
+  // Updates do not tell: another call need not change this view, and a busy server sends them late.
+  const poll = async () => {
+    if (!document.hidden && !needsConnection()) await checkOvertaken();
+    if (isFollowing) pollTimer = setTimeout(poll, OVERTAKEN_POLL_MS);
+  };
+  const update = () => {
+    if (needsConnection()) return show(status, "bad", [`Your wallet is no longer connected. ${RECONNECT_ADVICE}.`]);
     const blocks = deadline ? deadline - document.getElementById("tip")?.dataset.height : NaN;
     if (blocks <= 0) return offerRenewal("This PSBT has expired: blocks came more quickly than your signature. ", EXPIRED_RULES[0]);
     if (blocks > 0) show(status, blocks > 1 ? "soft" : "warn", [`This PSBT expires in ${formatUnits(blocks, 0)} block${blocks > 1 ? "s" : ""}, at block ${formatUnits(deadline, 0)}.`]);
-    if (request.key && (await fetchOutcome(request)).overtaken) offerRenewal("Another call came first, so do not sign this PSBT. ", OVERTAKEN_RULES[0]);
   };
+  if (request.key) pollTimer = setTimeout(poll, OVERTAKEN_POLL_MS);
   document.addEventListener("updated", update);
   view.dialog.addEventListener("close", stopUpdates);
   return status;

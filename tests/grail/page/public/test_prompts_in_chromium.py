@@ -63,6 +63,7 @@ def test_a_prompt_says_that_it_is_overtaken_before_anybody_signs(net, tab):
     form.get_by_role("button", name="Preview").click()
     form.get_by_role("button", name="Send as").click()
     expect(tab.locator("#expiry")).to_contain_text("in 2 blocks")
+    tab.evaluate("stream.close()")  # another call need not change the view
     net.wallet("alice").use(net.app("CLUB").join())
     expect(tab.locator("#expiry")).to_contain_text("Another call")
     tab.get_by_role("button", name="Get a new PSBT").click()
@@ -94,6 +95,22 @@ def test_a_payment_that_the_wallet_broadcasts_is_done_and_a_lost_connection_is_n
     tab.get_by_role("button", name="Sign with").click()
     expect(tab.locator("#signing").get_by_role("alert")).to_contain_text("Connect wallet")
     assert bob.balance().sats == sats + 7_000
+
+
+def test_connecting_the_same_wallet_again_keeps_what_a_form_holds(net, tab):
+    alice = net.wallet("alice")
+    for token in ("GOLD", "USD"):
+        alice.issue(1_000_000, token)
+    alice.create_pool("GOLD", 500_000, "USD", 500_000, name="POOL")
+    connect(net, tab, "apps/POOL")
+    tab.get_by_label("You pay").fill("1234")
+    tab.context.clear_cookies()
+    tab.evaluate("listen()")  # as after a restart of the server
+    tab.locator("#connect").click()
+    tab.get_by_role("button", name="Xverse", exact=True).click()
+    expect(tab.locator("#toolbar[data-address]")).to_be_visible()
+    expect(tab.locator("#connecting")).to_have_count(0)
+    assert tab.get_by_label("You pay").input_value() == "1234"
 
 
 def test_no_table_of_metrics_is_cut_off(net, tab):
