@@ -85,6 +85,18 @@ def test_blocks_that_cost_a_token_do_not_count_that_token(served):
     assert 'value="6 units"' in dict(forms)["extend"]
 
 
+def test_selling_the_last_token_with_decimals_keeps_the_unit_of_a_peg_out(served):
+    def read_unit():
+        form = re.search(r'<form id="peg-out".*?</form>', served.http.get("../wallets/bob").text)
+        return re.search(r'class="symbol">([^<]*)', form[0])[1]
+
+    bob = served.net.wallet("bob")
+    served.net.wallet("alice").transfer("USD", "600 USD", bob)
+    before = read_unit()
+    bob.swap("POOL", "USD", "max")
+    assert before == read_unit() == "BTC"
+
+
 def test_positions_show_btc_beside_decimals_and_their_frame_keeps_sats(served):
     positions = Positions([served.net.app("POOL").state])
     assert "2.00 BTC of zkBTC" in positions._repr_html_()
