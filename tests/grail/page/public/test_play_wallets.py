@@ -551,6 +551,11 @@ def test_a_revert_undoes_visitors_calls_and_the_faucets_payments(net, page):
         assert visitor.read_holdings() == FUNDS
 
 
+def test_the_faucets_receipt_lists_the_tokens_too(page):
+    texts = [text for _, text in VisitorClient(page).play().post("faucet")["rows"]]
+    assert any("1,000.00 USD" in text and "1.00 GOLD" in text for text in texts)
+
+
 def test_the_faucets_receipt_does_not_add_the_fee_to_the_sats(page):
     assert VisitorClient(page).play().post("faucet")["gets"] == {"sats": str(FAUCET_SATS)}
 
