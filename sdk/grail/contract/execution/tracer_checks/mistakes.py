@@ -116,7 +116,8 @@ def _suggest_fix(error: Exception) -> str:
             "next() finds nothing in some calls. Give it a default, and reject that: "
             '`i = next((..), None)`, then `assert i is not None, "why not"`'
         )
-    if str(error).startswith("__bool__ should return bool"):
+    # The second text is that of Python 3.15.
+    if re.match(r"__bool__ should return bool|\S+\.__bool__\(\) must return a bool", str(error)):
         return "convert the comparison in `__bool__`, as in `return bool(self.size > 0)`"
     keyword = re.search(r"unexpected keyword argument '(\w+)'", str(error))
     if keyword and not location.raised_at(error)[0]:  # the SDK has made this call
