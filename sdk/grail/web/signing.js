@@ -131,7 +131,7 @@ function renderExpiry(view, { deadline, rows }, request, leave) {
     const { overtaken } = await fetchOutcome(request);
     if (overtaken && isFollowing) offerRenewal("Another call came first, so do not sign this PSBT. ", OVERTAKEN_RULES[0]);
   };
-  // Updates do not tell: another call need not change this view, and a busy server sends them late.
+  // Live updates are not enough: another call may not change this view, and a busy server sends them late.
   const poll = async () => {
     if (!document.hidden && !needsConnection()) await checkOvertaken();
     if (isFollowing) pollTimer = setTimeout(poll, OVERTAKEN_POLL_MS);
