@@ -36,10 +36,10 @@ def run_ci(tmp_path):
     )
     subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
 
-    def run_ci(**variables):
+    def run_ci(command=(tmp_path / ".ci/run",), **variables):
         env = {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}", "HOME": str(tmp_path)} | variables
         (tmp_path / "log").write_text("")
-        result = subprocess.run([tmp_path / ".ci/run"], env=env, check=False)
+        result = subprocess.run(command, cwd=tmp_path, env=env, check=False)
         assert bool(result.returncode) == ("FAIL" in variables)
         return (tmp_path / "log").read_text().split()
 
@@ -70,6 +70,23 @@ def test_a_changed_crate_lock_file_or_toolchain_builds_and_tests_again(run_ci, t
     run_ci()
     write_script(tmp_path / file, "echo changed")
     assert run_ci() == ["build", "test"]
+
+
+def test_a_new_version_of_the_project_keeps_the_crate_but_one_of_a_dependency_does_not(
+    run_ci, tmp_path
+):
+    lock = 'name = "grail-pro"\nversion = "{}"\n\nname = "setuptools-rust"\nversion = "{}"\n'
+    (tmp_path / "uv.lock").write_text(lock.format("1.0", "1.0"))
+    run_ci()
+    (tmp_path / "uv.lock").write_text(lock.format("2.0", "1.0"))
+    assert run_ci() == []
+    (tmp_path / "uv.lock").write_text(lock.format("2.0", "2.0"))
+    assert run_ci() == ["build", "test"]
+
+
+def test_ci_does_not_repeat_the_tests_that_make_test_crate_has_passed(run_ci):
+    assert "test" in run_ci(["make", "test-crate"])
+    assert "test" not in run_ci()
 
 
 def test_each_rotating_case_is_in_one_third(monkeypatch):
