@@ -11,6 +11,7 @@ Whether each rule has an effect:
 
 - `ignored_code`: hooks, decorators and methods that never run.
 - `dead_rules`: rules that no call reaches. `constant_tests`: tests with one outcome.
+- `ignored_results`: a helper's yes or no that nobody reads.
 - `formatted_text`: comparisons and lookups with a string that only a message may use.
 - `source_index`: what a name in an app's source stands for, and who calls a helper.
 - `record_writes`, `shared_lists`: writes and aliases that stored state would lose.

@@ -150,6 +150,10 @@ class EffectFinder:
         effects = (self.find_node_effect(function, node, in_print=in_print) for node in nodes)
         return reduce(or_, effects, _Effect.NONE)
 
+    def may_write(self, function: FunctionType, node: ast.AST) -> bool:
+        """Return whether a node itself may change the app, or pay."""
+        return bool(self.find_node_effect(function, node, in_print=False) & _WRITES)
+
     def find_node_effect(self, function: FunctionType, node: ast.AST, *, in_print: bool) -> _Effect:
         """Return a node's own effect. In a print, a write to any local variable counts."""
         effect = _Effect.NONE

@@ -1,0 +1,187 @@
+"""A helper's yes or no that nobody reads gets a warning, however it is spelled."""
+
+import warnings
+
+import pytest
+from sample_apps.written_apps import write_app
+
+import grail
+from grail.contract.app_class.utxo_classes import collect_app_code
+from grail.contract.checks.dead_rules import find_ignored_results
+from grail.contract.pipeline import pooled_compiler
+from grail.simulation import compiling
+
+ABOVE = """
+class Phase(enum.Enum):
+    OPEN = 1
+    CLOSED = 2
+
+def limit(n):
+    assert n > 0
+    return 100
+
+def is_small(n):
+    if n > limit(n):
+        return False
+    return True
+
+class Loan(NamedTuple):
+    debt: U64
+    def is_safe(self):
+        return not self.debt > limit(self.debt)
+"""
+
+MEMBERS = """
+is_open: bool = True
+def _add(self, n):
+    self.total += n
+def _is_fine(self, tx, n){hint}:
+"""
+
+BRANCHES = "if n > limit(n):\n return False\nreturn True"
+
+ANSWERS = [
+    BRANCHES,
+    "if n > limit(n):\n return False",
+    "return False if n > limit(n) else True",
+    "return all(k < limit(n) for k in (n, self.total))",
+    "return any([n < limit(n), self.is_open])",
+    "return bool(limit(n) - n)",
+    "is_fine = n < limit(n)\nreturn is_fine",
+    "is_fine = True\nfor k in (n, self.total):\n if k > limit(n):\n  is_fine = False\nreturn is_fine",
+    "return is_small(n)",
+    "return self.is_open and is_small(n)",
+    "return 1 if n < limit(n) else 0",
+    "if n > limit(n):\n return 'too large'\nreturn None",
+    "if n > limit(n):\n return False, 'too large'\nreturn True, ''",
+    "assert self.total < 9\nif tx.height > n:\n return False\nreturn True",
+    "self._add(1)\n" + BRANCHES,
+    "seen = [0]\nseen[0] = limit(n)\nif n > seen[0]:\n return False\nreturn True",
+]
+
+TRACED_ANSWERS = [
+    "limit(n)\nreturn self.is_open",
+    "if n < limit(n):\n return True",
+    "if n > limit(n):\n return f'{n} is too large'",
+    "if n > limit(n):\n return ValueError('too large')",
+    "return [n < limit(n), self.is_open][0]",
+]
+
+OTHER_RESULTS = [
+    "assert n < 9\nreturn True",
+    "if n > 9:\n raise ValueError\nreturn True",
+    "if n > 9:\n assert self.is_open\n return True\nreturn True",
+    "return limit(n) + n",
+    "return limit(n) if n > 9 else 0",
+    "self._add(n)\nreturn n, self.is_open",
+    "if n > 9:\n return False\nself.total += n\nreturn True",
+    "if n > 9:\n return False\ntx.pay_in(SATS, n)\nreturn True",
+    "if n > 9:\n return\nself._add(n)",
+    "def is_odd(k):\n return k % 2 == 1\nassert is_odd(n)\nreturn n",
+]
+
+IGNORING_CALLS = [
+    "is_small(n) #!",
+    "Loan(n).is_safe() #!",
+    "loan = Loan(n)\nloan.is_safe() #!",
+    "is_fine = self._is_fine(tx, n) #!",
+    "is_fine: bool = is_small(n) #!",
+    "for k in (n, n + 1):\n is_small(k) #!",
+    "[is_small(k) for k in (n, n + 1)] #!",
+    "is_small(n) if self.is_open else None #!",
+    "self.is_open and Loan(n).is_safe() #!",
+    "App._is_fine(self, tx, n) #!",
+]
+
+TRACED_CALLS = [
+    "check = self._is_fine\ncheck(tx, n) #!",
+    "def is_fine():\n return is_small(n)\nis_fine() #!",
+    "is_fine = lambda: is_small(n)\nis_fine() #!",
+    "next((True for k in (1, 2) if k == n), False) #!",
+]
+
+READING_CALLS = [
+    "assert is_small(n)",
+    "_ = is_small(n)",
+    "is_fine = is_small(n)\ntx.require(is_fine)",
+    "is_small(n) or self._add(n)",
+    "print(is_small(n))",
+    "return is_small(n)",
+    "flags = iter([False, is_small(n)])\nnext(flags)\nassert next(flags)",
+    "flags = [is_small(n), False]\nflags.pop()\nassert flags[0]",
+    "def add():\n if n > 9:\n  return False\n self.total += 1\n return True\nadd()",
+]
+
+
+def write(call="self._is_fine(tx, n) #!", answer=BRANCHES, *, hint="", is_merged=False):
+    members = MEMBERS.format(hint=hint) + "".join(f" {line}\n" for line in answer.splitlines())
+    members += "phase: Phase = Phase.OPEN" * is_merged  # all methods then merge
+    return write_app(f"self.total += n\n{call}", ABOVE, members)
+
+
+def format_places(findings):
+    return [f"{file}:{line}" for (file, line), _ in findings]
+
+
+def list_traced(app):
+    return format_places(pooled_compiler._trace_unwatched(app).find_dead_rules())
+
+
+def list_untraced(app):
+    return format_places(find_ignored_results(collect_app_code(app), ["put"]))
+
+
+@pytest.mark.parametrize("is_merged", [False, True])
+@pytest.mark.parametrize("answer", ANSWERS + TRACED_ANSWERS)
+def test_each_spelling_of_an_answer_is_reported(answer, is_merged):
+    app, places = write(answer=answer, is_merged=is_merged)
+    assert list_traced(app) == places
+    assert list_untraced(app) == (places if answer in ANSWERS else [])
+
+
+def test_without_a_trace_the_annotation_tells_an_answer():
+    app, places = write(answer=TRACED_ANSWERS[0], hint=" -> bool")
+    assert list_untraced(app) == places
+    assert list_untraced(write(answer=OTHER_RESULTS[0], hint=" -> bool")[0]) == []
+
+
+@pytest.mark.parametrize("is_merged", [False, True])
+@pytest.mark.parametrize("answer", OTHER_RESULTS)
+def test_a_helper_may_be_called_for_its_rules_or_its_writes(answer, is_merged):
+    app, _ = write(answer=answer, is_merged=is_merged)
+    assert list_traced(app) == list_untraced(app) == []
+
+
+@pytest.mark.parametrize("is_merged", [False, True])
+@pytest.mark.parametrize("call", IGNORING_CALLS + TRACED_CALLS + READING_CALLS)
+def test_only_a_call_that_discards_the_answer_is_reported(call, is_merged):
+    app, places = write(call, is_merged=is_merged)
+    assert list_traced(app) == places
+    assert list_untraced(app) == ([] if call in TRACED_CALLS else places)
+
+
+def list_warned(run, app):
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        run(app)
+    return [f"{each.filename}:{each.lineno}" for each in caught]
+
+
+@pytest.mark.parametrize("run", [pooled_compiler.describe, pooled_compiler.check_class])
+def test_a_new_process_warns_again_with_the_caches_on_disk(run, monkeypatch):
+    for _ in range(3):
+        monkeypatch.setattr(pooled_compiler, "_compiled_apps", {})
+        app, places = write(answer=TRACED_ANSWERS[1])
+        assert list_warned(run, app) == places
+
+
+@pytest.mark.parametrize("budget", [compiling.BUDGET, 0])
+def test_a_simulated_deploy_warns_also_of_a_class_that_it_does_not_trace(budget, monkeypatch):
+    monkeypatch.setattr(compiling, "BUDGET", budget)
+    monkeypatch.setattr(compiling, "_checked_versions", set())
+    app, places = write()
+    assert list_warned(grail.simulate().wallet("alice").deploy, app) == places
+
+
+def test_the_hint_to_ignore_an_answer_keeps_the_rules():
+    ignored, assigned = (write(call)[0] for call in ("is_small(n)", "_ = is_small(n)"))
+    assert pooled_compiler.trace_rules(ignored) == pooled_compiler.trace_rules(assigned)
