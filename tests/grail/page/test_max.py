@@ -8,7 +8,8 @@ from scenarios.page_world import Served
 from scenarios.public_world import VisitorClient
 
 import grail
-from grail.page.api import actions
+from grail.client.max_amount import on_chain
+from grail.page.api import actions, max_amounts
 
 
 @pytest.fixture(scope="module")
@@ -46,6 +47,34 @@ def test_the_api_says_what_max_stands_for(served):
     assert post(served, "max/buy", count="max", max_in="7 USD")["payment"] is None
     post(served, "max/buy", 400, count="3 units", max_in="max")
     post(served, "max/borrow", 400, amount="1 USD")
+
+
+@pytest.mark.parametrize(
+    ("path", "amount", "status"),
+    [
+        ("preview", "900 USD", 409),
+        ("max", "max", 200),
+        ("preview", "max", 200),
+        ("use", "max", 200),
+    ],
+)
+def test_V5_no_search_runs_without_pauses(served, monkeypatch, path, amount, status):
+    searches = []
+    search_in_turns = on_chain.search_in_turns
+
+    async def record_search(*arguments):
+        searches.append(await search_in_turns(*arguments))
+        return searches[-1]
+
+    monkeypatch.setattr(on_chain, "search_in_turns", record_search)
+    post(served, f"{path}/borrow", status, amount=amount)
+    assert {largest.shown_units for largest in searches} == {12_345}
+
+
+def test_V5_a_rejected_preview_names_no_amount_whose_search_is_too_long(served, monkeypatch):
+    assert "max" in post(served, "preview/borrow", 409, amount="900 USD")
+    monkeypatch.setattr(max_amounts, "WORK_PER_SEARCH", 1)
+    assert "max" not in post(served, "preview/borrow", 409, amount="900 USD")
 
 
 def test_a_call_sends_no_more_than_its_preview_and_pays_once(served):

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 
 from grail.client.app_arguments import Arguments
 from grail.client.call_moves import iter_call_moves
-from grail.client.max_amount.request import MaxAmount, MaxRequest
+from grail.client.max_amount.request import MaxAmount
 from grail.client.max_amount.search import find_max
-from grail.client.max_amount.trials import Effects
+from grail.client.max_amount.trials import Effects, Trial
+from grail.client.max_amount.turns import search_in_turns
 from grail.display import amount
 from grail.draft.app_call import AppCall, Called, Planned, draft_app_call
 from grail.draft.draft import Purse
@@ -20,6 +22,9 @@ from grail.wallet.coins import plain
 
 FEE_RESERVE = 10_000
 """The sats that "max" leaves if its call pays sats, so that a later call can pay its fee."""
+
+MAX_SEARCHES = 3
+"""Maximum number of searches in a row for an app that others change during each of them."""
 
 
 class MaxSearch:
@@ -40,21 +45,50 @@ class MaxSearch:
 
     def run(self, funding: Purse) -> MaxAmount:
         """Search with these coins, unless nothing has changed. Raises as `find_max` does."""
-        call = self._prepare_call()
+        call, funding = self._prepare_call(), self._protect_payments(funding)
+        largest = self._get_cached(call, funding)
+        if largest is None:
+            run_trial = _make_trial(call, self._request.parameter, funding)
+            largest = find_max(call.asked.method, self._request, run_trial)
+        return self._accept(call, funding, largest)
+
+    async def run_in_turns(self, funding: Purse) -> MaxAmount:
+        """As `run`, but other tasks of the event loop run between the trials."""
+        call, funding = self._prepare_call(), self._protect_payments(funding)
+        if (largest := self._get_cached(call, funding)) is not None:
+            return self._accept(call, funding, largest)
+        searches = 0
+        while True:
+            search = partial(find_max, call.asked.method, self._request)
+            run_trial = _make_trial(call, self._request.parameter, funding)
+            largest = await search_in_turns(search, run_trial)
+            searches += 1
+            current_call = self._prepare_call()
+            if current_call.app == call.app or searches == MAX_SEARCHES:
+                return self._accept(call, funding, largest)
+            call = current_call
+
+    def _protect_payments(self, funding: Purse) -> Purse:
         # Since a smaller amount needs no further coin, "max" never cancels another payment.
-        funding = protect_payments(self._session, funding, lambda _: None)
-        inputs = call.app, call.asked, funding
+        return protect_payments(self._session, funding, lambda _: None)
+
+    def _get_cached(self, call: AppCall, funding: Purse) -> MaxAmount | None:
         # `call.app` does not show the apps behind an interface.
-        if self._latest is None or self._latest[0] != inputs or call.asked.method.has_requests:
-            self._latest = inputs, _search_call(call, self._request, funding)
-        largest = self._latest[1]
+        if self._latest is None or call.asked.method.has_requests:
+            return None
+        inputs, largest = self._latest
+        return largest if inputs == (call.app, call.asked, funding) else None
+
+    def _accept(self, call: AppCall, funding: Purse, largest: MaxAmount) -> MaxAmount:
+        self._latest = (call.app, call.asked, funding), largest
+        largest = _add_waiting_units(largest, funding)
         self.arguments = self.arguments.with_max(largest)
         return largest
 
 
-def _search_call(call: AppCall, request: MaxRequest, funding: Purse) -> MaxAmount:
+def _make_trial(call: AppCall, parameter: str, funding: Purse) -> Trial:
     def run_trial(stored: int) -> Effects:
-        asked = replace(call.asked, private={**call.asked.private, request.parameter: stored})
+        asked = replace(call.asked, private={**call.asked.private, parameter: stored})
         planned = draft_app_call(call.app, asked, funding, call.script_of)
         _check_fee_reserve(planned, funding)
         calls: list[Planned | Called] = [planned, *planned.called]
@@ -65,7 +99,10 @@ def _search_call(call: AppCall, request: MaxRequest, funding: Purse) -> MaxAmoun
         ]
         return Effects([*iter_call_moves(planned)], [*map(_list_fields, calls)], writes)
 
-    largest = find_max(call.asked.method, request, run_trial)
+    return run_trial
+
+
+def _add_waiting_units(largest: MaxAmount, funding: Purse) -> MaxAmount:
     if largest.is_all or largest.payment is None or not largest.payment.is_paid_in:
         return largest
     token = largest.payment.asset

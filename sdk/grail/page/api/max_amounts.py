@@ -8,8 +8,10 @@ from dataclasses import replace
 
 from grail.client.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.budget import WORK_PER_SEARCH
 from grail.client.max_amount.request import MaxAmount, MaxRequest, list_private_parameters
 from grail.client.wallet import AsyncWallet
+from grail.contract.circuits.work import Allowance, OverBudget, charge_runs_to
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.display import amount
@@ -65,11 +67,12 @@ async def find_smaller_amount(
         if isinstance(type_, Integer)
     }
     names = [name for name, number in numbers.items() if number > 1]
-    for name in names[:MAX_SEARCHED_PARAMETERS]:
-        with suppress(GrailError):
-            call.charge_search()
-            smaller = replace(arguments, max_request=MaxRequest(name, numbers[name] - 1))
-            largest = await app.find_max(wallet, method, smaller, fee_rate)
-            if largest.payment is not None:
-                return largest
+    with suppress(OverBudget), charge_runs_to(Allowance(WORK_PER_SEARCH)):
+        for name in names[:MAX_SEARCHED_PARAMETERS]:
+            with suppress(GrailError):
+                call.charge_search()
+                smaller = replace(arguments, max_request=MaxRequest(name, numbers[name] - 1))
+                largest = await app.find_max(wallet, method, smaller, fee_rate)
+                if largest.payment is not None:
+                    return largest
     return None

@@ -31,7 +31,7 @@ SEARCH_RATE = 1, 120
 """Searches for Max per second, of all visitors together, and a burst's size."""
 
 VISITOR_SEARCH_RATE = 0.25, 15
-"""The same for each visitor. A search makes all other requests wait."""
+"""The same for each visitor."""
 
 MAX_FAUCET_PAYMENTS = 1_000
 """Maximum number of visitors whom the faucet pays while one server runs."""

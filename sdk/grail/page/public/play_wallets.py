@@ -175,7 +175,7 @@ class PlaySession(VisitorSession):
             return
         funding = call.select_funding()
         with suppress(GrailError):  # the attempt reports the error
-            call.operation.on_funding(_add_unconfirmed(funding))
+            await call.operation.on_funding(_add_unconfirmed(funding))
         if _list_unconfirmed(funding):
             await self._wait_for_block(call, wait, self.ledger.height)
 
