@@ -1,0 +1,87 @@
+"""Converts the ticks and the square roots in a Uniswap v3 pool's records to prices."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from grail.comparison import cells
+from grail.comparison.price_table import PriceTable, split_words
+from grail.display.user_input import as_given
+
+MAX_TICK = 887_272
+"""Uniswap v3's largest tick."""
+
+_MIN_ROOT = 2**32
+"""Every root of Uniswap v3, which has 96 binary places, is above this."""
+
+_POOL_WORDS = {"liquidity", "sqrt", "root"}
+"""Words in the names of columns that a pool's records have, and a market's do not."""
+
+
+def convert_pool_column(
+    table: PriceTable, index: int, decimal_mark: str | None
+) -> tuple[PriceTable, str]:
+    """Convert a column of ticks or roots to prices. Return the table, and a warning or "".
+
+    Other columns stay as they are. Cells that are not numbers stay too, for the reader to report.
+    """
+    words = {*split_words(table.name(index))}
+    if words.isdisjoint({"tick", "ticks", "sqrt", "sqrtprice", "sqrtpricex", "root"}):
+        return table, ""
+    column = table.columns[index]
+    parsed = cells.parse_numbers(column, decimal_mark)
+    numbers = [number for number in parsed if number is not None]
+    name = as_given(table.describe_column(index), 42)
+    to_price: Callable[[float], float]
+    if not numbers:
+        return table, ""
+    if words.isdisjoint({"tick", "ticks"}):
+        places = _count_binary_places(table.name(index), numbers)
+        if "root" in words and not places:
+            return table, ""  # it may be a token's symbol
+        kind, to_price = "square roots", lambda root: _square(root, places)
+    elif words & {"price", "rate"} or not all(map(_is_tick, numbers)):
+        return table, ""
+    elif min(numbers) < 0 or _has_pool_columns(table):
+        kind, to_price = "ticks", lambda tick: 1.0001**tick
+    elif "last" in words:
+        return table, ""  # a market's latest quote
+    else:
+        return table, f"the column {name} is read as prices; for Uniswap's ticks, use 1.0001**tick"
+    columns = [*table.columns]
+    columns[index] = [
+        cell if number is None else to_price(number)
+        for cell, number in zip(column, parsed, strict=True)
+    ]
+    return replace(table, columns=columns), (
+        f"the column {name} has Uniswap's {kind}, which are converted to the price of token0 in "
+        "token1, both in their smallest units; 1 / price is the other direction"
+    )
+
+
+def _count_binary_places(name: str, roots: Sequence[float]) -> int:
+    """Return a root's number of binary places: from a name such as `sqrtPriceX96`, or its size."""
+    if match := re.search(r"(?i)[xq](64|96|128)\b", name):
+        return int(match[1])
+    return 96 if max(roots) > _MIN_ROOT else 0
+
+
+def _square(root: float, places: int) -> float:
+    """Square a root. A negative one keeps its sign, so that the reader rejects it."""
+    scaled = math.ldexp(root, -places)
+    return scaled * abs(scaled)
+
+
+def _is_tick(number: float) -> bool:
+    return abs(number) <= MAX_TICK and not number % 1
+
+
+def _has_pool_columns(table: PriceTable) -> bool:
+    names = [table.name(index) for index in range(len(table.columns))]
+    return any(
+        _POOL_WORDS.intersection(split_words(name)) or re.search(r"(?i)(amount|token)_?[01]", name)
+        for name in names
+    )
