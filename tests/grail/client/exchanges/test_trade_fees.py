@@ -101,3 +101,22 @@ def test_without_a_usable_statement_a_swap_has_an_estimate(fee):
     app = type("Surge", (Surge,), {"trades": grail.Trades("a", "b", "sell", fee=fee)})
     receipt = deploy(grail.simulate(), app).swap("EX", "A", AMOUNT)
     assert (receipt.pool_fee, receipt.is_pool_fee_estimated) == (20_000, True)
+
+
+class OneWay(Surge):
+    trades = grail.Trades("a", "b", "sell", fee="_fee")
+
+    @action
+    def sell(self, tx: Call, token: Token, amount: U64):
+        assert token == self.a, "it buys only A"
+        net = amount - self._fee(amount, token)
+        tx.pay_out(self.b, self.holds(self.b) * net // (self.holds(token) + net))
+        tx.pay_in(token, amount)
+
+
+@pytest.mark.parametrize("amount", [100_000, AMOUNT])
+def test_the_cost_includes_the_stated_fee_if_no_round_trip_shows_it(amount):
+    sim = grail.simulate()
+    deploy(sim, OneWay)
+    quote = sim.pool("EX").quote("A", amount)
+    assert quote.cost == pytest.approx(1 - quote.amount_out / amount, rel=0.05)
