@@ -35,7 +35,9 @@ class Edition(IntEnum):
     """Releases 0.9 and 0.10, up to commit 06f28875."""
     NINTH = 9
     """Release 0.11, commit 32447967."""
-    CURRENT = 10
+    TENTH = 10
+    """Releases 0.12 and 0.13, up to commit 5033c4a5."""
+    CURRENT = 11
 
 
 class Variant(NamedTuple):
@@ -90,8 +92,9 @@ class Correction(Enum):
     DUCK_TYPING = Edition.EIGHTH, "no rule is lost to a caught `AttributeError` or `TypeError`"
     INSTALLED_PACKAGES = Edition.EIGHTH, "all modules of an installed app's package are its code"
     TWO_DEFINITIONS = Edition.NINTH, "no rule is lost to two definitions of one enum"
-    PRINTED_RULES = Edition.CURRENT, "a rule or a write that a `print` reaches stays in the app"
-    FORMATTED_KEYS = Edition.CURRENT, "no comparison or lookup uses a formatted value of the app"
+    PRINTED_RULES = Edition.TENTH, "a rule or a write that a `print` reaches stays in the app"
+    FORMATTED_KEYS = Edition.TENTH, "no comparison or lookup uses a formatted value of the app"
+    EMPTY_DIVISORS = Edition.CURRENT, "an empty place in a list of orders is not a divisor"
 
     def __init__(self, since: Edition, _: str) -> None:
         self.since = since

@@ -48,7 +48,7 @@ class Written:
             elif self.head in (MAP_HEAD, REMOVING_HEAD):
                 state["maps"] = some_maps(random)
             elif self.head is ORDER_HEAD:
-                state["orders"] = some_orders(random)
+                state["orders"] = some_orders(random)[: self.method.max_orders]
             found = agreed(self.method, state, given)
             if isinstance(found, Refused):
                 count["refused at a line" if found.line else "refused"] += 1

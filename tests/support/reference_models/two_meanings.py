@@ -140,6 +140,11 @@ class Compiled:
         self.method = Method(name, True, "", {}, {}, tuple(paths))
 
     @cached_property
+    def max_orders(self) -> int:
+        """How many orders one call takes. A branch for each order lowers that limit."""
+        return min(call.places.most for call in branches.list_successful_calls(self.found))
+
+    @cached_property
     def plain(self) -> PlainApp:
         return PlainApp(self.app)
 

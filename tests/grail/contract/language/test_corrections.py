@@ -200,3 +200,25 @@ def test_any_token_passes_through_a_caller_without_coins_and_did_not_in_0_5():
     assert (
         now.compiled.vk.hex()[:16] != then.compiled.vk.hex()[:16] == "809dc700e6b89a25"
     )  # of 0.5.0
+
+
+def test_an_action_may_divide_by_a_field_of_each_order():
+    app = app_with(
+        "coin: Token\n    total: U64 = 0\n    class Order(Escrow):\n        price: U64",
+        "orders: list[Order]",
+        "for order in orders:",
+        "    self.total += order.holds(self.coin) * 100 // order.price",
+    )
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        coin = alice.issue(10_000, "COIN").token
+        book = alice.deploy(app, coin=coin)
+        alice.place(book, {coin: 5_000}, price=8)
+        alice.use(book.go(list(book.positions)))
+        assert book.state.total == 62_500
+
+
+@pytest.mark.parametrize("round_up", [False, True])
+def test_mul_div_outside_an_app_takes_a_product_of_any_size(round_up):
+    a, b, c = 10**16 * 2**96, 2**110 + 1, 2**220 + 3
+    assert grail.mul_div(a, b, c, round_up=round_up) == a * b // c + round_up
