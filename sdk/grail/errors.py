@@ -13,9 +13,23 @@ from typing import Any
 class GrailError(Exception):
     """Any error of the project. `str(error)` says what happened, and `hint` what to do next."""
 
+    _error_code = ""
+
     def __init__(self, message: str, *, hint: str = "") -> None:
         super().__init__(message)
         self.hint = hint
+
+    @property
+    def error_code(self) -> str:
+        """A stable name of the cause, for programs. It is empty for less common errors."""
+        return self._error_code or self._get_default_code()
+
+    @error_code.setter
+    def error_code(self, code: str) -> None:
+        self._error_code = code
+
+    def _get_default_code(self) -> str:
+        return ""
 
     @property
     def hint(self) -> str:
@@ -54,6 +68,8 @@ def _made_again(kind: type[GrailError], args: tuple[Any, ...]) -> GrailError:
 
 class NotOnThisNetwork(GrailError, AttributeError):
     """This kind of network does not have the call. The message names the kinds that have it."""
+
+    _error_code = "not_on_this_network"
 
 
 class InvalidInput(GrailError, ValueError):
@@ -122,12 +138,36 @@ class TooManyTokens(InvalidInput):
     `coins` are the outpoints of these coins, and `tokens` the tokens that the call needs from them.
     """
 
+    _error_code = "too_many_tokens"
+
     coins: tuple[Any, ...] = ()
     tokens: tuple[Any, ...] = ()
 
 
 class InsufficientFunds(InvalidInput):
-    """The wallet has too few units of a token, or too few sats on coins that hold only sats."""
+    """The wallet has too few units of a token, or too few spendable sats.
+
+    `token` is the token's name, or its id, or "sats". `missing` is the shortfall in the smallest
+    units, without the fee for spending further coins. They are "" and None if they are not known.
+    """
+
+    _error_code = "insufficient_funds"
+
+    # The errors that earlier versions pickled have neither attribute.
+    token = ""
+    missing: int | None = None
+
+    def __init__(
+        self,
+        message: str,
+        *,
+        hint: str = "",
+        token: str = "sats",  # noqa: S107 -- not a password
+        missing: int | None = None,
+    ) -> None:
+        super().__init__(message, hint=hint)
+        self.token = token
+        self.missing = missing
 
 
 class WouldBurn(InvalidInput):
@@ -255,6 +295,14 @@ class RefusalKind(StrEnum):
     """A token is none of the app's tokens."""
 
 
+_KIND_CODES = {
+    RefusalKind.RULE: "rule_failed",
+    RefusalKind.DIVISION: "division_by_zero",
+    RefusalKind.AMOUNT: "overflow",
+}
+"""The error code of each kind whose code is not its own value."""
+
+
 class Unsatisfied(GrailError):
     """The values of a circuit do not satisfy a constraint.
 
@@ -273,6 +321,9 @@ class Unsatisfied(GrailError):
 
     call: Any = None
     """The call that an app has refused, for `explanation`, debuggers and `net.trace`."""
+
+    def _get_default_code(self) -> str:
+        return _KIND_CODES.get(self.kind, self.kind.value)
 
     @property
     def explanation(self) -> str:
@@ -368,9 +419,14 @@ class Refused(GrailError):
         self.got = got
         self.expected = expected
 
+    def _get_default_code(self) -> str:
+        return {"StaleTip": "conflict", "PriceUnfair": "unfair_price"}.get(self.rule, "")
+
 
 class QuorumNotReached(Refused):
     """Too few operators gave the same answer. `replies` has each operator's answer."""
+
+    _error_code = "quorum_not_reached"
 
     def __init__(
         self, rule: str, message: str, *, replies: Mapping[str, str], hint: str = ""
@@ -385,13 +441,19 @@ class LimitMissed(Refused):
     `rule` is "StaleTip", by which released programs recognise this refusal.
     """
 
-    def __init__(self, rule: str, message: str, **facts: str) -> None:
+    _error_code = "limit_missed"
+
+    def __init__(self, rule: str, message: str, *, is_deadline: bool = False, **facts: str) -> None:
         super().__init__(rule, message, **facts)
+        if is_deadline:
+            self.error_code = "deadline_passed"
         self.args = (f"LimitMissed: {message}",)
 
 
 class Superseded(GrailError):
     """A transaction cannot confirm on this chain: `winner` (a txid) has spent its input."""
+
+    _error_code = "superseded"
 
     def __init__(self, message: str, *, winner: str, hint: str = "") -> None:
         super().__init__(message, hint=hint)
@@ -400,6 +462,8 @@ class Superseded(GrailError):
 
 class Reorganised(GrailError):
     """A reorganisation, a rival or a revert has undone actions of an app that were already read."""
+
+    _error_code = "reorganized"
 
 
 class Misbehaved(GrailError):
@@ -416,6 +480,8 @@ class Misbehaved(GrailError):
 class Unavailable(GrailError):
     """A node or an operator did not answer in time, or a file could not be written."""
 
+    _error_code = "unavailable"
+
     is_node = False
     """Whether the cause is a Bitcoin node."""
     faults = ""
@@ -425,9 +491,13 @@ class Unavailable(GrailError):
 class ChainFull(Unavailable):
     """A chain of unconfirmed transactions has reached its limit. The next block makes room."""
 
+    _error_code = "chain_full"
+
 
 class CoinsTaken(Unavailable):
     """Another call, perhaps in another program, is spending the same coins of this wallet."""
+
+    _error_code = "coins_in_use"
 
 
 class NodeError(Unavailable):

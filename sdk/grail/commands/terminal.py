@@ -20,7 +20,7 @@ import typer
 
 from grail.calls import open_payments
 from grail.commands.console import is_broken_pipe
-from grail.errors import GrailError, InvalidInput, Refused, Unavailable
+from grail.errors import GrailError, InsufficientFunds, InvalidInput, Refused, Unavailable
 
 Json = Annotated[bool, typer.Option("--json", help="Print JSON for programs.")]
 """The option that every verb (subcommand) has."""
@@ -178,11 +178,23 @@ def _translate_output_errors() -> Iterator[None]:
         raise make_output_error(exc) from exc
 
 
+def _format_error_json(error: GrailError) -> str:
+    """Return an error's stable facts as one line, with the keys of the JSON API."""
+    import json
+
+    facts = {"error": type(error).__name__, "error_code": error.error_code}
+    if isinstance(error, InsufficientFunds):
+        facts["token"] = error.token
+        facts["missing"] = "" if error.missing is None else str(error.missing)
+    return json.dumps({key: value for key, value in facts.items() if value})
+
+
 @contextmanager
-def errors_in_one_line(*, may_pay: bool = True) -> Iterator[None]:
+def errors_in_one_line(*, may_pay: bool = True, as_json: bool = False) -> Iterator[None]:
     """Print errors and warnings to stderr, and exit with the code for the error.
 
     If the command `may_pay` from a wallet, Ctrl-C prints what happens to the payment.
+    With `as_json`, an error that has an `error_code` ends with a line of JSON.
     """
     try:
         with warnings.catch_warnings():
@@ -195,6 +207,8 @@ def errors_in_one_line(*, may_pay: bool = True) -> Iterator[None]:
         print_note(f"grail: {format_error_line(exc)}")
         if exc.hint:
             print_note(f"  hint: {exc.hint}")
+        if as_json and exc.error_code:
+            print_note(_format_error_json(exc))
         sys.exit(get_exit_code(exc))
     except (KeyboardInterrupt, RuntimeError) as exc:
         # If Ctrl-C comes while Python 3.11 creates a class, it becomes a RuntimeError.

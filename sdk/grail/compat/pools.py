@@ -337,7 +337,9 @@ def check_deadline(session: Session, deadline: int | None) -> None:
     if deadline is not None and height > deadline:
         got, expected = f"height {height}", f"at most {deadline}"
         said = f"past its deadline: got {got}, expected {expected}"
-        raise stale(said, got, expected, "state a later deadline, or none")
+        error = stale(said, got, expected, "set a later deadline, or none")
+        error.error_code = "deadline_passed"
+        raise error
 
 
 def state_in_block(session: Session, pool: PoolPort, *, or_own: bool = False) -> PoolState:

@@ -58,6 +58,8 @@ def add_warning(prepared: PreparedCall, warning: str) -> PreparedCall:
 class SignatureNeeded(InvalidInput):
     """A watch-only wallet has no signer. `prepared` has the PSBT for `wallet.submit`."""
 
+    _error_code = "signature_needed"
+
     wallet: str
     prepared: PreparedCall
 

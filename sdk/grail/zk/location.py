@@ -143,6 +143,8 @@ def unsatisfied(
     hint = _find_hint(message, kind)
     error = Unsatisfied(escaped(text), file=file, line=line, values=values, hint=hint)
     error.kind = kind
+    if is_overdraft_message(message):
+        error.error_code = "insufficient_balance"
     return error
 
 

@@ -139,4 +139,5 @@ def _check_fee_reserve(planned: Planned, funding: Purse) -> None:
         raise InsufficientFunds(
             f'the call would leave {amount(remaining)}, and "max" keeps {reserve:,} for later fees',
             hint="get more sats, or give a number",
+            missing=reserve - remaining,
         )

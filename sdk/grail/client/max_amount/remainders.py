@@ -40,4 +40,4 @@ def describe_stranded(holdings: Sequence[str]) -> str:
 def make_empty_error(token: Denomination, remainder: str = "", hint: str = "") -> InsufficientFunds:
     """Return the error for a "max" that stands for nothing."""
     message = f'got "max", but the wallet has no {token.symbol} that it can spend now. {remainder}'
-    return InsufficientFunds(message.rstrip(". "), hint=hint or _BALANCE_HINT)
+    return InsufficientFunds(message.rstrip(". "), hint=hint or _BALANCE_HINT, token=token.name)

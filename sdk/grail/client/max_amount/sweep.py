@@ -51,6 +51,7 @@ def draft_sweep(context: Context, coins: Sequence[Coin], funding: Purse, payee: 
                 f"{amount(sum(coin.sats for coin in coins))} leave less than the smallest "
                 f"payment of {dust:,}",
                 hint="add sats to the wallet, or wait for lower fee rates",
+                missing=dust + fee - total,
             )
         draft = Draft(context)
         draft.spend(*inputs)

@@ -174,6 +174,7 @@ class OrderTerms(Renderable):
                 "StaleTip",
                 f"the order expires with block {self.expires:,}, and the next is {height + 1:,}: "
                 "no block is left for a fill",
+                is_deadline=True,
                 hint="nothing was sent. Make a new order if you accept the present terms",
             )
 
