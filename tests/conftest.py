@@ -7,6 +7,7 @@ import atexit
 import gc
 import os
 import signal
+import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
@@ -25,6 +26,7 @@ from harness.own_folders import (  # noqa: F401  (fixtures)
 )
 from harness.sample_size import sample_size
 from harness.scale import read_scale
+from harness.seeds import is_seed_set
 from harness.skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)
 from harness.strict_displays import strict_displays  # noqa: F401  (a fixture)
 from harness.vectors import EXTERNAL_VECTORS, NO_EXTERNAL_VECTORS
@@ -52,6 +54,7 @@ settings.register_profile(
     deadline=None,
     suppress_health_check=[HealthCheck.too_slow],
     print_blob=True,
+    derandomize=settings().derandomize and not is_seed_set(),  # in CI, it would override SEED
     phases=PHASES,
 )
 settings.load_profile("grail")
@@ -65,6 +68,9 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
     """Load the plugins that have options: `pytest_configure` is too late for those."""
     pluginmanager.import_plugin("harness.cpu_report")
     pluginmanager.import_plugin("harness.tiers")
+    pluginmanager.import_plugin("harness.times")
+    pluginmanager.import_plugin("harness.seeding")
+    pluginmanager.import_plugin("harness.smoke_cases")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -163,6 +169,14 @@ def vectors() -> Path:
     if not EXTERNAL_VECTORS.is_dir():
         lacks("vectors", NO_EXTERNAL_VECTORS)
     return EXTERNAL_VECTORS
+
+
+@pytest.fixture(scope="session")
+def git_history() -> None:
+    """The commits of the releases, which a shallow clone lacks."""
+    find_first_release = ["git", "cat-file", "-e", "1f5814f^{commit}"]
+    if subprocess.run(find_first_release, cwd=ROOT, capture_output=True, check=False).returncode:
+        lacks("history", "this clone lacks the releases: run `git fetch --unshallow`")
 
 
 @pytest.fixture(autouse=True)

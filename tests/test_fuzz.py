@@ -15,6 +15,7 @@ from fuzz.table import TARGETS
 from fuzz.target import Finding, Target, place
 from fuzz.wire_targets import BARE, read_body
 from harness.sample_size import WHOLE, sample_size
+from harness.scale import scale_cases
 
 from grail.errors import DecodeError, InvalidInput
 from grail.protocol.requests.frames import KINDS, Frame
@@ -48,6 +49,7 @@ def test_every_property_holds_of_all_its_examples() -> None:
     root = Path(__file__).resolve().parents[1]
     found = sorted(root.glob("tests/**/test_*.py"))
     files = [path for path in found if re.search("hypothesis|sample_size", path.read_text())]
+    files = scale_cases(files, minimum=4)
     chosen = ["-m", "not nightly and not ext and not containers", "-k", "hypothesis or seeds_of"]
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *chosen, *files]
     subprocess.run(command, cwd=root, env=os.environ | {WHOLE: "1"}, check=True)

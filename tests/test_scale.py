@@ -31,7 +31,7 @@ def test_an_invalid_scale_is_rejected(scale, monkeypatch):
 
 def test_the_seed_or_the_commit_chooses_the_sample(monkeypatch):
     def sample(commit, seed=""):
-        monkeypatch.setattr("harness.scale.read_commit", lambda: commit)
+        monkeypatch.setattr("harness.seeds.read_commit", lambda: commit)
         monkeypatch.setenv("SEED", seed)
         return scale_cases(range(100))
 

@@ -17,9 +17,13 @@ from medium_list import choose_medium_tests
 ROOT = Path(__file__).resolve().parents[1]
 
 
+def read_targets_of_ci():
+    return re.search(r"^(?:exec )?make (.*)", (ROOT / ".ci/run").read_text(), re.MULTILINE)[1]
+
+
 def runs_of_ci():
     """Return the marks and the files that each run of pytest in `.ci/run` selects."""
-    targets = re.search(r"exec make (.*)", (ROOT / ".ci" / "run").read_text())[1].split()
+    targets = read_targets_of_ci().split()
     said = subprocess.check_output(["make", "--dry-run", *targets], cwd=ROOT, text=True)
     runs = re.findall(r'pytest .* -m "(.*?)"(.*)', said.replace("\\\n", ""))
     return [(Expression.compile(marks), files.split()) for marks, files in runs]
@@ -44,8 +48,8 @@ def test_each_test_is_in_exactly_one_run(has):
 
 
 def test_the_workflow_runs_what_ci_runs():
-    targets = re.search(r"exec (make .*)", (ROOT / ".ci" / "run").read_text())[1]
-    assert f"{targets}\n" in (ROOT / ".github" / "workflows" / "test.yml").read_text()
+    workflow = (ROOT / ".github" / "workflows" / "test.yml").read_text()
+    assert f"make {read_targets_of_ci()}\n" in workflow
 
 
 def test_each_list_names_only_what_exists():
@@ -54,7 +58,7 @@ def test_each_list_names_only_what_exists():
         found = tiers.TESTS / path
         return found.exists() and (not name or f"def {name}(" in found.read_text())
 
-    lines = *tiers.LISTED, *tiers.MEDIUM, *tiers.QUICK, *tiers.ROTATED
+    lines = *tiers.LISTED, *tiers.MEDIUM, *tiers.QUICK, *tiers.ROTATED, *tiers.FIXED_SIZE
     assert [line for line in lines if not exists(line)] == []
 
 
@@ -134,7 +138,7 @@ def test_ci_requires_the_vectors_where_they_are(tmp_path, has_vectors):
     (scripts := tmp_path / "clone" / ".ci").mkdir(parents=True)
     shutil.copy(ROOT / ".ci" / "run", scripts)
     (scripts / "setup").symlink_to(shutil.which("true"))
-    (scripts.parent / "Makefile").write_text("test test-slow:\n\t@echo $$REQUIRE\n")
+    (scripts.parent / "Makefile").write_text("test test-slow test-spare:\n\t@echo $$REQUIRE\n")
     if has_vectors:
         (tmp_path / "shared" / "vectors").mkdir(parents=True)
     shown = subprocess.check_output([scripts / "run"], env={"PATH": os.environ["PATH"]}, text=True)

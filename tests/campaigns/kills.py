@@ -18,7 +18,6 @@ same vault and pool, and has to complete: a lock that stayed would stop it.
 from __future__ import annotations
 
 import random
-import secrets
 import tempfile
 import time
 from collections import Counter
@@ -29,6 +28,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import ClassVar, Self
 
+from harness.seeds import read_seed
 from kill_network import Managed, Whole
 
 OPERATIONS = ("peg-in", "swap", "peg-out")
@@ -93,7 +93,7 @@ def survive(
     Raises `AssertionError` naming operation, step, victim and seed.
     """
     begun = time.monotonic()
-    seed = secrets.randbelow(1 << 32) if seed is None else seed
+    seed = read_seed() if seed is None else seed
     chance, result = random.Random(seed), Survived(seed)
     with tempfile.TemporaryDirectory(prefix="k") as folder:
         big, small = (

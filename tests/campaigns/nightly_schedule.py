@@ -4,11 +4,14 @@ A campaign is the nightly tests of one file. The cache records each one's durati
 pass. With --minutes, a campaign starts only if its last duration fits into the remaining time.
 The first always starts, so that a long one gets its turn. No campaign is interrupted.
 Each SCALE has its own history, because a small run says little about a full one.
+Each run draws a new seed, unless SEED gives one.
 """
 
 import argparse
 import json
 import math
+import os
+import secrets
 import subprocess
 import sys
 import time
@@ -23,6 +26,7 @@ sys.path.append(str(ROOT / "tests/support"))
 
 import pytest
 from harness.scale import is_full_size, read_scale
+from harness.seeds import is_seed_set, make_seed_variables, read_seed
 
 from grail.storage.private_files import cache_root, private_folder, write_private
 
@@ -57,17 +61,31 @@ class CampaignHistory:
         # A failure may end early, so it only gives a lower bound.
         self._save(campaign, replace(earlier, seconds=max(seconds, earlier.seconds), passed_at=0.0))
 
+    def forget(self, campaigns):
+        for campaign in campaigns:
+            self.records.pop(campaign, None)
+        self._write()
+
     def _save(self, campaign, record):
         self.records[campaign] = record
+        self._write()
+
+    def _write(self):
         stored = {name: asdict(each) for name, each in sorted(self.records.items())}
         write_private(self.file, json.dumps(stored, indent=1).encode())
 
 
-def list_campaigns(root):
+def describe_commit():
+    describe = ["git", "describe", "--always", "--dirty"]
+    return subprocess.check_output(describe, cwd=ROOT, text=True).strip()
+
+
+def list_campaigns(root, command=PYTEST, env=None):
+    """Return the files in which a command of pytest selects a test."""
     collected = subprocess.run(
-        [*PYTEST, "--collect-only"], cwd=root, capture_output=True, text=True, check=False
+        [*command, "--collect-only"], cwd=root, env=env, capture_output=True, text=True, check=False
     )
-    if collected.returncode:
+    if collected.returncode not in {pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED}:
         sys.exit(collected.stdout + collected.stderr)
     tests = [line for line in collected.stdout.splitlines() if ".py::" in line]
     return sorted({test.partition("::")[0] for test in tests})
@@ -86,13 +104,14 @@ def needs_engine(campaign):
     return campaign.startswith("tests/containers/")
 
 
-def run_campaign(root, campaign):
+def run_campaign(root, campaign, env=None):
     """Return whether a campaign passes. Print pytest's last line, or all its output if it fails."""
     print(f"starting {campaign}\n", end="", flush=True)  # one write, since two threads print
     engine = [".ci/engine"] if needs_engine(campaign) else []
     result = subprocess.run(
         [*engine, *PYTEST, campaign],
         cwd=root,
+        env=env,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         errors="replace",
@@ -121,9 +140,9 @@ def choose_campaign(waiting, running, history, seconds_left):
 
 
 def run_schedule(
-    campaigns, run, history, *, commit, seconds, workers=WORKERS, clock=time.monotonic
+    campaigns, run, history, *, commit, seconds=math.inf, workers=WORKERS, clock=time.monotonic
 ):
-    """Return whether each campaign that ran has passed."""
+    """Return whether each campaign that started has passed, or None if `run` has stopped it."""
     deadline = clock() + seconds
     started_at = {}
     running = {}
@@ -144,7 +163,7 @@ def run_schedule(
                 outcomes[campaign] = future.result()
                 if outcomes[campaign]:
                     history.add_pass(campaign, clock() - started_at[campaign], commit)
-                else:
+                elif outcomes[campaign] is not None:
                     history.add_failure(campaign, clock() - started_at[campaign])
 
 
@@ -152,15 +171,17 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--minutes", type=float, default=math.inf)
     seconds = parser.parse_args().minutes * 60
-    describe = ["git", "describe", "--always", "--dirty"]
-    commit = subprocess.check_output(describe, cwd=ROOT, text=True).strip()
+    commit = describe_commit()
     try:
+        seed = read_seed() if is_seed_set() else secrets.randbelow(2**32)
         history = CampaignHistory(private_folder(cache_root()) / choose_history_name())
     except pytest.UsageError as error:
         parser.error(str(error))
-    campaigns = shuffle_campaigns(list_campaigns(ROOT), commit)
+    print(f"SEED={seed}")
+    env = os.environ | make_seed_variables(seed)
+    campaigns = shuffle_campaigns(list_campaigns(ROOT, env=env), commit)
     outcomes = run_schedule(
-        campaigns, partial(run_campaign, ROOT), history, commit=commit, seconds=seconds
+        campaigns, partial(run_campaign, ROOT, env=env), history, commit=commit, seconds=seconds
     )
     failed = [campaign for campaign, passed in outcomes.items() if not passed]
     for campaign in failed:

@@ -122,7 +122,8 @@ def check(subject: str, cases: list, release: str, options: argparse.Namespace) 
     faults = summary(unexplained)[:SHOWN] + [f"  all are in {report}"] * bool(unexplained)
     if promised < len(cases) / 4:
         faults.append("  too few inputs have an answer: mend the generator")
-    for at, each in enumerate(reasons if (options.seed, options.new) == ("0", TODAY) else ()):
+    has_counted_inputs = (options.seed, options.new, options.every) == ("0", TODAY, 1)
+    for at, each in enumerate(reasons if has_counted_inputs else ()):
         if counts[at] != (expected := each["count"][release]):
             faults.append(f"  got {counts[at]} differences, expected {expected}: {each['reason']}")
     print("".join(f"{each}\n" for each in faults), end="", flush=True)
@@ -134,12 +135,13 @@ def main() -> int:
     parser.add_argument("subjects", nargs="*", default=SUBJECTS, help=", ".join(SUBJECTS))
     parser.add_argument("--seed", default="0", help="other inputs; the reasons' counts are for 0")
     parser.add_argument("--new", default=TODAY, help="a commit's hash, in place of today's code")
+    parser.add_argument("--every", type=int, default=1, metavar="N", help="only each Nth input")
     options = parser.parse_args()
     if unknown := {*options.subjects} - {*SUBJECTS}:
         parser.error(f"got {min(unknown)}, expected some of {', '.join(SUBJECTS)}")
     total, failed = 0, {}
     for subject in options.subjects:
-        cases = cached(RELEASES[0], [subject, options.seed], [])
+        cases = cached(RELEASES[0], [subject, options.seed], [])[:: options.every]
         total += len(cases)
         for release in RELEASES:
             if release != options.new and not check(subject, cases, release, options):

@@ -21,7 +21,7 @@ import sys
 import tempfile
 import tomllib
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from pathlib import Path
 
 import pytest
@@ -130,8 +130,14 @@ def is_chosen(test: str, chosen: Collection[str]) -> bool:
     return any(name in chosen for name in (test, test.partition("[")[0], test.partition("::")[0]))
 
 
-def run(release: str, folder: Path, *options: str, only_excused: bool = False) -> list[Outcome]:
-    """Run a release's public tests."""
+def run(
+    release: str,
+    folder: Path,
+    *options: str,
+    only_excused: bool = False,
+    sample: Callable[[list[str]], list[str]] = list,
+) -> list[Outcome]:
+    """Run a release's public tests, or those of them that `sample` returns."""
     newer = {
         code
         for each in RELEASES[: RELEASES.index(release)]
@@ -140,6 +146,7 @@ def run(release: str, folder: Path, *options: str, only_excused: bool = False) -
     root = checked_out(release, folder)
     chosen = [name for name, code in public_tests(release, root).items() if code not in newer]
     adapt_tests(root, read_offered(release), chosen)
+    chosen = sample(chosen)
     install_plugin(root)
     if only_excused:
         excused = {excuse.test for excuse in read_excuses(release)}

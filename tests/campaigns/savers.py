@@ -29,13 +29,14 @@ def machine(network, user):
 
 def save(network):
     """An author deploys six kinds of app, and each gets an owner's sats."""
-    try:  # this helper uses internals, so a release runs its own version
+    try:  # these internals have moved since 0.6.0, which runs its own version of the helper
         from ceremony_keys import held
+        from grail.contract.pooled_compiler import describe
     except ModuleNotFoundError:
         from sample_apps.ceremony_keys import held
-    from sample_apps.savings_apps import Counted, Counter, Listed, Prize, Rewarding, Safe, Stamping
 
-    from grail.contract.pipeline.pooled_compiler import describe
+        from grail.contract.pipeline.pooled_compiler import describe
+    from sample_apps.savings_apps import Counted, Counter, Listed, Prize, Rewarding, Safe, Stamping
 
     with machine(network, "author") as net:
         author, bystander = net.wallet("author"), net.wallet("bystander")

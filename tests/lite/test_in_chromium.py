@@ -16,7 +16,7 @@ from browsers.tabs import PATIENCE, expect
 from grail import course
 from grail.storage.file_locks import lock_file
 
-pytestmark = pytest.mark.nightly
+pytestmark = [pytest.mark.nightly, pytest.mark.long]
 
 ROOT = Path(__file__).parents[2]
 NATIVE = run_path(str(ROOT / "tests" / "grail" / "course" / "test_course.py"))

@@ -7,10 +7,12 @@ import shlex
 import shutil
 import subprocess
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 import nbformat
 import pytest
+from harness.skips import lacks
 
 pytestmark = pytest.mark.nightly
 
@@ -26,6 +28,8 @@ ANSWERS["left_a_print"] = [OWNER, GOAL, "print(int('no number'))", PAY]
 
 
 def test_hidden_tests_tell_a_right_answer_from_wrong_ones(tmp_path, monkeypatch):
+    if not find_spec("nbgrader"):
+        lacks("tools", "nbgrader is missing: `make smoke` installs it")
     monkeypatch.chdir(shutil.copytree(ROOT / "examples/assignment", tmp_path / "course"))
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
     page = (ROOT / "docs/how-to/teaching.md").read_text()

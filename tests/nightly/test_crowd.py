@@ -15,7 +15,7 @@ SWAPS = scale_count(64, minimum=32)
 
 
 def test_thirty_follow_the_teaching_page_without_an_error() -> None:
-    assert class_crowd.play(30)
+    assert class_crowd.play(scale_count(30, minimum=3))
 
 
 @pytest.mark.usefixtures("interruptible_children")

@@ -8,8 +8,8 @@ from random import Random
 import pytest
 from adversaries.changed_bytes import refused_at
 from harness.scale import scale_count
+from harness.seeds import read_seed
 from published import nitro
-from simulation import FIRST
 
 pytestmark = pytest.mark.nightly
 
@@ -23,8 +23,7 @@ VALUES = scale_count(100)
 def test_A8_A10_other_values_at_every_byte_are_refused(vectors: Path, name: str, part: int) -> None:
     raw = nitro.documents(vectors)[name][0]
     places = range(part, len(raw), PARTS)
-    chance = Random(FIRST + part)
-    print(f"SEED={FIRST}")
+    chance = Random(read_seed() + part)
 
     def values(place: int) -> list[int]:
         return chance.sample([value for value in range(256) if value != raw[place]], VALUES)

@@ -7,13 +7,12 @@ from pathlib import Path
 import pytest
 from adversaries.measurement_changes import campaign
 from harness.scale import scale_count
-from simulation import FIRST
+from harness.seeds import read_seed
 
 pytestmark = pytest.mark.nightly
 
 
 def test_A2_every_changed_bit_is_noticed(tmp_path: Path) -> None:
-    print(f"SEED={FIRST}")
-    made, noticed = campaign(tmp_path, FIRST, each=scale_count(25))
+    made, noticed = campaign(tmp_path, read_seed(), each=scale_count(25))
     assert made.total() > scale_count(100)
     assert noticed == made

@@ -9,7 +9,7 @@ import pytest
 
 from grail_devnet.image import kernel, nitro
 
-pytestmark = pytest.mark.nightly
+pytestmark = [pytest.mark.nightly, pytest.mark.long]
 
 RECIPE = nitro.ROOT / "enclave/image"
 

@@ -7,8 +7,8 @@ from random import Random
 
 import pytest
 from harness.scale import scale_count
+from harness.seeds import read_seed
 from kills import Strike, survive
-from simulation import FIRST
 
 pytestmark = pytest.mark.nightly
 
@@ -21,5 +21,5 @@ def some(strikes: Sequence[Strike], chance: Random) -> Sequence[Strike]:
 
 @pytest.mark.filterwarnings("ignore:a call was cut short before")  # that is what it does
 def test_I11_I12_D18_kill_9_is_survived_at_every_step() -> None:
-    found = survive(print, some, FIRST)
+    found = survive(print, some, read_seed())
     assert found.survived == found.kills > 0, found

@@ -14,6 +14,7 @@ import pytest
 import yaml
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from harness.skips import lacks
 from harness.waiting import until
 
 from grail_devnet.backend.bitcoind_process import free_ports
@@ -34,7 +35,7 @@ Kubectl = Callable[..., subprocess.CompletedProcess[str]]
 def kubectl(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Kubectl]:
     """Runs kubectl against a new API server. No variable or file of the user's reaches it."""
     if not (TOOLS / "kube-apiserver").exists():
-        pytest.skip("no Kubernetes API server: .ci/kubernetes installs one")
+        lacks("tools", "no Kubernetes API server: .ci/kubernetes installs one")
     home, token = tmp_path_factory.mktemp("kubernetes"), secrets.token_hex(16)
     environment = {"HOME": str(home), "PATH": os.defpath}
     key = ec.generate_private_key(ec.SECP256R1())

@@ -5,19 +5,18 @@
 
 from __future__ import annotations
 
-import os
 import re
-import secrets
 
 import model_campaign
 import pytest
 from guards import guards
 from harness.scale import is_full_size, scale_cases, scale_count
+from harness.seeds import read_seed
 from model_campaign import LEAST_CORRECT
 
 pytestmark = pytest.mark.nightly
 
-FIRST = int(os.environ.get("SEED", "0")) or secrets.randbelow(1 << 48)
+FIRST = read_seed()
 TRANSACTIONS = 20_000
 MODELLED = re.compile(r"grail\.protocol\.charms\.(?!call_)\w+_rules:")
 """The slow model has neither calls between apps nor the enclave's rules for signing."""

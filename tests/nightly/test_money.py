@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import time
+from itertools import count
 
 import pytest
 from harness.scale import scale_count
+from harness.seeds import read_seed
 from money_campaign import play
 
 pytestmark = pytest.mark.nightly
@@ -16,11 +17,10 @@ SECONDS = scale_count(15 * 60)
 
 @pytest.mark.filterwarnings("ignore:a call was cut short before")  # the campaign cuts them short
 def test_no_payment_is_lost_or_made_twice_whatever_fails() -> None:
-    seed, until = int(os.environ.get("SEED", time.time_ns() % 10**9)), time.monotonic() + SECONDS
-    while time.monotonic() < until:
+    until = time.monotonic() + SECONDS
+    for seed in count(read_seed()):
         found = play(seed, 120)
         print(found)
         assert not found.wrong, found
-        if "SEED" in os.environ:
-            return
-        seed += 1
+        if time.monotonic() >= until:
+            break

@@ -29,7 +29,7 @@ from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.state import CALLS
 from grail_host.runtime.enclave_client import SocketClient
 
-pytestmark = pytest.mark.nightly
+pytestmark = [pytest.mark.nightly, pytest.mark.long]
 
 VM = "operator-04"
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from symtable import symtable
 
 import pytest
+from harness.scale import is_full_size, scale_cases
 
 pytestmark = pytest.mark.nightly
 
@@ -108,6 +109,9 @@ def test_with_other_names_for_all_local_variables_the_unit_tests_pass(tmp_path: 
     marks = "not slow and not containers and not nightly"  # as `make test test-medium`
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-m", marks]
     command += [f"--deselect=tests/{each}" for each in NOT_FOR_A_COPY]
+    if not is_full_size():
+        files = sorted(tree.glob("tests/grail*/**/test_*.py"))
+        command += scale_cases(files, minimum=8)
     paths = os.pathsep.join(str(tree / package) for package in PACKAGES)
     environment = {**os.environ, "PYTHONPATH": paths}
     subprocess.run(command, cwd=tree, env=environment, check=True)

@@ -10,7 +10,8 @@ from functools import partial
 import lock_campaign
 import pytest
 from harness.scale import scale_parts
-from simulation import FIRST, campaign, drawn
+from harness.seeds import read_seed
+from simulation import campaign, drawn
 
 pytestmark = pytest.mark.nightly
 
@@ -29,7 +30,7 @@ def test_S16_K1_P1_many_schedules_hold_every_invariant(
     operators: int, part: int, count: int
 ) -> None:
     """Real enclaves under faults and forks: tests/campaigns/simulation says how."""
-    campaign(FIRST + part, count, print, draw=partial(drawn, operators=operators))
+    campaign(read_seed() + part, count, print, draw=partial(drawn, operators=operators))
 
 
 @pytest.mark.parametrize(("part", "count"), scale_parts(LIVING, PART))
@@ -37,7 +38,7 @@ def test_R8_R12_many_schedules_with_living_rosters_hold_every_invariant(
     part: int, count: int
 ) -> None:
     """The same, and in each of them the enclaves keep their roster in step."""
-    campaign(FIRST + part, count, print)
+    campaign(read_seed() + part, count, print)
 
 
 @pytest.mark.parametrize(("part", "count"), scale_parts(WITH_WALLETS, PART))
@@ -45,4 +46,4 @@ def test_S16_S23_many_schedules_of_real_hosts_and_wallets_hold_every_invariant(
     part: int, count: int
 ) -> None:
     """Nodes refuse and lose transactions: tests/campaigns/lock_campaign.py says how."""
-    print(lock_campaign.campaign(FIRST + part, count))
+    print(lock_campaign.campaign(read_seed() + part, count))

@@ -68,6 +68,31 @@ OTHER_PARAMETERS = {
 USERS = ("grail.apps.", "grail.bitcoin.", "grail.contract.", "grail.exchange.", "grail.wallet.")
 """No name of these packages may be removed."""
 
+CHECK_SURFACES = """
+import json, pathlib, sys, surface
+for line in sys.stdin:
+    offered = json.loads(pathlib.Path("..", line.strip(), "surface.json").read_text())
+    print(json.dumps(surface.check(offered)), flush=True)
+"""
+
+
+@pytest.fixture(scope="module")
+def find_lost_names():
+    """One process checks all releases, so it reads the source of each class only once."""
+    with subprocess.Popen(
+        [sys.executable, "-B", "-c", CHECK_SURFACES],
+        cwd=RECORDS / "e46c316",
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+    ) as checker:
+
+        def find_lost_names(release):
+            print(release, file=checker.stdin, flush=True)
+            return json.loads(checker.stdout.readline())
+
+        yield find_lost_names
+
 
 @pytest.mark.parametrize(
     "release",
@@ -84,12 +109,8 @@ USERS = ("grail.apps.", "grail.bitcoin.", "grail.contract.", "grail.exchange.", 
         "1c82faf",
     ],
 )
-def test_the_surface_of_a_release(release: str) -> None:
-    command = [sys.executable, "-B", "surface.py", "check", f"../{release}/surface.json"]
-    done = subprocess.run(
-        command, cwd=RECORDS / "e46c316", capture_output=True, text=True, check=False
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
+def test_the_surface_of_a_release(find_lost_names, release: str) -> None:
+    assert find_lost_names(release) == []
 
 
 def count_offered_names(release):

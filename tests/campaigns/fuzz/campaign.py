@@ -67,14 +67,14 @@ def prepared(name: str, under: Path = FOLDER) -> Path:
     return folder
 
 
-def fuzz(name: str, folder: Path, *, runs: int = 0, seconds: int = 0) -> Outcome:
-    """One fuzzer until it has run so often or so long."""
+def fuzz(name: str, folder: Path, *, runs: int = 0, seconds: int = 0, seed: int = 0) -> Outcome:
+    """One fuzzer until it has run so often or so long. With seed 0, libFuzzer draws one."""
     decoder = name.removeprefix("Rust ")
     if decoder != name:
-        command = native.command(_binary(), decoder, folder, runs, seconds)
+        command = [*native.command(_binary(), decoder, folder, runs, seconds), f"-seed={seed}"]
         environment = native.environment(decoder)
     else:
-        command = [sys.executable, str(ONE), name, str(folder), str(runs), str(seconds)]
+        command = [sys.executable, str(ONE), name, str(folder), str(runs), str(seconds), str(seed)]
         environment = dict(os.environ)
     begun = time.monotonic()
     done = subprocess.run(
@@ -104,6 +104,7 @@ def run(
     *,
     runs: int = 0,
     seconds: int = 0,
+    seed: int = 0,
     at_once: int = 1,
     under: Path = FOLDER,
     told: Callable[[Outcome], None] = lambda _: None,
@@ -118,7 +119,7 @@ def run(
     folders = {name: prepared(name, under) for name in wanted}
 
     def one(name: str) -> Outcome:
-        outcome = fuzz(name, folders[name], runs=runs, seconds=seconds)
+        outcome = fuzz(name, folders[name], runs=runs, seconds=seconds, seed=seed)
         told(outcome)
         return outcome
 

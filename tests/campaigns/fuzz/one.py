@@ -1,4 +1,4 @@
-"""A process of its own: `python tests/campaigns/fuzz/one.py NAME FOLDER RUNS SECONDS` fuzzes one target.
+"""A process of its own: `python tests/campaigns/fuzz/one.py NAME FOLDER RUNS SECONDS SEED` fuzzes one target.
 
 FOLDER holds the seeds in `seeds`, and takes new inputs in `corpus` and findings in `found`. The
 process goes on after a finding, so that one fault does not hide the next; each place counts once.
@@ -19,8 +19,8 @@ HANG = 30
 """Seconds after which libFuzzer ends the process: no execution hangs."""
 
 
-def main(name: str, folder: Path, runs: int, seconds: int) -> None:
-    """Fuzz until `runs` executions or `seconds` are over (0: no limit)."""
+def main(name: str, folder: Path, runs: int, seconds: int, seed: int = 0) -> None:
+    """Fuzz until `runs` executions or `seconds` are over (0: no limit). Seed 0 is a random one."""
     sys.path[:0] = [
         str(ROOT / part)
         for part in ("sdk", "enclave", "devnet", "tests", "tests/support", "tests/campaigns")
@@ -63,6 +63,7 @@ def main(name: str, folder: Path, runs: int, seconds: int) -> None:
     options = [
         f"-runs={runs or -1}",
         f"-max_total_time={seconds}",
+        f"-seed={seed}",
         f"-max_len={target.most}",
         f"-timeout={HANG}",
         "-rss_limit_mb=4096",
@@ -76,4 +77,4 @@ def main(name: str, folder: Path, runs: int, seconds: int) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], Path(sys.argv[2]), int(sys.argv[3]), int(sys.argv[4]))
+    main(sys.argv[1], Path(sys.argv[2]), *map(int, sys.argv[3:]))

@@ -23,7 +23,7 @@
 `campaign(first_seed, count, draw=drawn)` plays rounds alone among sixteen. A failing one is shrunk and
 saved as JSON in the folder `saved`; `replay("I3-7.json")` plays it again, and every file that is
 committed there is played by `make test`, which always begins with seed 1. The long campaigns of
-`make nightly` draw their first seed by chance and print it; `SEED=7 make nightly` begins with 7.
+`make nightly` begin with the run's seed, which `SEED=7 make nightly` sets.
 
 A schedule plays the same way whenever it is played in one process. Keys of proofs, and so families,
 differ from process to process, and with them who wins a tie between two families in one round: a
@@ -35,7 +35,7 @@ enclave still runs every rule on every request by itself. A schedule takes 0.2 t
 among four operators, and 1 to 2 s among sixteen.
 """
 
-from simulation.campaigns import FIRST, SAVED, Campaign, campaign, judged, replay, why
+from simulation.campaigns import SAVED, Campaign, campaign, judged, replay, why
 from simulation.monitor import Monitor
 from simulation.schedule import Ask, Event, Schedule, drawn, living
 from simulation.shrink import shrunk
@@ -43,7 +43,6 @@ from simulation.stage import Outcome, play
 from simulation.unsafe import Unsafe
 
 __all__ = [
-    "FIRST",
     "SAVED",
     "Ask",
     "Campaign",

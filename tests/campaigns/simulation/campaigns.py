@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import secrets
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -42,9 +40,6 @@ T = TypeVar("T")
 
 SAVED = Path(__file__).resolve().parent / "saved"
 """Schedules that failed once. Those that are committed are played by every `make test`."""
-
-FIRST = int(os.environ.get("SEED", "0")) or secrets.randbelow(1 << 48)
-"""The first seed of this process, unless a campaign is given one."""
 
 TOLD = 100
 """Schedules between two words of progress."""
@@ -148,7 +143,7 @@ def judged(schedule: Schedule, play: Callable[[Schedule], T], folder: Path) -> T
 
 
 def campaign(
-    first_seed: int | None = None,
+    first_seed: int,
     count: int = 2_000,
     progress: Callable[[str], None] = lambda _: None,
     folder: Path = SAVED,
@@ -159,7 +154,7 @@ def campaign(
     Raises `AssertionError` with seed and saved file.
     """
     begun = time.monotonic()
-    found = Campaign(FIRST if first_seed is None else first_seed)
+    found = Campaign(first_seed)
     for seed in range(found.first_seed, found.first_seed + count):
         found.add(judged(draw(seed), play, folder))
         found.seconds = time.monotonic() - begun

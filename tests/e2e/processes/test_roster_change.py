@@ -53,7 +53,6 @@ def test_R14_several_changes_in_a_row(network: Devnet) -> None:
         assert network.change_roster(add=1, quorum=5).joined == ("operator-09",), "not 08 again"
 
 
-@pytest.mark.nightly
 def test_R14_a_backup_outlives_all_operators_that_stored_it(tmp_path_factory) -> None:
     key, folder = SecurityKey(), tmp_path_factory.mktemp("n") / "net"
     with Devnet(operators=1, quorum=1, folder=folder, progress=str) as network:

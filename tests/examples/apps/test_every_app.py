@@ -38,7 +38,10 @@ def get_audit_options(name):
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(name, marks=pytest.mark.long if name == "uniswap_v3" else ()) for name in NAMES],
+)
 def test_the_audit_is_clean(name):
     audit = app_in(name).audit(progress=False, **get_audit_options(name))
     unnoticed = [finding.rule.text for finding in audit.unnoticed]

@@ -6,6 +6,7 @@ from contextlib import suppress
 
 import pytest
 from generators.mixed_coins import issue_many, put_in_one_coin
+from harness.scale import scale_count
 
 import grail
 from grail.errors import ChainFull, InvalidInput, TooManyTokens
@@ -194,7 +195,7 @@ def test_a_merge_of_several_transactions_needs_only_one_coin_of_sats(gifted):
 @pytest.mark.nightly
 def test_a_swap_has_one_size_with_1_30_and_500_tokens(net, bob):
     found, held = {}, 1
-    for count in (1, 30, 500):
+    for count in (1, 30, scale_count(500, minimum=60)):
         issue_many(net, bob, count - held)
         with net.undo():
             found[held := count] = bob.swap("AB", "A", 100).vsize

@@ -6,9 +6,11 @@ import json
 import re
 import subprocess
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
+from harness.skips import lacks
 
 import grail
 from grail.errors import InvalidInput
@@ -25,6 +27,8 @@ def python(*arguments) -> str:
 
 @pytest.mark.nightly
 def test_pyright_reports_each_mistake_and_nothing_else(tmp_path) -> None:
+    if not find_spec("pyright"):
+        lacks("tools", "pyright is missing: `make smoke` installs it")
     (tmp_path / "program.py").write_text(PROGRAM.read_text().replace("type: ignore", ""))
     paths = [str(ROOT / folder) for folder in ("sdk", "devnet", "enclave")]
     (tmp_path / "pyrightconfig.json").write_text(json.dumps({"extraPaths": paths}))

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import pytest
 from concentrated_liquidity import Q96, RangePool
+from harness.scale import scale_count
 from reference_models.amm_models import Accounts, Product, Ranges, best_profit
 
 import grail
@@ -178,7 +179,7 @@ def test_rounding_hides_no_larger_trade_in_a_deep_pool():
 @pytest.mark.parametrize("stated", [True, False])
 @pytest.mark.parametrize("kind", KINDS)
 def test_many_more_exchanges_and_markets(kind, stated):
-    check(kind, range(4 if kind == "ranges" else 2, 100), stated)
+    check(kind, range(4 if kind == "ranges" else 2, scale_count(100, minimum=6)), stated)
 
 
 @pytest.mark.parametrize("seed", [2, 4, 12, 45, 64])

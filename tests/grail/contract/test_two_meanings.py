@@ -16,6 +16,7 @@ from generators.payment_forms import ORDER_HEAD, OrderWriter, payments
 from generators.random_methods import FAMILIES, Written, agree
 from generators.wide_forms import WideWriter
 from harness.scale import is_full_size, scale_count
+from harness.seeds import read_seed
 from reference_models.two_meanings import (
     HEAD,
     Compiled,
@@ -113,28 +114,28 @@ def test_the_random_methods_find_a_planted_difference_in_each_of_five_operations
 
 @pytest.mark.nightly
 def test_many_random_methods_of_no_family() -> None:
-    random = Random()
+    random = Random(read_seed())
     count = agree(random, Writer(random), methods=scale_count(2_000, minimum=50))
     assert count["allowed"] > scale_count(20_000)
 
 
 @pytest.mark.nightly
 def test_many_random_methods_with_orders() -> None:
-    random = Random()
+    random = Random(read_seed())
     count = agree(random, OrderWriter(random), methods=scale_count(200, minimum=50))
     assert count["payouts"] > scale_count(500)
 
 
 @pytest.mark.nightly
 def test_many_random_methods_with_wide_and_signed_numbers() -> None:
-    random = Random()
+    random = Random(read_seed())
     count = agree(random, WideWriter(random), methods=scale_count(1_000, minimum=50))
     assert count["allowed"] > scale_count(1_500)
 
 
 @pytest.mark.nightly
 def test_many_random_methods_mean_what_plain_python_says() -> None:
-    random = Random()
+    random = Random(read_seed())
     writer = Writer(random, FAMILIES)
     count = agree(random, writer, methods=scale_count(2_000, minimum=50))
     assert count["allowed"] > scale_count(7_000)

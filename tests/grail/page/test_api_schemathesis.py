@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from harness.scale import scale_count
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 from scenarios.page_world import Served, furnish
@@ -98,5 +99,5 @@ def test_a_few_requests_to_each_route():
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_many_valid_and_invalid_requests():
     assert {"/pay", "/quote", "/swap", "/apps/{app}/use/{action}"} <= conforms(
-        30, ["positive", "negative"]
+        scale_count(30, minimum=8), ["positive", "negative"]
     )

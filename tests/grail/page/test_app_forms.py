@@ -95,7 +95,7 @@ def sent(form):
     assert form.locator("output").get_attribute("class") == "done", form.inner_text()
 
 
-@pytest.mark.nightly
+@pytest.mark.ext
 def test_D5_texts_stay_text_and_wide_numbers_stay_exact(served, tab):
     app = served.net.wallet("alice").deploy(Kinds, name="KINDS", held="TOK")
     served.net.mine()

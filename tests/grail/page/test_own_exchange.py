@@ -241,7 +241,7 @@ def test_a_form_keeps_its_choices_and_offers_the_new_result_after_a_missed_limit
         expect(tab.locator("#last-swap:has(a)")).to_contain_text(f"{amount} TOK →")
 
 
-@pytest.mark.nightly
+@pytest.mark.ext
 def test_L12_the_swap_box_offers_no_more_than_its_quote_showed(served, new_tab):
     alice = served.net.wallet("alice")
     alice.deploy(TwoFaced(x="TOK", y="GOLD", victim=alice), name="TWO")

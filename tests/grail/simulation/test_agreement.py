@@ -2,6 +2,8 @@
 
 import pytest
 from gallery import NAMES, app_in
+from harness.scale import scale_count
+from harness.seeds import read_seed
 from reference_models.lockstep import ENDING, Lockstep, seen, story, told, without_hashes
 from sample_apps.effects import EFFECTS, Stage
 
@@ -27,7 +29,7 @@ def test_random_calls_of_uniswap_agree():
 @pytest.mark.nightly
 @pytest.mark.parametrize("name", NAMES)
 def test_random_calls_of_the_gallery_agree(name):
-    count = lockstep(name, calls=150, seed=None)
+    count = lockstep(name, calls=scale_count(150, minimum=40), seed=read_seed())
     assert count["accepted"]
     assert count["refused"]
 

@@ -10,6 +10,7 @@ from generators import ptau_file
 from generators.phase2_keys import chain, changed, links, mixed_circuit, powers, with_links
 from generators.ptau_file import ALPHA, BETA, G1, G2, TAU, joined, lagrange, quick, sections
 from harness.sample_size import sample_size
+from harness.scale import scale_cases
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from sample_apps.sample_circuit import CIRCUIT, PUBLICS, R1CS, WTNS
@@ -187,7 +188,7 @@ def test_Z9_a_changed_bit_is_refused(place, bit):
 
 @pytest.mark.nightly
 def test_Z9_a_changed_bit_in_every_byte_is_refused():
-    for place in range(len(chain()[2])):
+    for place in scale_cases(range(len(chain()[2])), minimum=50):
         flipped_is_refused(place, place % 8)
 
 

@@ -10,12 +10,14 @@ import json
 import os
 import time
 from collections.abc import Iterator
+from itertools import count
 from typing import Any
 
 import httpx
 import pytest
 from harness.scale import scale_count
-from hypothesis import HealthCheck, Phase, given, settings
+from harness.seeds import read_seed
+from hypothesis import HealthCheck, Phase, given, seed, settings
 from hypothesis import strategies as st
 from scenarios.enclave_world import World
 from scenarios.host_world import PORT, TOKEN, Running, running
@@ -143,7 +145,6 @@ def answers_as_described(served: Served, asked: str, mode: str, *, seconds: floa
         max_examples=EXAMPLES,
         deadline=None,
         phases=[Phase.generate],
-        derandomize=settings().derandomize and not seconds,  # else CI repeats the first ones
         suppress_health_check=list(HealthCheck),
     )
     def conforms(case: Any) -> None:
@@ -155,8 +156,9 @@ def answers_as_described(served: Served, asked: str, mode: str, *, seconds: floa
 
     end = time.monotonic() + seconds
     conforms()
+    seeds = count(read_seed() + 1)
     while time.monotonic() < end:
-        conforms()
+        seed(next(seeds))(conforms)()  # a fixed seed would repeat the first requests
     assert statuses, "nothing was asked"
     if asked in TURNS and mode == "positive":
         assert statuses & {200, 400}

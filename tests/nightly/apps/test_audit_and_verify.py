@@ -1,12 +1,12 @@
 """The audit and `verify` end with a report for every app. `SEED=7 make nightly` repeats a run."""
 
 import json
-import os
-import secrets
 from pathlib import Path
 
 import false_proofs
 import pytest
+from harness.scale import scale_count
+from harness.seeds import read_seed
 from released_ids import classes_at
 
 import grail
@@ -26,7 +26,7 @@ FILES = [
     for path in sorted((ROOT / folder).glob("*.py"))
     if "PooledApp" in path.read_text()
 ]
-SEED = int(os.environ.get("SEED", "0")) or secrets.randbelow(1 << 32)
+SEED = read_seed()
 
 
 @pytest.fixture
@@ -69,16 +69,15 @@ def check_reports(app):
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.parametrize("file", FILES)
 def test_each_port_and_each_app_of_the_gallery_gets_reports(file):
-    print(f"SEED={SEED}")
     assert sum(map(check_reports, classes_at(ROOT, file, None).values()))
 
 
 @pytest.mark.usefixtures("short_search")
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_generated_classes_get_reports():
-    print(f"SEED={SEED}")
-    apps = (false_proofs.random_app(seed)[0] for seed in range(SEED, SEED + 64))
-    assert sum(map(check_reports, apps)) > 4  # the compiler rejects many random methods
+    count = scale_count(64, minimum=16)
+    apps = (false_proofs.random_app(seed)[0] for seed in range(SEED, SEED + count))
+    assert sum(map(check_reports, apps)) > count // 16  # the compiler rejects many random methods
 
 
 @pytest.mark.parametrize("app", [Bank, Lending])

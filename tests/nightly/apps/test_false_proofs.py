@@ -1,16 +1,14 @@
 """No invariant that `grail.verify` proves is false. `SEED=7 make nightly` repeats a run."""
 
-import os
-import secrets
-
 import false_proofs
 import pytest
 from generators.random_expressions import expressions
 from harness.scale import scale_cases, scale_count
+from harness.seeds import read_seed
 
 pytestmark = pytest.mark.nightly
 
-SEED = int(os.environ.get("SEED", "0")) or secrets.randbelow(1 << 32)
+SEED = read_seed()
 GALLERY = (
     "airdrop.py:Airdrop english_auction.py:EnglishAuction erc4626_vault.py:Vault htlc.py:Htlc "
     "multisig.py:Multisig private_pool.py:PrivatePool private_vote.py:PrivateVote "

@@ -1,12 +1,10 @@
 """A fork and its network give the same results: for the gallery, and for every effect of a call."""
 
-import os
-import time
-
 import forked_networks
 import pytest
 from gallery import NAMES
 from harness.scale import scale_cases
+from harness.seeds import read_seed
 
 # Random calls get warnings about their size and their privacy.
 pytestmark = [pytest.mark.nightly, pytest.mark.filterwarnings("ignore::UserWarning")]
@@ -14,9 +12,7 @@ pytestmark = [pytest.mark.nightly, pytest.mark.filterwarnings("ignore::UserWarni
 
 @pytest.mark.parametrize("name", scale_cases([*NAMES]))
 def test_random_calls_agree_on_a_fork_and_its_network(name):
-    seed = int(os.environ.get("SEED", time.time_ns() % 10**9))
-    print(f"SEED={seed}")
-    count = forked_networks.compare_gallery_app(name, seed, rounds=2)
+    count = forked_networks.compare_gallery_app(name, read_seed(), rounds=2)
     print(name, dict(count))
     assert count["accepted"]
 

@@ -1,11 +1,9 @@
 """Grouping an app's values into records changes nothing, for many random apps."""
 
-import os
-import time
-
 import pytest
 from generators.grouped_apps import compare_audits, compare_calls
 from harness.scale import scale_count
+from harness.seeds import read_seed
 
 import grail
 
@@ -13,10 +11,7 @@ pytestmark = pytest.mark.nightly
 
 
 def choose_seeds(count):
-    """Return new seeds each night, or only the one in SEED."""
-    if "SEED" in os.environ:
-        return [int(os.environ["SEED"])]
-    first = time.time_ns() % 10**9
+    first = read_seed()
     return range(first, first + scale_count(count))
 
 

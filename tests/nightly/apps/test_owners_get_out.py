@@ -69,6 +69,7 @@ def test_I13_owners_get_out_after_a_flood_and_with_new_operators(users):
             assert len([*folder.glob("kept/descriptions/[0-9a-f]*")]) == FLOOD + 10
 
 
+@pytest.mark.usefixtures("git_history")
 def test_I13_a_network_of_0_6_upgrades_with_its_apps_and_serves_old_wallets(users, tmp_path):
     (release := tmp_path / "release").mkdir()
     old, pipe = install(RELEASE, release) / "python", subprocess.PIPE

@@ -15,7 +15,7 @@ from grail.draft import other_apps
 from grail.errors import Refused
 from grail_devnet.devnet import Devnet
 
-pytestmark = pytest.mark.nightly
+pytestmark = [pytest.mark.nightly, pytest.mark.usefixtures("git_history")]
 
 ROOT = Path(__file__).resolve().parents[3]
 

@@ -6,15 +6,32 @@ import sys
 import pytest
 import released_ids
 import released_inputs
+from compat import SUBJECTS
+from harness.scale import is_full_size, read_scale, scale_cases
 
-pytestmark = pytest.mark.nightly
+pytestmark = [pytest.mark.nightly, pytest.mark.usefixtures("git_history")]
+
+MAX_STRIDE = 40
 
 
-@pytest.mark.parametrize("campaign", [released_ids, released_inputs])
-def test_today_differs_from_the_releases_only_where_a_list_says_why(campaign):
-    assert subprocess.call([sys.executable, campaign.__file__]) == 0
+def run_campaign(campaign, *arguments):
+    stride = min(round(1 / read_scale()), MAX_STRIDE)
+    return subprocess.call([sys.executable, campaign.__file__, f"--every={stride}", *arguments])
+
+
+def check_ids(*arguments):
+    sizes = [] if is_full_size() else ["--small"]
+    assert run_campaign(released_ids, *sizes, *arguments) == 0
+
+
+def test_ids_differ_from_the_recorded_ones_only_where_a_list_says_why():
+    check_ids()
+
+
+def test_results_differ_from_the_releases_only_where_a_list_says_why():
+    assert run_campaign(released_inputs, *scale_cases(SUBJECTS)) == 0
 
 
 @pytest.mark.parametrize("run", released_ids.RUNS)
 def test_recorded_ids_do_not_depend_on_an_earlier_run(run):
-    assert subprocess.call([sys.executable, released_ids.__file__, "--after", run]) == 0
+    check_ids("--after", run)

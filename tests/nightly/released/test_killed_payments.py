@@ -14,6 +14,7 @@ from grail_devnet.devnet import Devnet
 
 pytestmark = [
     pytest.mark.nightly,
+    pytest.mark.usefixtures("git_history"),
     pytest.mark.filterwarnings("ignore:a call was cut short before"),
 ]
 

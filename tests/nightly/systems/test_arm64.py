@@ -24,6 +24,7 @@ from test_published import EXPECTED
 
 pytestmark = [
     pytest.mark.nightly,
+    pytest.mark.long,
     pytest.mark.skipif(platform.machine() != "x86_64", reason="compares arm64 with x86-64"),
 ]
 

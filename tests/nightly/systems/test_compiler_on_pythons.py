@@ -13,6 +13,7 @@ import sys
 
 import pytest
 from environments import ROOT, UV, from_conda_forge, run
+from harness.scale import scale_cases
 
 from grail import _native
 
@@ -23,8 +24,14 @@ pytestmark = [
     ),
 ]
 
-TESTS = "tests/grail/contract tests/grail/verification --ignore-glob=*/contract/audit/test_*"
+FOLDERS = ("tests/grail/contract", "tests/grail/verification")
 PACKAGES = ("sdk", "enclave", "devnet")
+
+
+def choose_test_files():
+    paths = sorted(path for folder in FOLDERS for path in (ROOT / folder).rglob("test_*.py"))
+    files = [path.relative_to(ROOT) for path in paths if not path.match("contract/audit/test_*")]
+    return scale_cases(files, minimum=3)
 
 
 def copy_checkout(folder):
@@ -60,7 +67,7 @@ def create_environment(version, checkout):
 def test_the_compiler_passes_its_tests(version, tmp_path, capsys):
     copy_checkout(tmp_path)
     python = create_environment(version, tmp_path)
-    arguments = shlex.split(os.environ.get("COMPILER_TESTS", TESTS))
+    arguments = shlex.split(os.environ.get("COMPILER_TESTS", "")) or choose_test_files()
     env = {"PYTHONPATH": "", "PYTHONDONTWRITEBYTECODE": ""}
     output = run(python, "-m", "pytest", "-q", "--tb=short", *arguments, env=env, cwd=tmp_path)
     with capsys.disabled():

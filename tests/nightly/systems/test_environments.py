@@ -29,6 +29,7 @@ from environments import (
 
 pytestmark = [
     pytest.mark.nightly,
+    pytest.mark.long,
     pytest.mark.skipif(
         (sys.platform, platform.machine()) != ("linux", "x86_64"), reason="needs Linux on x86-64"
     ),

@@ -3,7 +3,8 @@
 A budget fails nothing, because machines differ. It makes the growth of a tier visible.
 A child process counts once it has been waited for, so a detached devnet does not count.
 
-`--record-times` writes each test's time, from which `scripts/medium_list.py` makes `medium.txt`.
+`--record-times` writes each test's time, from which `scripts/medium_list.py` makes `medium.txt`,
+and `scripts/time_table.py` makes `times.tsv`.
 """
 
 import json
@@ -30,14 +31,18 @@ def pytest_addoption(parser):
         "--record-times",
         type=Path,
         metavar="FILE",
-        help="append each test's CPU seconds to this file, as lines of JSON",
+        help="write each test's CPU seconds to this file, as lines of JSON",
     )
 
 
 def pytest_configure(config):
     if (minutes := config.getoption("cpu_budget")) is not None:
         config.pluginmanager.register(CpuReport(minutes))
-    if (path := config.getoption("record_times")) is not None:
+    if (path := config.getoption("record_times")) is not None and not config.option.collectonly:
+        path = path.absolute()  # a test may change the working directory
+        if not hasattr(config, "workerinput"):  # xdist's workers start later, and share the file
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(b"")
         config.pluginmanager.register(TimeRecorder(path))
 
 

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from harness.rotation import read_commit
+from harness.seeds import read_seed
 
 
 def read_scale():
@@ -42,9 +42,8 @@ def scale_parts(full_count, part_size):
 def scale_cases(cases, minimum=1):
     """Return a sample of a list, in its order.
 
-    SEED chooses the sample, or else the commit. So all workers collect the same cases, and a
-    failure repeats on its commit.
+    The run's seed chooses the sample, so all workers collect the same cases.
     """
-    random = Random(os.environ.get("SEED") or read_commit() or "")
+    random = Random(read_seed())
     indexes = random.sample(range(len(cases)), scale_count(len(cases), minimum))
     return [cases[index] for index in sorted(indexes)]

@@ -7,6 +7,8 @@ fixtures tell most of these. `slow.txt` names the others: folders, files, and fu
 `scripts/medium_list.py` writes it from recorded times, and leaves out the tests of `quick.txt`.
 
 `rotated.txt` names slow tests of which a run with `--rotate` leaves two thirds to `make nightly`.
+
+`fixed_size.txt` names the nightly tests that need no SCALE, because each case is small already.
 """
 
 import re
@@ -28,6 +30,7 @@ LISTED = frozenset(read_list("slow.txt"))
 MEDIUM = frozenset(read_list("medium.txt"))
 QUICK = read_list("quick.txt")
 ROTATED = read_list("rotated.txt")
+FIXED_SIZE = read_list("fixed_size.txt")
 MARKS = {"devnet", "docs", "ext"}
 FIXTURES = {"devnet"}
 THREAT_TEST = re.compile(r"test_[A-Z]\d+_")

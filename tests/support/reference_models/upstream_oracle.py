@@ -1,6 +1,6 @@
 """Changed transactions through Charms' own reader and through ours: who takes what.
 
-Upstream's crate is built for this alone (`tests/support/reference_models/charms_oracle`, some 330 crates, a few minutes);
+Upstream's crate is built for this alone (`tests/support/reference_models/charms_oracle`, some 330 crates, over ten CPU minutes);
 the SDK does not depend on it.
 """
 
@@ -26,7 +26,7 @@ from grail.protocol.charms.upstream.proof import Keys
 from reference_models import upstream_real as real
 
 CRATE = Path(__file__).resolve().parent / "charms_oracle"
-TARGET = CRATE.parents[2] / ".cache" / "charms-oracle"
+TARGET = CRATE.parents[3] / ".cache" / "charms-oracle"
 BATCH = 500
 
 
@@ -39,7 +39,7 @@ def build(progress: Callable[[str], None] = print) -> Path:
     cargo = shutil.which("cargo")
     if cargo is None:
         raise Missing("no cargo")
-    progress("building upstream's reader: a few minutes the first time")
+    progress("building upstream's reader: over ten CPU minutes the first time")
     line = [cargo, "build", "--release", "--locked", "--quiet"]
     line += ["--manifest-path", str(CRATE / "Cargo.toml")]
     done = subprocess.run(

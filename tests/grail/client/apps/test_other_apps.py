@@ -147,7 +147,6 @@ def test_a_payment_to_an_app_waits_until_it_is_collected(w):
     assert (w.governor.waiting, w.governor.state.holds) == ({}, {"USD": 1_400, "sats": 5_000})
 
 
-@pytest.mark.nightly
 def test_G19_a_payment_from_a_long_chain_waits_for_a_block(w, monkeypatch):
     session = w.alice.inner.session
     other = w.alice.deploy(Governor(usd="USD", treasury=w.treasury, to=w.bob))

@@ -95,7 +95,7 @@ def test_each_dropped_row_is_found_unless_it_only_refuses_calls(count):
     assert traced.open_wires(circuit) == []
     bits = [row for row in circuit.rows if is_bit_row(*row)]
     others = [row for row in circuit.rows if not is_bit_row(*row)]
-    for row in (*draw(others, count or len(others)), *draw(bits, 5)):
+    for row in (*draw(others, count or scale_count(len(others), minimum=30)), *draw(bits, 5)):
         if not traced.open_wires(circuit._replace(rows=[r for r in circuit.rows if r is not row])):
             assert "is full" in traced.line_of([*traced.circuit.constraints].index(row))
 

@@ -9,6 +9,7 @@ from random import Random
 
 import pytest
 from harness.scale import scale_count
+from harness.seeds import read_seed
 from jupyter_client.manager import run_kernel
 from sample_apps.edited_app import EDITS, UNPATCHABLE, save
 
@@ -113,7 +114,7 @@ def test_a_deploy_after_random_edits_is_right_or_warns(tmp_path):
 
 @pytest.mark.nightly
 def test_a_deploy_after_many_random_edits_is_right_or_warns(tmp_path):
-    seed = int(os.environ.get("SEED") or Random().getrandbits(32))
+    seed = read_seed()
     outcomes = compare_with_fresh_imports(tmp_path, seed, steps=scale_count(300, minimum=30))
     print(outcomes)
     assert outcomes["equal", False] >= scale_count(75)

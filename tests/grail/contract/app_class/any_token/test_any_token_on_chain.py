@@ -204,7 +204,6 @@ class WithShares(Swaps):
         tx.mint(50, to=offer.maker)
 
 
-@pytest.mark.nightly
 def test_G7_the_apps_own_token_is_paid_on_but_never_stays_in_a_coin(net):
     sim = grail.simulate()
     carol, dave = sim.wallet("carol"), sim.wallet("dave")

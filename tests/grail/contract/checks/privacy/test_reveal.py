@@ -55,9 +55,10 @@ def test_the_soundness_check_finds_a_reveal_without_its_constraint(monkeypatch):
     assert choices(make_app("assert n > 1\nself.total = reveal(n)"))
 
 
-@pytest.mark.nightly
-def test_Z1_random_private_methods_have_one_witness():
-    count = scale_count(1_000, minimum=30)
+@pytest.mark.parametrize(
+    "count", [30, pytest.param(scale_count(1_000, minimum=40), marks=pytest.mark.nightly)]
+)
+def test_Z1_random_private_methods_have_one_witness(count):
     proved = 0
     for seed in range(count):
         source = private_methods.write_class(seed)

@@ -2,7 +2,6 @@
 
 import json
 import os
-import secrets
 import subprocess
 import sys
 from collections import Counter
@@ -10,8 +9,10 @@ from collections import Counter
 import pytest
 from cell_histories.histories import SIMULATION, WARNING
 from cell_histories.kernels import start_jupyter
+from harness.scale import scale_count
+from harness.seeds import read_seed
 
-NIGHTLY_SEED = int(os.environ.get("SEED", "0")) or secrets.randbelow(1 << 48)
+NIGHTLY_SEED = read_seed()
 
 
 def run_campaign(seed, count, *options):
@@ -33,14 +34,14 @@ def test_a_sample_of_histories_equals_a_restart_or_warns():
 
 @pytest.mark.nightly
 def test_many_cell_histories_equal_a_restart_or_warn():
-    verdicts = run_campaign(NIGHTLY_SEED, 600)
+    verdicts = run_campaign(NIGHTLY_SEED, scale_count(600, minimum=40))
     assert verdicts["false alarm"] < 0.1 * verdicts["same"], f"seed {NIGHTLY_SEED}"
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("option", ["--jupyter", "--chain"])
 def test_cell_histories_in_real_kernels_and_with_real_ids(option):
-    run_campaign(NIGHTLY_SEED, 30, option)
+    run_campaign(NIGHTLY_SEED, scale_count(30, minimum=10), option)
 
 
 def test_a_real_kernel_tells_edited_new_and_deleted_cells_apart(tmp_path, monkeypatch):

@@ -41,7 +41,6 @@ MOCK_PROOF = bytes.fromhex(
 key that upstream publishes (src/bin/mock-groth16-pk.bin of CharmsDev/charms, circuit a * 1 = c)."""
 
 
-@pytest.mark.nightly
 def test_C4_the_mock_proof_is_a_valid_one(found: Enchanted, vectors: Path) -> None:
     """By pairings in pure Python, which take seconds."""
     from reference_models import bls12_381
