@@ -1,5 +1,6 @@
 """CI reports its CPU time, and leaves out only the work that it may."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -118,3 +119,14 @@ def test_an_exceeded_budget_is_printed_and_fails_nothing(tmp_path):
     output = subprocess.check_output(command, cwd=tmp_path, env=env, text=True)
     assert " s  test_costly.py\n" in output
     assert "10.0 minutes, OVER" in output
+
+
+def test_a_run_replaces_the_recorded_times_with_those_of_its_workers(tmp_path):
+    (tmp_path / "test_moves.py").write_text("import os\ndef test_it(): os.chdir('/')\n")
+    (tmp_path / "times.jsonl").write_text("an earlier run\n")
+    env = os.environ | {"PYTHONPATH": str(ROOT / "tests/support")}
+    env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+    command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "--record-times=times.jsonl"]
+    command += ["-pharness.cpu_report", "-pharness.times", "--costliest-first=heavy"]
+    subprocess.run([*command, "--dist=loadfile"], cwd=tmp_path, env=env, check=True)
+    assert json.loads((tmp_path / "times.jsonl").read_text())["test"] == "test_moves.py::test_it"
