@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from grail import native
 from grail.errors import CeremonyInvalid, DecodeError, InvalidInput, one_line
 from grail.zk import hermez
+from grail.zk.snarkjs import check_zkey_protocol
 
 MAX_NAME = 64
 """Maximum number of bytes in a contributor's name. snarkjs cuts longer names."""
@@ -108,6 +109,7 @@ class PowersOfTau:
 def read_contributions(zkey: bytes) -> tuple[Contribution, ...]:
     """The contributions that a key lists, not verified. Raises `CeremonyInvalid` (Format)."""
     try:
+        check_zkey_protocol(zkey)
         records = native.zkey_contributions(zkey)
     except DecodeError as exc:
         raise CeremonyInvalid("Format", str(exc)) from exc

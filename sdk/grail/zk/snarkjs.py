@@ -22,7 +22,9 @@ from __future__ import annotations
 
 import json
 import re
+import struct
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeGuard
@@ -328,6 +330,29 @@ def read_wtns(raw: bytes) -> tuple[int, ...]:
 # ------------------------------------------------------------------------------------- .zkey
 
 
+_OTHER_PROTOCOLS = {2: "PLONK", 10: "FFLONK"}
+"""snarkjs' numbers for the protocols of a `.zkey` other than Groth16."""
+
+_ZKEY_START = struct.Struct("<4s8xIQI")
+"""The magic bytes, and the kind, the size and the content of the first section."""
+
+
+def check_zkey_protocol(zkey: bytes | Path) -> None:
+    """Raise `DecodeError` for a key of another protocol, whose sections the parser would reject."""
+    start = zkey if isinstance(zkey, bytes) else b""
+    if isinstance(zkey, Path):
+        with suppress(OSError), zkey.open("rb") as file:  # the parser reports an unreadable file
+            start = file.read(_ZKEY_START.size)
+    if len(start) < _ZKEY_START.size:
+        return
+    magic, kind, size, protocol = _ZKEY_START.unpack_from(start)
+    if (magic, kind, size) == (b"zkey", 1, 4) and protocol in _OTHER_PROTOCOLS:
+        raise DecodeError(
+            f"zkey: got a key of the protocol {_OTHER_PROTOCOLS[protocol]}, expected Groth16",
+            hint="create the key with `snarkjs groth16 setup`",
+        )
+
+
 class Zkey:
     """A proving key of snarkjs (Groth16). It is loaded once for many proofs.
 
@@ -339,6 +364,7 @@ class Zkey:
     """
 
     def __init__(self, raw: bytes | Path) -> None:
+        check_zkey_protocol(raw)
         self._native = native.Zkey(raw)
         self.wires, self.publics, self.domain, self.terms = self._native.info()
         self.vk = self._native.vk()
