@@ -44,7 +44,10 @@ def draft_app_drain(
     draft.pay_guard(contract, coin.sats, {contract.nft: coin.charms[contract.nft]})
     loot = {app: units for app, units in coin.charms.items() if app.tag == TOKEN}
     if not loot:
-        raise InvalidInput("there is nothing to take: no tokens lie at this app")
+        raise InvalidInput(
+            "steal supports only apps that hold tokens in their main UTXO, and this one holds none",
+            hint="try it on an exchange, or on net.zkbtc",
+        )
     draft.pay(funding.keep_at, CARRIER, loot)
     draft.fund(replace(funding, rate=2 * funding.rate))  # the proof makes the transaction larger
     assembled = draft.assemble()

@@ -172,3 +172,16 @@ def test_rules_of_nested_blocks_are_all_off_until_their_own_block_ends(world: Wo
         with world.net.undo(), world.net.without("ProofInvalid"):
             assert world.mallory.steal(world.net.zkbtc).succeeded
         assert world.mallory.steal(world.net.zkbtc).rule == "ProofInvalid"
+
+
+def test_an_app_with_only_sats_is_not_called_empty() -> None:
+    class Jar(grail.PooledApp):
+        @grail.action
+        def tip(self, tx: grail.Call, sats: grail.U64):
+            tx.pay_in(grail.SATS, sats)
+
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        alice.use((jar := alice.deploy(Jar)).tip(50_000))
+        with pytest.raises(InvalidInput, match="supports only"):
+            net.wallet("bob").steal(jar)
