@@ -43,6 +43,7 @@ UPKEEP = Hole("not built: the wallet's owner manages its coins and fees in Pytho
 KEYS = Hole("no route exports or imports keys, or signs anything but a transaction")
 IN_PROCESS = Hole("it acts on objects of the calling Python process")
 AMOUNTS = Hole("each command and route reads and formats its own amounts")
+NOT_YET = Hole("not built: call the pool's own actions")
 LESSON = Hole("a picture or an experiment for notebooks")
 
 EVERYDAY = [
@@ -114,6 +115,10 @@ TABLE = [
     Row(
         "remove liquidity", "wallet.remove_liquidity", "pool remove", "POST apps/{app}/use/{action}"
     ),
+    Row("list liquidity", "wallet.liquidity", NOT_YET, NOT_YET),
+    Row("quote a deposit", "wallet.quote_add_liquidity", NOT_YET, NOT_YET),
+    Row("quote a removal", "wallet.quote_remove_liquidity", NOT_YET, NOT_YET),
+    Row("collect fees", "wallet.collect_fees", NOT_YET, NOT_YET),
     Row(
         "several apps at once",
         "wallet.together",

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from grail.client.liquidity.provider import Deploy
 from grail.contract.execution.plain.stored import Content
 from grail.wallet.account import Account
 
@@ -30,6 +31,7 @@ class ForkSource:
     - `complete_owners`: the owners whose sats are all known; None if that holds for everybody.
     - `exchange_maps`: the maps of each exchange at the start, for its price history.
     - `accounts`: this machine's wallets by name, for notes and messages. A pickle omits them.
+    - `deploys`: the deploy of each pool with ranges, for the check of a deposit's price.
     """
 
     name: str
@@ -39,6 +41,10 @@ class ForkSource:
     complete_owners: frozenset[int] | None = None
     exchange_maps: dict[bytes, Mapping[str, Content]] = field(default_factory=dict, repr=False)
     accounts: dict[str, Account] = field(default_factory=dict, repr=False)
+    deploys: dict[bytes, Deploy] = field(default_factory=dict, repr=False)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update({"deploys": {}} | state)  # earlier releases' pickles lack it
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "accounts": {}}

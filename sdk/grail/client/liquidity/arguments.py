@@ -1,0 +1,180 @@
+"""Reads the amounts, prices and positions that a provider has written."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+from numbers import Integral
+from typing import Any, NamedTuple
+
+from grail.client.liquidity.prices import PriceDirection
+from grail.client.liquidity.provider import Provider, Stake
+from grail.client.liquidity.results import LiquidityPosition, LiquidityQuote
+from grail.client.liquidity.terms import ADD, Caps, LiquidityTerms, Request
+from grail.client.max_amount.remainders import make_empty_error
+from grail.display.basis_points import PER_WHOLE, is_percentage, read_basis_points
+from grail.display.user_input import as_given, is_max_word, split_amount, whole
+from grail.errors import InvalidInput, WrongArguments
+from grail.wallet.amount_parser import (
+    convert_amount,
+    parse_amount,
+    parse_exchange_rate,
+    read_amount_text,
+)
+
+MAX_LISTED_IDS = 10
+
+
+def has_built_in_form(pool: Any, request: Request, slippage: object) -> bool:
+    """Whether a call has one of the forms for which the built-in pool has limits of its own."""
+    options = request.prices, request.position, slippage
+    if isinstance(pool, LiquidityQuote | LiquidityTerms) or any(o is not None for o in options):
+        return False
+    is_relative = is_max_word if request.what == ADD else is_percentage
+    return not any(value is None or is_relative(value) for value in request.amounts)
+
+
+def split_quote(pool: Any, request: Request) -> tuple[Any, LiquidityTerms | None]:
+    """Return the pool, and the terms if a call has got a quote in its place."""
+    terms = pool.terms if isinstance(pool, LiquidityQuote) else pool
+    if not isinstance(terms, LiquidityTerms):
+        return pool, None
+    if terms.what != request.what:
+        raise InvalidInput(
+            f"got a quote for {terms.what}, expected one for {request.what}",
+            hint="pass the quote to the call that it was made for",
+        )
+    if any(word is not None for word in (*request.amounts, request.prices, request.position)):
+        raise InvalidInput(
+            "a quote has its amounts, prices and position already", hint="pass only the quote"
+        )
+    return terms.pool, terms
+
+
+class Amounts(NamedTuple):
+    """The most to pay of each token, and the part of that which the user has typed as numbers."""
+
+    caps: Caps
+    typed: Caps
+
+
+def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
+    """Read one or two amounts, of which each may be "max". Raises `InvalidInput`."""
+    market = provider.market
+    example = f'"1.5 {market.denomination(0).symbol}"'
+    if all(value is None for value in values):
+        raise WrongArguments("add_liquidity: the amount is missing", hint=f"pass one, as {example}")
+    typed: list[int | None] = [None, None]
+    for index, value in enumerate(values):
+        if value is None or is_max_word(value):
+            continue
+        text = split_amount(value)
+        token = None
+        if text is not None:
+            units, token = parse_amount(provider.labels, text, market.pair)
+        if token is None and any(other is None for other in values):
+            raise InvalidInput(
+                f"got {as_given(value)}, expected an amount with its token, or two amounts",
+                hint=f'write {example}, or "max"',
+            )
+        side = index if token is None else market.pair.index(token)
+        if typed[side] is not None:
+            raise InvalidInput(
+                f"got two amounts of {market.names[side]}",
+                hint=f"pass one of each token: {' and '.join(market.names)}",
+            )
+        typed[side] = whole(value, "units") if text is None else units
+    has_max = any(map(is_max_word, values))
+    caps = [
+        provider.count_spendable(token) if has_max and units is None else units
+        for token, units in zip(market.pair, typed, strict=True)
+    ]
+    if has_max and not any(caps):
+        raise make_empty_error(market.denomination(typed.index(None)))
+    if not any(caps) or min(cap or 0 for cap in caps) < 0:
+        got = " and ".join(as_given(value) for value in values if value is not None)
+        raise InvalidInput(f"got {got} to add, expected more than 0", hint=f"write {example}")
+    return Amounts((caps[0], caps[1]), (typed[0], typed[1]))
+
+
+def read_range(provider: Provider, prices: Any) -> tuple[tuple[int, ...], PriceDirection]:
+    """Return the bounds for `prices=`, and the direction in which the user has written them."""
+    market, direction = provider.market, provider.direction
+    if not provider.has_ranges:
+        if prices is not None:
+            raise InvalidInput(f"{market.name} has shares, and no ranges", hint="omit prices=")
+        return (), direction
+    if isinstance(prices, str) and prices == "full":
+        return (provider.to_bound(0.0), provider.to_bound(math.inf)), direction
+    ends = list(prices) if isinstance(prices, tuple | list) else []
+    texts = [end for end in ends if end is not None]
+    if len(ends) != 2 or not texts or not all(isinstance(text, str) for text in texts):
+        raise InvalidInput(
+            f"prices: got {as_given(prices)}, expected two prices with their token. "
+            + provider.describe_price(),
+            hint=f'write prices=("LOW {direction.unit}", "HIGH {direction.unit}"), with None for '
+            'an open end, or prices="full"',
+        )
+    rates = [parse_exchange_rate(provider.labels, text, *market.pair) for text in texts]
+    unit = replace(read_amount_text(texts[0].partition(" per ")[0]), number="1")
+    is_flipped = parse_amount(provider.labels, unit, market.pair).token == market.pair[0]
+    open_ends = [math.inf if (ends[1] is None) != is_flipped else 0.0] if None in ends else []
+    lower, upper = map(provider.to_bound, sorted([*map(float, rates), *open_ends]))
+    if lower >= upper:
+        raise InvalidInput(
+            f"{market.name} rounds both ends of {as_given(prices)} to the same price",
+            hint="widen the range",
+        )
+    return (lower, upper), replace(direction, is_flipped=is_flipped)
+
+
+def choose_stake(provider: Provider, position: Any) -> Stake:
+    """Return the wallet's position with an id, or its only one. Raises `InvalidInput`."""
+    name = provider.market.name
+    hint = "pass position= one of wallet.liquidity(pool), or its id"
+    if isinstance(position, LiquidityPosition):
+        if position.pool != provider.market.contract:
+            raise InvalidInput(f"this position is in another pool than {name}", hint=hint)
+        position = position.id
+    if position is not None and (isinstance(position, bool) or not isinstance(position, Integral)):
+        raise InvalidInput(f"position: got {as_given(position)}, expected a position", hint=hint)
+    stakes = [stake for stake in provider.iter_stakes() if position in (None, stake.id)]
+    if len(stakes) > 1:
+        ids = [str(stake.id) for stake in stakes[:MAX_LISTED_IDS]]
+        ids += ["..."] if len(stakes) > MAX_LISTED_IDS else []
+        raise InvalidInput(
+            f"this wallet has {len(stakes):,} positions in {name}: {', '.join(ids)}", hint=hint
+        )
+    if not stakes:
+        wanted = "liquidity" if position is None else f"position {position}"
+        raise InvalidInput(
+            f"this wallet has no {wanted} in {name}",
+            hint="list its positions: wallet.liquidity(pool)",
+        )
+    return stakes[0]
+
+
+def read_part(provider: Provider, stake: Stake, part: Any) -> int:
+    """Return the size that "max", a percentage or a number of shares stands for."""
+    token = provider.market.contract.token
+    if is_max_word(part):
+        if stake.id is not None:
+            return stake.size
+        if not (shares := provider.count_spendable(token)):
+            raise make_empty_error(provider.labels.denomination(token))
+        return shares
+    hint = 'write a part such as "50%", or "max"'
+    if is_percentage(part):
+        try:
+            size = stake.size * read_basis_points(part, "the part") // PER_WHOLE
+        except InvalidInput:
+            message = f"got {as_given(part)}, expected 0.01% to 100%, in steps of 0.01%"
+            raise InvalidInput(message, hint=hint) from None
+    elif stake.id is None and part is not None:
+        size = whole(convert_amount(provider.labels, part, token), "shares")
+    else:
+        raise InvalidInput(f"got {as_given(part)}, expected the part to remove", hint=hint)
+    if size <= 0:
+        raise InvalidInput(f"got {as_given(part)}, which removes nothing", hint=hint)
+    return size

@@ -1,0 +1,316 @@
+"""A wallet's methods for pools that declare `LiquidityActions`, on a real network."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from fractions import Fraction
+from typing import Any
+
+from grail.calls.open_payments import tracks_payments
+from grail.calls.user_warnings import warn
+from grail.client.app_arguments import Arguments
+from grail.client.apps import related_apps
+from grail.client.async_app import JUST_MOVED, ActionOperation, AppReceipt, AsyncDeployedApp
+from grail.client.call_options import read_slippage
+from grail.client.exchanges.known_classes import attach_known_class, record_handle_classes
+from grail.client.exchanges.on_chain import find_exchange
+from grail.client.liquidity import guards
+from grail.client.liquidity.arguments import split_quote
+from grail.client.liquidity.on_chain import read_provider
+from grail.client.liquidity.provider import Provider
+from grail.client.liquidity.quoting import list_positions, quote_request, requote
+from grail.client.liquidity.results import LiquidityPosition, LiquidityPositions, LiquidityQuote
+from grail.client.liquidity.runners import Flows
+from grail.client.liquidity.steps import Steps, run_now, run_yielding
+from grail.client.liquidity.terms import ADD, COLLECT, REMOVE, LiquidityTerms, Request
+from grail.client.max_amount.whole_balance import WholeBalance
+from grail.client.together.routes import check_deadline, reject_forked_pool
+from grail.client.trade_limits import NEXT_BLOCK_HINT
+from grail.display.amounts import replace_hint
+from grail.display.basis_points import PER_WHOLE
+from grail.display.user_input import limit
+from grail.draft.app_call import AppOnChain, Planned
+from grail.draft.assembled import Assembled
+from grail.draft.draft import Purse
+from grail.draft.fee_limit import FeeLimit
+from grail.errors import GrailError, LimitMissed, Refused
+from grail.payments.operation import make_intent
+from grail.payments.prepared_store import FirstLimits
+from grail.payments.recovery import list_retryable
+from grail.payments.send import Payer
+from grail.protocol.charms.app import App
+from grail.wallet.account import WatchOnlyAccount
+from grail.wallet.names import Pool
+
+Prices = tuple[str | None, str | None] | str | None
+Position = LiquidityPosition | int | None
+
+
+async def liquidity(wallet: Payer, pool: Pool) -> LiquidityPositions:
+    """This wallet's positions in a pool: its shares, or each of its ranges."""
+    app = await _open_pool(wallet, pool)
+    return await run_yielding(list_positions(read_provider(app, wallet.account.script)))
+
+
+async def quote_add_liquidity(
+    wallet: Payer,
+    pool: Pool,
+    a: int | str | None = None,
+    b: int | str | None = None,
+    *,
+    prices: Prices = None,
+    position: Position = None,
+) -> LiquidityQuote:
+    """What `add_liquidity` would do now. Check the quote's `price`, which may be false.
+
+    `add_liquidity(quote)` sends it. Raises `Refused` if leaving at once would cost over a tenth.
+    """
+    return await _quote(wallet, pool, Request(ADD, (a, b), prices, position))
+
+
+async def quote_remove_liquidity(
+    wallet: Payer, pool: Pool, shares: int | str, *, position: Position = None
+) -> LiquidityQuote:
+    """What `remove_liquidity` would do now. `remove_liquidity(quote)` sends it."""
+    return await _quote(wallet, pool, Request(REMOVE, (shares,), position=position))
+
+
+@tracks_payments
+async def collect_fees(
+    wallet: Payer,
+    pool: Pool,
+    *,
+    position: Position = None,
+    fee_rate: int | None = None,
+    fee_limit: int | None = None,
+    once: str | None = None,
+) -> AppReceipt:
+    """Receive the unpaid fees of a range, and leave its liquidity in the pool.
+
+    A wallet with several ranges names its `position`. Raises `InvalidInput` without fees.
+    """
+    request = Request(COLLECT, position=position)
+    return await send_request(
+        wallet, pool, request, fee_rate=fee_rate, fee_limit=fee_limit, once=once
+    )
+
+
+async def _open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
+    reject_forked_pool(pool)
+    await wallet.session.refresh()
+    record_handle_classes(wallet.session, pool)
+    app = attach_known_class(await find_exchange(wallet.session, wallet.labels.contract(pool)))
+    await app.open_others()
+    return app
+
+
+async def _quote(wallet: Payer, pool: Pool, request: Request) -> LiquidityQuote:
+    call = _Call(wallet, await _open_pool(wallet, pool), request)
+    return await run_yielding(quote_request(call.read_provider(), request))
+
+
+@dataclass
+class _Call:
+    """One call. Each attempt sizes it for the pool's state, within the terms of its `first` quote.
+
+    It is also the call's `QuoteLimit`.
+    """
+
+    wallet: Payer
+    app: AsyncDeployedApp
+    request: Request
+    intent: bytes = b""
+    first: LiquidityTerms | None = None
+    slippage: int = 0
+    min_out: Any = None
+    deadline: int | None = None
+    balances: dict[App, WholeBalance] = field(default_factory=dict)
+    latest: tuple[AppOnChain, Provider, LiquidityQuote] | None = None
+    warning: str | None = None
+
+    def read_provider(self, chain: AppOnChain | None = None) -> Provider:
+        script = self.wallet.account.script
+        return read_provider(self.app, script, chain=chain, count_spendable=self._count_spendable)
+
+    def _count_spendable(self, token: App) -> int:
+        if token not in self.balances:
+            self.balances[token] = WholeBalance(self.wallet, token, self.intent, is_trade=True)
+        return self.balances[token].initial_units
+
+    def update_quote(self) -> Steps[LiquidityQuote]:
+        """Return the quote for the pool's current state. Raises `Refused` beyond the limits."""
+        check_deadline(self.app.session.ledger.height, self.deadline)
+        chain = self.app.now()
+        if self.latest is not None and self.latest[0] == chain:
+            return self.latest[2]
+        provider = self.read_provider(chain)
+        if self.first is None:
+            quote = yield from self._make_first_quote(provider, chain)
+        else:
+            quote = yield from requote(provider, self.first, self.slippage)
+        if self.min_out is not None:
+            guards.check_min_out(provider, quote.terms, self.min_out)
+        if self.warning is None:
+            self.warning = quote.warning
+        self.first = self.first or quote.terms
+        self.latest = chain, provider, quote
+        return quote
+
+    def _make_first_quote(self, provider: Provider, chain: AppOnChain) -> Steps[LiquidityQuote]:
+        """Quote the words, and compare that with the pool before others' unconfirmed calls."""
+        earlier_provider = None
+        if self.request.what != COLLECT and (main_utxo := self.app.pool_in_block()) is not None:
+            rewound = related_apps.rewind_to_confirmed(self.app.session, chain)
+            earlier_provider = self.read_provider(replace(rewound, pool=main_utxo))
+        quote = yield from quote_request(provider, self.request, is_seen=False)
+        earlier = None
+        if earlier_provider is not None:
+            with suppress(GrailError):  # the call was not possible then
+                earlier = (yield from quote_request(earlier_provider, self.request)).terms
+        if earlier is not None and (earlier.what == ADD or earlier.size == quote.size):
+            tolerance = Fraction(max(self.slippage, JUST_MOVED), PER_WHOLE)
+            try:
+                guards.check_terms(provider, earlier, quote.terms, tolerance)
+            except LimitMissed as error:
+                replace_hint(error, f"{NEXT_BLOCK_HINT}; or send a quote")
+                raise
+        return quote
+
+    def read_arguments(self) -> Arguments:
+        quote = run_now(self.update_quote())
+        return self.app.reader.read(self.app.description.method(quote.action), quote.arguments, {})
+
+    def check_plan(self, planned: Planned) -> None:
+        """The class may have made the quote, but the circuit decides what the transaction pays."""
+        assert self.latest is not None
+        _, provider, quote = self.latest
+        gets, shares = provider.split_flows(quote.action, Flows.from_plan(planned))
+        quoted_shares = 0 if provider.has_ranges else quote.size * (1 if quote.what == ADD else -1)
+        pairs = zip((*gets, shares), (*quote.gets.values(), quoted_shares), strict=True)
+        if any(units < quoted for units, quoted in pairs):
+            raise Refused(
+                "PriceUnfair",
+                f"not sent: the circuit of {self.app.name} pays less than its class has quoted",
+                hint="open the pool again, with the class that it was deployed with",
+            )
+
+    def encode(self) -> bytes:
+        """See `QuoteLimit`."""
+        assert self.first is not None
+        return self.first.encode().encode()
+
+    def check(self, first: bytes) -> None:
+        """See `QuoteLimit`."""
+        assert self.latest is not None
+        _, provider, quote = self.latest
+        tolerance = Fraction(self.slippage, PER_WHOLE)
+        guards.check_terms(provider, LiquidityTerms.decode(first), quote.terms, tolerance)
+
+
+async def send_request(
+    wallet: Payer,
+    pool: Any,
+    request: Request,
+    *,
+    slippage: int | str | None = None,
+    min_out: Any = None,
+    deadline: int | None = None,
+    fee_rate: int | None = None,
+    fee_limit: int | None = None,
+    once: str | None = None,
+) -> AppReceipt:
+    """Send a request, or the quote that stands in the place of `pool`."""
+    reject_forked_pool(pool)
+    pool, shown = split_quote(pool, request)
+    fee_rate, max_fee = limit(fee_rate, "sat/vB"), FeeLimit(limit(fee_limit))
+    deadline, points = limit(deadline, "blocks"), read_slippage(slippage)
+    app = await _open_pool(wallet, pool)
+    identity = [bytes(app.contract), *(shown or request).words]
+    intent = make_intent(request.what, identity, once)
+    call = _Call(wallet, app, request, intent, shown, points, min_out, deadline)
+
+    script, store = wallet.account.script, wallet.session.outbox.prepared
+    is_watch_only = isinstance(wallet.account, WatchOnlyAccount)
+    is_repeat = _has_earlier_attempt(wallet, intent, once)
+    limits = store.get_limits(script, intent) if is_repeat or is_watch_only else None
+    if shown is None and limits is not None and limits.quote is not None:
+        call.first = LiquidityTerms.decode(limits.quote)
+    try:
+        try:
+            action = (await run_yielding(call.update_quote())).action
+        except GrailError:
+            if not is_repeat:  # a repeat of "max" finds no position, but must get its receipt
+                raise
+            position = request.position_id if shown is None else shown.position
+            action = call.read_provider().get_action(
+                request.what, has_position=position is not None
+            )
+        operation = await _make_operation(call, action, identity, max_fee)
+        if shown is None:
+            operation = _keep_first_terms(call, operation, is_watch_only=is_watch_only)
+        return await app.send(wallet, operation, once=once, fee_rate=fee_rate)
+    except GrailError as error:
+        # A user who was told of a missed limit gets new limits with the next call.
+        is_open = is_watch_only or _has_earlier_attempt(wallet, intent, once)
+        if isinstance(error, LimitMissed) or not is_open:
+            store.drop_limits(script, intent)
+        raise
+
+
+def _has_earlier_attempt(wallet: Payer, intent: bytes, once: str | None) -> bool:
+    session, script = wallet.session, wallet.account.script
+    jobs = list_retryable(session, script, once)
+    has_psbt = bool(session.outbox.prepared.list(script, intent))
+    return has_psbt or any(job.made_by(script, intent) for job in jobs)
+
+
+async def _make_operation(
+    call: _Call, action: str, identity: Sequence[object], max_fee: FeeLimit
+) -> ActionOperation:
+    operation = await call.app.operation(
+        call.wallet,
+        action,
+        call.request.what,
+        identity,
+        call.read_arguments,
+        fee_limit=max_fee,
+        slippage=None,
+    )
+
+    def build(funding: Purse) -> Assembled:
+        assembled = operation.build(funding)
+        call.check_plan(operation.plans[-1])
+        if len(operation.plans) == 1 and call.warning:
+            warn(UserWarning(call.warning))
+        return assembled
+
+    def describe_remainder(_: Assembled) -> str:
+        return " ".join(
+            filter(None, (each.describe_remainder() for each in call.balances.values()))
+        )
+
+    return replace(
+        operation,
+        build=build,
+        deadline=call.deadline,
+        remainder=describe_remainder,
+        signer_note=lambda: call.warning or "",
+    )
+
+
+def _keep_first_terms(
+    call: _Call, operation: ActionOperation, *, is_watch_only: bool
+) -> ActionOperation:
+    """Store the first terms before anything is signed, for a repeat in any process."""
+    if is_watch_only:
+        return replace(operation, quote_limit=lambda: call)
+
+    def on_chosen(assembled: Assembled) -> None:
+        assert operation.chosen is not None
+        operation.chosen(assembled)
+        store = call.wallet.session.outbox.prepared
+        store.save_limits(call.wallet.account.script, call.intent, FirstLimits(call.encode(), None))
+
+    return replace(operation, chosen=on_chosen)

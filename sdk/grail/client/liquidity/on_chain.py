@@ -1,0 +1,101 @@
+"""Reads a pool of a real network for its liquidity providers."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from grail.apps.pool.rules import Pool
+from grail.client.app_history import iter_main_outpoints
+from grail.client.app_reader import AppReader
+from grail.client.app_results import find_spent_coins
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.class_trades import can_quote_by_class
+from grail.client.exchanges.known_classes import attach_known_class
+from grail.client.exchanges.on_chain import build_market_at, snapshot_chain
+from grail.client.liquidity.declarations import PoolRules, read_pool_rules
+from grail.client.liquidity.provider import Deploy, Provider
+from grail.client.liquidity.runners import CircuitRunner, ClassRunner, Runner, index_coins
+from grail.client.metrics.chain_source import ChainSource
+from grail.client.metrics.chain_state import count_shares, find_program
+from grail.contract.execution.debug.chain_context import read_main_utxo
+from grail.contract.language.liquidity_actions import LiquidityActions
+from grail.draft.app_call import AppOnChain
+from grail.errors import InvalidInput
+from grail.payments.block_state import charms_at
+from grail.protocol.charms.app import App, script_fe
+from grail.wallet.coins import Coin
+
+if TYPE_CHECKING:
+    from grail.contract.execution.plain.app import PlainApp
+
+
+def find_liquidity_actions(app: AsyncDeployedApp) -> LiquidityActions | None:
+    """Return an app's declaration, if liquidity calls work for it in this program."""
+    try:
+        return _read_rules(app).declared
+    except InvalidInput:
+        return None
+
+
+def _read_rules(app: AsyncDeployedApp) -> PoolRules:
+    plain = app.session.known_apps.exchange_classes.get(app.contract)
+    app_class = None if plain is None else plain.layout.app
+    if app.contract.vk in app.session.apps.pools:
+        app_class = Pool
+    stored = app.reader.amounts.get_declarations()
+    return read_pool_rules(app.name, app.description, app_class, stored)
+
+
+def read_provider(
+    app: AsyncDeployedApp,
+    script: bytes = b"",
+    *,
+    chain: AppOnChain | None = None,
+    count_spendable: Callable[[App], int] = lambda _: 0,
+) -> Provider:
+    """Return the owner of a script at the last refresh, or at `chain`. Raises `InvalidInput`.
+
+    Later refreshes do not change the result, so its trial runs may pause.
+    """
+    rules = _read_rules(app)
+    app = attach_known_class(app)
+    chain = chain or app.now()
+    plain = app.description.python
+    runner: Runner
+    if plain is not None and (rules.declared.positions or can_quote_by_class(plain)):
+        market = build_market_at(app, chain, script)
+        program = find_program(app)
+        assert market.source is not None
+        assert program is not None
+        coins = ChainSource(app).list_coins() if len(app.description.coins) > 1 else []
+        runner = ClassRunner(program, market.source.read_state(), index_coins(coins))
+    else:
+        chain = snapshot_chain(chain)
+        market = build_market_at(app, chain, script)
+        runner = CircuitRunner(chain, script)
+    sender = script_fe(script)
+    return Provider(
+        market=market,
+        description=app.description,
+        rules=rules,
+        runner=runner,
+        labels=app.labels,
+        sender=sender,
+        shares=0 if rules.declared.positions else count_shares(app, sender),
+        count_spendable=count_spendable,
+        find_deploy=lambda: None if plain is None else find_deploy(app, plain),
+    )
+
+
+def find_deploy(app: AppReader, plain: PlainApp) -> Deploy:
+    """Return the deploy of an app with the class `plain`. This walks through its whole history."""
+    session = app.session
+    [outpoint] = deque(iter_main_outpoints(app), maxlen=1)
+    tx = session.ledger.ever_seen(outpoint.txid)
+    assert tx is not None  # `iter_main_outpoints` has read it
+    utxo = Coin(outpoint, tx.outputs[outpoint.vout], charms_at(session, outpoint))
+    payers = {script_fe(coin.output.script) for coin in find_spent_coins(session, tx).values()}
+    return Deploy(read_main_utxo(replace(app.now(), pool=utxo), plain), payers)

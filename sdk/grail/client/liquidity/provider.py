@@ -1,0 +1,261 @@
+"""`Provider`: one wallet at one state of a pool, on any network, and the calls that it can try."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from grail.client.exchanges.market import MAX_CARRIER_SATS, Market
+from grail.client.liquidity.declarations import PoolRules
+from grail.client.liquidity.prices import PriceDirection, Range
+from grail.client.liquidity.runners import ClassRunner, Flows, Runner
+from grail.client.liquidity.steps import Steps
+from grail.client.liquidity.terms import ADD, COLLECT, Pair
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.description_checks.liquidity import list_required_parameters
+from grail.contract.datatypes.abi.scalars import Integer
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.stored import Stored
+from grail.contract.language.liquidity_actions import LiquidityActions
+from grail.display import amount
+from grail.errors import InvalidInput, Refused
+from grail.protocol.charms.app import App
+from grail.wallet.amount_parser import make_price_scale
+from grail.wallet.names import Labels
+
+OWN_CALL_HINT = "preview the pool's action to see what it does, and send it with wallet.use"
+
+
+class Stake(NamedTuple):
+    """A position as the pool stores it. Shares have no id and no bounds."""
+
+    id: int | None
+    bounds: tuple[int, ...]
+    size: int
+
+
+class Deploy(NamedTuple):
+    """The main UTXO that a pool's deploy has made, and the owners who have paid for that."""
+
+    main_utxo: Coin
+    payers: Collection[int]
+
+
+@dataclass(frozen=True)
+class Trial:
+    """An accepted call, with the units of both tokens and the `shares` that the sender gets."""
+
+    action: str
+    arguments: tuple[int, ...]
+    gets: Pair
+    shares: int
+    _advance: Callable[[], Provider]
+
+    @cached_property
+    def after(self) -> Provider:
+        """The state that the call leaves. Its `market` is still the old one."""
+        return self._advance()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Provider:
+    """The wallet `sender`, which has `shares` of the pool.
+
+    - `count_spendable`: returns the units of a token that "max" stands for.
+    - `find_deploy`: returns the pool's deploy, if it is known. This may read the whole history.
+    """
+
+    market: Market
+    description: Description
+    rules: PoolRules
+    runner: Runner
+    labels: Labels
+    sender: int
+    shares: int
+    count_spendable: Callable[[App], int]
+    find_deploy: Callable[[], Deploy | None]
+
+    @property
+    def declared(self) -> LiquidityActions:
+        """The pool's declaration."""
+        return self.rules.declared
+
+    @property
+    def has_ranges(self) -> bool:
+        """Whether the pool has ranges instead of shares."""
+        return self.declared.positions is not None
+
+    @property
+    def all_shares(self) -> int:
+        """The number of the pool's shares, with those that nobody owns."""
+        return self.market.shares + self.rules.locked_shares
+
+    @property
+    def removes_parts(self) -> bool:
+        """Whether a part of a position can be removed."""
+        return not self.has_ranges or self.count_parameters(self.declared.remove) > 1
+
+    def get_action(self, what: str, *, has_position: bool = False) -> str:
+        """Return the action for a kind of call. Raises `InvalidInput` if the pool has none."""
+        declared = self.declared
+        if what == COLLECT:
+            action, problem = declared.collect, "pays fees only when liquidity is removed"
+            hint = "call remove_liquidity"
+        elif what != ADD:
+            return declared.remove
+        elif has_position and self.has_ranges:
+            action, problem = declared.increase, "cannot enlarge a position"
+            hint = "open another one: pass prices= instead of position="
+        else:
+            action, problem = declared.add, "takes no further liquidity"
+            hint = "if its class has an action that adds, name it in LiquidityActions(add=...)"
+        if action is None:
+            raise InvalidInput(f"{self.market.name} {problem}", hint=hint)
+        return action
+
+    def count_parameters(self, action: str) -> int:
+        """Return the number of an action's parameters that have no default."""
+        return len(list_required_parameters(self.description.method(action)))
+
+    # ---- trial runs
+
+    def run(self, action: str, *arguments: int) -> Steps[Trial]:
+        """Try an action. Raises `Unsatisfied`, `InvalidInput`, and as `split_flows` does."""
+        yield
+        method = self.description.method(action)
+        inputs = dict(method.defaults)
+        for name, value in zip(list_required_parameters(method), arguments, strict=True):
+            type_ = method.types[name]
+            if isinstance(type_, Integer) and value not in type_.range:
+                raise InvalidInput(
+                    f"{self.market.name} {action}: {name} would be {value:,}, beyond {type_.name}",
+                    hint="use a smaller amount",
+                )
+            inputs[name] = value - type_.range.start if isinstance(type_, Integer) else value
+        flows, advance = self.runner.run(method, inputs)
+        gets, shares = self.split_flows(action, flows)
+
+        def advance_provider() -> Provider:
+            return replace(self, runner=advance(), shares=self.shares + shares)
+
+        return Trial(action, arguments, gets, shares, advance_provider)
+
+    def split_flows(self, action: str, flows: Flows) -> tuple[Pair, int]:
+        """Return the pair's units and the shares. Raises `Refused` if anything else is paid."""
+        others = dict(flows.tokens)
+        first, second = (others.pop(token.fe, 0) for token in self.market.pair)
+        shares = others.pop(self.market.contract.token.fe, 0)
+        takes_shares = shares < 0 and self.has_ranges
+        if takes_shares or flows.sats < -MAX_CARRIER_SATS or min(others.values(), default=0) < 0:
+            raise Refused(
+                "PriceUnfair",
+                f"not sent: {self.market.name} {action} takes more than the pool's two tokens",
+                hint=OWN_CALL_HINT,
+            )
+        return (first, second), shares
+
+    def remove(self, stake: Stake, size: int) -> Steps[Trial]:
+        """Try to remove a part of a position."""
+        action = self.declared.remove
+        if stake.id is None:
+            return self.run(action, size)
+        if self.removes_parts:
+            return self.run(action, stake.id, size)
+        if size != stake.size:
+            raise InvalidInput(f"{self.market.name} closes only whole positions", hint='pass "max"')
+        return self.run(action, stake.id)
+
+    def collect(self, stake: Stake) -> Steps[Trial]:
+        """Try to collect a range's fees."""
+        action = self.get_action(COLLECT)
+        assert stake.id is not None
+        return self.run(action, *(stake.id, 0)[: self.count_parameters(action)])
+
+    # ---- positions and prices
+
+    def iter_stakes(self, *, of_all: bool = False) -> Iterator[Stake]:
+        """Yield the wallet's positions by their ids. With `of_all`, yield everybody's ranges."""
+        if self.declared.positions is None:
+            if self.shares:
+                yield Stake(None, (), self.shares)
+            return
+        assert isinstance(self.runner, ClassRunner)
+        wanted = None if of_all else self.sender
+        for key, view in self.runner.iter_positions(
+            self.description, self.declared.positions, wanted
+        ):
+            owner, lower, upper, size = (getattr(view, field) for field in self.declared.fields)
+            if size and (of_all or owner == self.sender):
+                yield Stake(key, (int(lower), int(upper)), int(size))
+
+    def list_stakes(self, *, of_all: bool = False) -> list[Stake]:
+        """As `iter_stakes`, but return a list."""
+        return list(self.iter_stakes(of_all=of_all))
+
+    def _call_declared(self, name: str, *arguments: object) -> Any:
+        """Call one of the declaration's three functions. Raises `InvalidInput`."""
+        assert isinstance(self.runner, ClassRunner)
+        view = self.runner.view
+        try:
+            result = getattr(self.declared, name)(view, *arguments)
+            if math.isfinite(result) and (name == "to_bound" or result > 0):
+                return result
+            problem = f"returned {result!r:.40}"
+        except Exception as error:  # noqa: BLE001 -- the author's code may raise anything
+            problem = f"raised {type(error).__name__}: {error}"
+        raise InvalidInput(
+            f"{self.market.name}: {name}({', '.join(['pool', *map(str, arguments)])}) {problem}",
+            hint="correct this function of its LiquidityActions",
+        )
+
+    @cached_property
+    def price(self) -> float | None:
+        """Units of the second token per unit of the first. None if a pool with shares has none."""
+        return float(self._call_declared("price")) if self.has_ranges else self.market.price
+
+    def read_price_at(self, deploy: Deploy) -> float:
+        """Return the price with which a pool with ranges began. Raises `InvalidInput`."""
+        assert isinstance(self.runner, ClassRunner)
+        state = self.runner.state
+        first_state = state._replace(
+            main_utxo=deploy.main_utxo, maps=[Stored() for _ in state.maps]
+        )
+        first = replace(self, runner=ClassRunner(self.runner.program, first_state, {}))
+        return float(first._call_declared("price"))  # noqa: SLF001 -- the same class
+
+    @cached_property
+    def direction(self) -> PriceDirection:
+        """The direction in which people would quote the pool's price."""
+        scale = make_price_scale(self.labels, *map(self.market.denomination, (0, 1)))
+        return PriceDirection.from_custom(scale, self.price)
+
+    def to_bound(self, rate: float) -> int:
+        """Return the valid bound that is nearest to a price in units per unit."""
+        return int(self._call_declared("to_bound", rate))
+
+    @cached_property
+    def _outermost_bounds(self) -> tuple[int, int]:
+        return self.to_bound(0.0), self.to_bound(math.inf)
+
+    def to_rates(self, bounds: Sequence[int]) -> Range:
+        """Return a range in units per unit. The outermost bounds count as 0 and infinity."""
+        lowest, highest = self._outermost_bounds
+        lower, upper = bounds
+        return (
+            0.0 if lower <= lowest else float(self._call_declared("to_price", lower)),
+            math.inf if upper >= highest else float(self._call_declared("to_price", upper)),
+        )
+
+    def format_pair(self, units: Sequence[int]) -> str:
+        """Format an amount of each token, without signs."""
+        tokens = map(self.market.denomination, (0, 1))
+        return " and ".join(map(amount, map(abs, units), tokens))
+
+    def describe_price(self) -> str:
+        """Say which price the pool has, for an error."""
+        if self.price is None:
+            return f"{self.market.name} has no price"
+        return f"{self.market.name} is at {self.direction.format_price(self.price)}"
