@@ -29,6 +29,11 @@ def pause_hooks() -> Iterator[None]:
         _PAUSED.reset(reset_token)
 
 
+def are_paused() -> bool:
+    """Return whether the caller runs inside `pause_hooks`."""
+    return _PAUSED.get()
+
+
 class BlockHooks(dict[bytes, KeeperHook]):
     """The keepers of one network in this process, by their wallets' scripts, the oldest first."""
 

@@ -18,6 +18,7 @@ from functools import wraps
 from threading import get_ident
 from typing import Any, ParamSpec, TypeVar
 
+from grail.calls.open_blocks import watch_call
 from grail.calls.tracebacks import shorten_traceback
 from grail.errors import GrailError
 from grail.runtime.web_wording import advice
@@ -307,7 +308,8 @@ def tracks_payments(
             paid_before, callbacks = len(context.paid_txids), list[Callback]()
             reset_token = _CALLBACK_LISTS.set((*_CALLBACK_LISTS.get(), callbacks))
             try:
-                return await method(*args, **kwargs)
+                with watch_call(args[0] if args else None, method.__name__, args) as record:
+                    return record(await method(*args, **kwargs))
             except BaseException as exc:
                 context.abandon_inner_call(callbacks)
                 if isinstance(exc, GrailError):

@@ -89,6 +89,11 @@ def _pay_unless_repeated(
     return repeated_result
 
 
+def is_repeat(wallet: Owned, key: str | None) -> bool:
+    """Return whether the wallet has paid under this key."""
+    return key is not None and _find_earlier_call(wallet, key) is not None
+
+
 def _find_earlier_call(wallet: Owned, key: str) -> Any:
     """Return the identity and the result of the call with a key, or None."""
     calls_by_key = wallet.simulation.world.done

@@ -24,6 +24,7 @@ from grail.client.rosters import Reserves
 from grail.client.together.block import TogetherPreview
 from grail.client.together.receipts import StepReceipt
 from grail.client.together.routes import Route
+from grail.client.together.swap_steps import SwapPreview
 from grail.client.trade_limits import Quoted
 from grail.contract.datatypes.maps.hashes import Digest
 from grail.display import Renderable
@@ -39,7 +40,7 @@ from grail.wallet.names import Labels
 
 ROLES = {
     "receipt": (Receipt, Receipts, StepReceipt),
-    "preview": (Preview, TogetherPreview),
+    "preview": (Preview, TogetherPreview, SwapPreview),
     "history": (History, AppEvent),
     "balance": (Holdings, Balances),
     "books": (Reserves,),

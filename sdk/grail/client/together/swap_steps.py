@@ -1,0 +1,136 @@
+"""`t.swap`: turns a swap into one step for each of its exchanges, on every network."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from grail.client.async_app import Preview
+from grail.client.exchanges.market import Market, get_pair_sales
+from grail.client.exchanges.paths import build_hops, quote_path
+from grail.client.together.checks import reject_options_of_the_whole
+from grail.client.together.linked import Linked, get_formula
+from grail.client.together.receipts import BY_APP, flow_told
+from grail.client.together.routes import Order
+from grail.client.together.steps import MinimumOutput, TotalLimits
+from grail.contract.compiled.description import Description
+from grail.contract.datatypes.abi.scalars import TOKEN
+from grail.display import Cell, Renderable
+from grail.errors import InvalidInput, WrongArguments
+from grail.wallet.named_values import Gets
+from grail.wallet.names import Labels
+
+
+@dataclass(frozen=True, repr=False)
+class SwapPreview(Renderable):
+    """What a swap would do as a part of a transaction. A later step can take its amounts.
+
+    - `amount_in`, `amount_out`: the units that it pays and gets.
+    - `gets`: what the sender receives, by token; negative for what the sender pays.
+    - `steps`: the preview of each exchange's step.
+    """
+
+    amount_in: int
+    amount_out: int
+    gets: Gets
+    steps: tuple[Preview, ...]
+
+    def _title(self) -> str:
+        return "Preview: swap, as a part of a transaction"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        return [(step.app, flow_told(step.gets, BY_APP)) for step in self.steps]
+
+
+class _QuotedPayment(int):
+    """The payment for an exact output. A repeat has another quote, but must be the same call."""
+
+    output: int
+
+    def __str__(self) -> str:
+        return f"the payment for {self.output}"
+
+
+def reject_swap_options(options: Mapping[str, object]) -> None:
+    """Raise for any keyword that `t.swap` lacks."""
+    reject_options_of_the_whole(options)
+    for name in options:
+        message = f"swap: got an unexpected keyword argument {name!r}"
+        raise WrongArguments(message, hint="use only get=, min_out=, buy= and max_in= in a step")
+
+
+class SwapSteps:
+    """A swap that is being added to a block. Each of its calls needs the preview before it."""
+
+    def __init__(self, block: object, labels: Labels, order: Order, amount: Any) -> None:
+        """`amount` is the payment as the user gave it, which may follow an earlier step."""
+        self._block = block
+        self._labels = labels
+        self._order = order
+        self._written_amount = amount
+        self.previews: list[Preview] = []
+        self._names: list[str] = []
+        if self._order.is_max:
+            raise InvalidInput(
+                'got "max" for a step, but other steps change what the wallet can pay',
+                hint="pass wallet.balance(token), or the amount_out of an earlier step",
+            )
+
+    def iter_calls(
+        self, markets: Sequence[Market], descriptions: Sequence[Description]
+    ) -> Iterator[tuple[str, dict[str, object]]]:
+        """Yield each exchange's action and its arguments. Add each call's preview to `previews`."""
+        order = self._order
+        hops = build_hops(markets, order.give, order.gets)
+        self._names = [self._labels.show(token) for token in (order.give, *(h.take for h in hops))]
+        units = order.size
+        if order.buying:
+            payment = _QuotedPayment(quote_path(hops, order.size, buying=True).fills[0].offered)
+            payment.output = order.size
+            units = Linked(payment, payment, self._block)
+        elif get_formula(self._written_amount, self._block) is not None:
+            units = self._written_amount
+        for hop, description, output in zip(hops, descriptions, self._names[1:], strict=True):
+            sale = get_pair_sales(description, hop.market.name)[hop.side]
+            arguments: dict[str, object] = {sale.amount: units}
+            if sale.direction is not None:
+                by_token = sale.method.types[sale.direction] is TOKEN
+                arguments[sale.direction] = hop.give if by_token else sale.is_first
+            if sale.wanted is not None:
+                arguments[sale.wanted] = hop.take
+            yield sale.method.name, arguments
+            units = self.previews[-1].gets.get(output, 0)
+
+    def check_quote(self, markets: Sequence[Market], height: int, limits: TotalLimits) -> None:
+        """Raise and warn as `wallet.swap` does. A block that asks for a gain accepts any price."""
+        order = self._order
+        if limits.wants_gain:
+            hops = build_hops(markets, order.give, order.gets)
+            order.check_quote(quote_path(hops, order.size, buying=order.buying))
+        else:
+            order.quote(markets, height)
+
+    def add_minimum(self, limits: TotalLimits, last_step: int) -> TotalLimits:
+        """Add what the last step must still give if the transaction is built again."""
+        order = self._order
+        minimum = order.size if order.buying else order.bound
+        if minimum is None and order.shown is not None:
+            minimum = order.shown.min_out
+        if minimum is None:
+            return limits
+        output = MinimumOutput(last_step, self._names[-1], minimum)
+        return replace(limits, outputs=(*limits.outputs, output))
+
+    def summarize(self) -> SwapPreview:
+        """Return the result of all calls. Its amounts stay linked to their steps."""
+        gets: dict[str, int] = {}
+        for preview in self.previews:
+            for token, units in preview.gets.items():
+                gets[token] = gets[token] + units if token in gets else units
+        return SwapPreview(
+            -self.previews[0].gets.get(self._names[0], 0),
+            self.previews[-1].gets.get(self._names[-1], 0),
+            Gets({token: units for token, units in gets.items() if units}, self._labels),
+            tuple(self.previews),
+        )
