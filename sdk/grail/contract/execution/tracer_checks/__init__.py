@@ -6,6 +6,7 @@ branch for all calls, and leaves no mark in the trace.
 Code that inspects a placeholder:
 
 - `watched_code`: finds type checks, `is`, clocks and randomness. Start here.
+- `plain_dataclasses`: the dataclasses that have none of those, and so need no watching.
 - `stand_ins`: mocks of those, with which a second trace shows whether their result matters.
 - `caught_errors`: finds code that has caught one of the compiler's errors.
 - `duck_typing`: finds code that has caught an `AttributeError` or a `TypeError`.
