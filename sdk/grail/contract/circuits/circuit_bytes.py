@@ -78,10 +78,15 @@ class CircuitBytes(Immutable):
         return Forms()
 
     @property
-    def loaded(self) -> native.Circuit:
-        """The circuit, parsed for calls. The crate keeps a repeated sum only once."""
+    def loaded_size(self) -> int:
+        """About how many bytes `loaded` takes. The crate keeps a repeated sum only once."""
         r1cs, program = self.sizes
-        size = r1cs // 2 + program * 5 // 4
+        return r1cs // 2 + program * 5 // 4
+
+    @property
+    def loaded(self) -> native.Circuit:
+        """The circuit, parsed for calls."""
+        size = self.loaded_size
         return self.forms.get("circuit", lambda: native.Circuit(self.r1cs, self.program), size)
 
     def __eq__(self, other: object) -> bool:

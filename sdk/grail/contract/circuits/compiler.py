@@ -42,6 +42,9 @@ from grail.zk import groth16
 
 PACKAGE = Path(__file__).parents[2]
 
+_KEY_BYTES_PER_CONSTRAINT = 750
+"""About how much memory a loaded proving key takes. That is more than its circuit takes."""
+
 LARGE_CIRCUIT_BYTES = 10_000_000
 """From this size of a constraint system on, its proving key takes seconds to make."""
 
@@ -278,8 +281,8 @@ class CompiledCircuit(Immutable):
         """The circuit loaded for proving. A seed's cached key that is damaged is made anew."""
         if self.key_file is not None:
             return self._zkey
-        r1cs, program = self.raw.sizes
-        return self.raw.forms.get("prover", self._files.load_prover, r1cs + program * 5 // 4)
+        size = self.raw.loaded_size + _KEY_BYTES_PER_CONSTRAINT * self.constraints
+        return self.raw.forms.get("prover", self._files.load_prover, size)
 
     @cached_property
     def simulator(self) -> groth16.Simulator:

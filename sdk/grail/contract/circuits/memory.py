@@ -74,6 +74,8 @@ class Forms:
             value: _LoadedT = self._forms[key]
             return value
         self._evict_to_fit(size)
+        if size > _TRIM_THRESHOLD:
+            release_free_memory()  # this thread cannot reuse what other threads have freed
         value = load()
         if size > _TRIM_THRESHOLD:
             release_free_memory()

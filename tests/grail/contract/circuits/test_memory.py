@@ -64,6 +64,21 @@ def test_the_forms_that_were_used_least_recently_make_room(monkeypatch):
     assert [key for key in "abcde" if key in forms] == [*"acde"]
 
 
+def test_a_loaded_prover_counts_with_its_key(monkeypatch):
+    circuit = describe(bank(1)).compiled.circuits["give"]
+    monkeypatch.setattr(memory, "_lru_sizes", type(memory._lru_sizes)())
+    assert circuit.prover
+    [size] = memory._lru_sizes.values()
+    assert size > circuit.raw.loaded_size + len(circuit.pk)
+
+
+def test_evicted_forms_are_given_back_before_a_large_form_is_loaded(monkeypatch):
+    steps = []
+    monkeypatch.setattr(memory, "release_free_memory", lambda: steps.append("release"))
+    memory.Forms().get("large", lambda: steps.append("load"), 10**7)
+    assert steps == ["release", "load", "release"]
+
+
 def test_the_cache_on_disk_loses_only_old_files_that_can_be_made_again(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setenv("GRAIL_CACHE_MB", str(0.36 / memory.DISK_FACTOR))
