@@ -31,7 +31,7 @@ def load_or_compile(app: type[PooledApp]) -> tuple[Bundle, bytes]:
         return Bundle.parse(bundle), packed
     from grail.contract.pipeline.pooled_compiler import describe, packed_description
 
-    description = describe(app)
+    description = describe(app, progress=False)
     bundle = description.compiled.bundle
     packed = packed_description(description)
     if not has_compiler_changed():

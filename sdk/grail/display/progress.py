@@ -5,7 +5,8 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, nullcontext
+from functools import cache
 from typing import Any
 
 from grail.display.notebook import print_status_line as print_status_line  # noqa: PLC0414 -- exports it
@@ -14,8 +15,15 @@ from grail.display.notebook import shell
 DELAY = 0.4
 """Seconds before a progress bar appears, so that short calls show none."""
 
+STATUS_DELAY = 2.0
+"""Seconds before the status of a job appears, which has no bar because its length is unknown."""
+
 Step = Callable[[str], None]
 """A function that is called with the name of each step at its beginning."""
+
+
+def ignore_step(_: str) -> None:
+    """A `Step` that shows nothing."""
 
 
 def _is_in_notebook() -> bool:
@@ -115,17 +123,35 @@ def showing(what: str, steps: int, *, shown: bool) -> Iterator[Showing]:
 @contextmanager
 def show_waiting_line(text: str) -> Iterator[None]:
     """Show a line at once in a terminal or a notebook, until the `with` block ends."""
+    with _open_status_line() if is_interactive() else nullcontext(ignore_step) as show_text:
+        show_text(text)
+        yield
+
+
+@contextmanager
+def show_status(*, shown: bool = True) -> Iterator[Step]:
+    """Show the current step of a long job in one line, until the `with` block ends."""
+    visible_from = time.monotonic() + STATUS_DELAY
+    with ExitStack() as stack:
+        open_line = cache(lambda: stack.enter_context(_open_status_line()))
+
+        def show_step(step: str) -> None:
+            if time.monotonic() >= visible_from:
+                open_line()(step)
+
+        yield show_step if shown and is_interactive() else ignore_step
+
+
+@contextmanager
+def _open_status_line() -> Iterator[Step]:
     if _is_in_notebook():
         with closing(CellLine()) as line:
-            line.say(text)
-            yield
-    elif sys.stderr.isatty():
+            yield line.say
+    else:
         from tqdm import tqdm
 
-        with tqdm(desc=text, leave=False, bar_format="{desc}"):
-            yield
-    else:
-        yield
+        with tqdm(leave=False, bar_format="{desc}") as bar:
+            yield bar.set_description_str
 
 
 TransferCallback = Callable[[int, int], None]

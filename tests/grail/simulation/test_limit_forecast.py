@@ -35,8 +35,9 @@ def keys_up_to(length):
 
 
 @pytest.fixture
-def alice(monkeypatch):
-    """A wallet for which every class is too large for the quick check."""
+def alice(monkeypatch, tmp_path):
+    """A wallet for which every class is new, and too large for the quick check."""
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setattr(compiling, "_checked_versions", set())
     monkeypatch.setattr(compiling, "BUDGET", 0)
     return grail.simulate().wallet("alice")

@@ -27,7 +27,9 @@ def deploy(wallet, app, edit=lambda same: same, **given):
     true = pooled_compiler.describe
     forged = edit(true(type(app)))
     with (
-        patch.object(pooled_compiler, "describe", lambda c: forged if c is type(app) else true(c)),
+        patch.object(
+            pooled_compiler, "describe", lambda c, **_: forged if c is type(app) else true(c)
+        ),
         patch.object(related_apps, "check_app_field_classes", AsyncMock()),
     ):
         return wallet.deploy(app, **given)

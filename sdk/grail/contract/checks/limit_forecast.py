@@ -23,6 +23,7 @@ from grail.contract.execution.branches import TracedPaths, list_successful_calls
 from grail.contract.execution.merging.plan import plans_by_layout
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.reflection import source
+from grail.display.progress import Step
 from grail.errors import InvalidInput, TooLarge
 from grail.protocol.charms.bundle import MAX_ACTIONS
 
@@ -40,7 +41,8 @@ def _iter_names(tree: ast.AST) -> Iterator[str]:
 class LimitForecast:
     """One forecast. It changes the plans of its layout, which must serve no compilation."""
 
-    def __init__(self, layout: Layout, maps: Sequence[MapShape]) -> None:
+    def __init__(self, layout: Layout, maps: Sequence[MapShape], show_step: Step) -> None:
+        self._show_step = show_step
         self._layout = layout
         self._maps = maps
         self._actions = {DEPLOY: layout.app.start, **actions_of(layout.app)}
@@ -77,6 +79,7 @@ class LimitForecast:
         return max((len(hint.lengths) for hint in hints if isinstance(hint, ListType)), default=1)
 
     def _trace_next_length(self, action: str) -> None:
+        self._show_step(f"check the limits of {self._layout.app.__name__}: trace {action}")
         self._layout.length_rank = self._untraced[action].pop(0)
         self._paths[action] += self._trace_method(action)
         self._check_totals(is_short=True)  # an action that is not traced yet may emit events

@@ -21,7 +21,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from functools import partial, wraps
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from weakref import WeakSet
 
 from grail import codec
@@ -125,6 +125,11 @@ TracedPaths = list[tuple[TracedCall, Trial] | FailingPath]
 before False."""
 
 
+class _MergedTrial(NamedTuple):
+    plan: Plan
+    paths: TracedPaths
+
+
 @dataclass
 class _CompileAttempt:
     """One attempt to compile a class. `circuits` counts those of each action."""
@@ -140,6 +145,8 @@ class _CompileAttempt:
     """Whether a method that the last attempt may help had too many paths, although it merged."""
     warning_count: int = 0
     """How many runs have warned of their length or their number."""
+    trials: dict[str, _MergedTrial | None] = field(default_factory=dict)
+    """The trials that the first attempt leaves to the second, by `_make_trial_key`."""
 
     @property
     def can_merge(self) -> bool:
@@ -154,7 +161,7 @@ class _CompileAttempt:
             return None
         is_large = isinstance(error, TooLarge) or sum(self.circuits.values()) > MAX_ACTIONS
         if is_large and self.can_merge:
-            return _CompileAttempt(self.app, merges_all=True)
+            return _CompileAttempt(self.app, merges_all=True, trials=self.trials)
         exceeds_limit = is_large or self.has_too_many_paths
         if exceeds_limit and self.last_attempt_may_help and _has_last_attempt():
             return _CompileAttempt(self.app, merges_all=True, is_last=True)
@@ -365,13 +372,44 @@ def _trace_forked_or_merged(layout: Layout, name: str, *, trial: bool) -> Traced
     if not Correction.MERGED_BRANCHES.applies:
         return _trace_all_list_lengths(layout, name, trial=trial)
     attempt = _get_attempt(layout.app)
-    if attempt.merges_all or name in plan.plans_by_layout.get(layout, {}):
+    if name in plan.plans_by_layout.get(layout, {}):
         paths = _trace_merged(layout, name, trial=trial)
+    elif attempt.merges_all:
+        paths = _reuse_or_else_merge(layout, name, trial=trial)
     else:
+        key = _make_trial_key(layout, name, trial=trial)
         paths = _fork_or_else_merge(layout, name, trial=trial)
+        # The compiler adds a constraint to a view's circuit, and each layout has its own callees.
+        if trial and layout.open_apps is None:
+            _keep_trial(layout, name, key, paths)
     if name == DEPLOY or is_action(getattr(layout.app, name, None)):
         attempt.circuits[name] = len(list_successful_calls(paths))
     return paths
+
+
+def _make_trial_key(layout: Layout, name: str, *, trial: bool) -> str:
+    inputs = _list_trace_inputs(layout, trial=trial)
+    return repr((name, inputs, layout.identity, layout.formats_values))
+
+
+def _keep_trial(layout: Layout, name: str, key: str, paths: TracedPaths) -> None:
+    """Keep a merged trial for the second attempt, if skipping its runs there loses no effect."""
+    attempt = _get_attempt(layout.app)
+    merge_plan = plan.plans_by_layout.get(layout, {}).get(name)
+    has_effects = attempt.has_too_many_paths or key != _make_trial_key(layout, name, trial=True)
+    if merge_plan and not merge_plan.merges_enum_tests and not has_effects:
+        attempt.trials.setdefault(key, _MergedTrial(merge_plan.copy(), paths))
+    attempt.trials.setdefault(key, None)  # only the first trace counts: later ones may have mocks
+
+
+def _reuse_or_else_merge(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
+    attempt = _get_attempt(layout.app)
+    kept = attempt.trials.pop(_make_trial_key(layout, name, trial=trial), None)
+    if kept is None:
+        return _trace_merged(layout, name, trial=trial)
+    plan.plans_by_layout.setdefault(layout, {})[name] = kept.plan
+    attempt.last_attempt_may_help |= kept.plan.last_attempt_may_help
+    return kept.paths
 
 
 def _fork_or_else_merge(layout: Layout, name: str, *, trial: bool) -> TracedPaths:
@@ -396,13 +434,17 @@ def _fork_or_else_merge(layout: Layout, name: str, *, trial: bool) -> TracedPath
 
 
 def _list_fork_inputs(layout: Layout, *, trial: bool) -> list[object]:
-    """Return what an attempt to fork depends on, apart from code, and what it can change."""
+    return ["merges", _list_trace_inputs(layout, trial=trial), list_search_options(layout.app)]
+
+
+def _list_trace_inputs(layout: Layout, *, trial: bool) -> list[object]:
+    """Return what a method's trace depends on, apart from code, and what it can change."""
     shapes = [declaration.shape for declaration in key_removal.resolve_maps(layout).values()]
     tokens = sorted(layout.own_names), layout.holds_own, layout.any_token
     powers = layout.power_search
-    options = trial, layout.has_wide, powers.is_rejecting, list_search_options(layout.app)
+    options = trial, layout.has_wide, powers.is_rejecting
     effects = sorted(layout.wanted), powers.has_rejected, _get_attempt(layout.app).warning_count
-    return ["merges", [kind.fields for kind in layout.kinds], shapes, tokens, options, effects]
+    return [[kind.fields for kind in layout.kinds], shapes, tokens, options, effects]
 
 
 def _hash_paths(paths: TracedPaths) -> bytes:

@@ -1,0 +1,171 @@
+"""A simulation pays once for a verdict about a large class, and an edit leaves none stale."""
+
+import warnings
+from contextlib import ExitStack
+from unittest.mock import patch
+
+import pytest
+from sample_apps.written_apps import write_app
+
+import grail
+from grail.contract.app_class.method_cache import MethodCache
+from grail.contract.checks import ignored_code, pitfalls
+from grail.contract.circuits.key_cache import Cache
+from grail.contract.pipeline import pooled_compiler
+from grail.simulation import compiling
+
+ABOVE = """
+from typing import Annotated
+from grail import Length
+
+COUNT = 2
+REFUND = 1
+Keys = Annotated[list[U64], Length(1, 2)]
+
+@dataclass
+class Batch:
+    size: U64 = 3
+
+def count_events(extra=0):
+    return COUNT + extra + Batch().size
+
+def is_small(n):
+    assert n > 0
+    return n < 100
+
+class Base:
+    EXTRA = 0
+
+    def _log(self, tx, n):
+        tx.emit("Base", n=n)
+
+class Other(Base):
+    EXTRA = 30
+
+class Logs(Base):
+    pass
+"""
+MEMBERS = """
+sizes: Map[U64, U64] = Map(capacity=7)
+
+@action
+def fill(self, tx, keys: Keys):
+    for key in keys:
+        self.sizes[key] = self.sizes[key + 1] = 1
+
+def _flag(self, n):
+    return n > 3
+"""
+BODY = """
+assert is_small(n)
+Logs()._log(tx, n)
+for step in range(count_events() + Logs.EXTRA):
+    tx.emit("Step", n=step)
+tx.pay_in(SATS, n)
+tx.pay_out(SATS, n if REFUND == 0 else 1_000)
+if self._flag(n):
+    self.total += 1
+"""
+
+EDITS = {
+    "helper": ("return COUNT + extra", "return 9 * COUNT + extra"),
+    "constant": ("COUNT = 2", "COUNT = 20"),
+    "default": ("extra=0", "extra=20"),
+    "dataclass's default": ("size: U64 = 3", "size: U64 = 30"),
+    "annotation's alias": ("Length(1, 2)", "Length(1, 9)"),
+    "annotation": ("keys: Keys", "keys: Annotated[list[U64], Length(9, 9)]"),
+    "base class": ("Logs(Base)", "Logs(Other)"),
+    "base's method": ('tx.emit("Base", n=n)', 'for _ in range(20): tx.emit("Base", n=n)'),
+    "refund": ("REFUND = 1", "REFUND = 0"),
+    "departure": ("return n > 3", "return ~(n in (1, 2))"),
+    "ignored answer": ("assert is_small(n)", "is_small(n)"),
+}
+
+
+@pytest.fixture(autouse=True)
+def _large_classes_and_an_empty_cache(monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setattr(compiling, "BUDGET", 0)
+
+
+def write(old="", new=""):
+    return write_app(*(part.replace(old, new) for part in (BODY, ABOVE, MEMBERS)))[0]
+
+
+def deploy(app):
+    """Deploy as a new process does. Returns the warnings, and the slow checks that have run."""
+    slow_checks = [
+        (pooled_compiler, "_attempt_forecast"),
+        (ignored_code, "find_departures"),
+        (pitfalls, "find_exact_refunds"),
+    ]
+    with ExitStack() as stack:
+        stack.enter_context(patch.object(compiling, "_checked_versions", set()))
+        caught = stack.enter_context(warnings.catch_warnings(record=True, action="always"))
+        spies = [
+            stack.enter_context(patch.object(owner, name, wraps=getattr(owner, name)))
+            for owner, name in slow_checks
+        ]
+        grail.simulate().wallet("alice").deploy(app)
+    return [str(warning.message) for warning in caught], sum(spy.called for spy in spies)
+
+
+def test_an_unchanged_class_is_checked_once_wherever_its_lines_are():
+    assert deploy(write()) == ([], 3)
+    assert deploy(write("COUNT = 2", "\n\nCOUNT = 2  # a comment")) == ([], 0)
+
+
+@pytest.mark.parametrize("name", EDITS)
+def test_an_edit_warns_with_a_warm_cache_as_with_none_and_on_every_run(name):
+    assert deploy(write())[0] == []
+    app = write(*EDITS[name])
+    with patch.object(Cache, "load", return_value=None), patch.object(Cache, "store"):
+        expected, _ = deploy(app)
+    assert expected
+    assert [deploy(app)[0] for _ in range(2)] == [expected] * 2
+
+
+def test_a_constant_that_changes_after_the_definition_counts():
+    deploy(app := write())
+    app.put.__globals__["COUNT"] = 20
+    assert deploy(app)[0]
+
+
+def test_a_constant_that_the_forecast_rounds_warns_on_every_run():
+    for _ in range(2):
+        app = write_app(
+            "tx.emit('Paid')\ntx.pay_in(SATS, FEE)\nself.total += n", "FEE = mul_div(10, 1, 3)"
+        )[0]
+        assert len(deploy(app)[0]) == 1
+
+
+def test_a_larger_budget_forecasts_again(monkeypatch):
+    app = write(*EDITS["constant"])
+    with monkeypatch.context() as small:
+        small.setattr(compiling, "FORECAST_BUDGET", 0)
+        deploy(app)
+    assert deploy(app)[0]
+
+
+def test_a_damaged_or_unwritable_cache_only_repeats_the_checks():
+    deploy(write())
+    for file in Cache().folder.iterdir():
+        file.write_bytes(b"")
+    with patch("grail.contract.circuits.key_cache.write_private", side_effect=PermissionError):
+        assert [deploy(write()) for _ in range(2)] == [([], 3)] * 2
+
+
+def test_a_cache_that_others_can_write_does_not_stop_a_simulation():
+    deploy(write())
+    Cache().folder.chmod(0o777)
+    assert deploy(write()) == ([], 3)
+
+
+def test_a_deploy_on_a_chain_reads_no_verdict():
+    deploy(app := write())
+    with (
+        patch.object(MethodCache, "load", side_effect=AssertionError),
+        patch.object(ignored_code, "find_departures", return_value=[]) as walk,
+    ):
+        pooled_compiler.describe(app)
+    walk.assert_called_once()
