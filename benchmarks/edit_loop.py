@@ -34,8 +34,8 @@ EDITS = {
 POSITIONS = 200
 VISITORS = 8
 
-Rows = Iterator[tuple[str, list[float]]]
-"""The name of each row, with the CPU seconds of its steps."""
+Rows = Iterator[tuple[str, list[float], str]]
+"""The name of each row, the CPU seconds of its steps, and its app's id if it has one."""
 
 
 def run_cell(source: Path, folder: Path, edit: str = "") -> Any:
@@ -59,9 +59,9 @@ def prepare_deploy(net: Any, cell: Any) -> Callable[[], Any]:
     gold, usd = (alice.issue(10**15, name).token for name in ("GOLD", "USD"))
     if hasattr(cell, "PoolV3"):
         pool = cell.PoolV3(token0=gold, token1=usd, root=cell.Q96, fee=3_000, spacing=60)
-        return partial(alice.deploy, pool, name="V3")
+        return partial(alice.deploy, pool, name="POOL")
     pair = cell.Pair(token0=gold, token1=usd, keeper=alice)
-    return partial(alice.deploy, pair, amount0=10**9, amount1=10**9)
+    return partial(alice.deploy, pair, amount0=10**9, amount1=10**9, name="POOL")
 
 
 def time_step(step: Callable[[], object]) -> float:
@@ -71,12 +71,13 @@ def time_step(step: Callable[[], object]) -> float:
     return read_cpu_seconds() - start
 
 
-def time_loop(cell: Any) -> list[float]:
-    """Return the CPU seconds of a simulated deploy, its check, and a local deploy."""
+def time_loop(cell: Any) -> tuple[list[float], str]:
+    """Return the CPU seconds of a simulated deploy, its check and a local deploy; and the id."""
     sim = grail.simulate()
     seconds = [time_step(prepare_deploy(sim, cell)), time_step(sim.check)]
     with grail.local(1, 1, proofs=False, automine=True) as net:
-        return [*seconds, time_step(prepare_deploy(net, cell))]
+        seconds.append(time_step(prepare_deploy(net, cell)))
+        return seconds, net.app("POOL").contract.vk.hex()
 
 
 def time_receipt(cell: Any) -> float:
@@ -103,7 +104,7 @@ def serve_visitors(cell: Any) -> None:
     ]
     with grail.local(1, 1, automine=True) as net, ThreadPoolExecutor(VISITORS) as visitors:
         prepare_deploy(net, cell)()
-        url = f"{net.page().url}api/apps/V3"
+        url = f"{net.page().url}api/apps/POOL"
         for action, arguments in calls:
             body = {"wallet": "alice", "arguments": arguments}
             post = partial(httpx.post, json=body, timeout=None, trust_env=False)
@@ -117,18 +118,22 @@ def run_session(name: str, gallery: Path, folder: Path) -> Rows:
     v3 = partial(run_cell, gallery / "uniswap_v3.py", folder)
     match name:
         case "v2":
-            yield "v2, first", time_loop(run_cell(gallery / "uniswap_v2.py", folder))
+            yield "v2, first", *time_loop(run_cell(gallery / "uniswap_v2.py", folder))
         case "v3 first":
-            yield "v3, first", time_loop(v3())
+            yield "v3, first", *time_loop(v3())
         case "v3 again":
-            yield "v3, unchanged, new kernel", time_loop(v3())
-            yield "v3, edit of mint", time_loop(v3("edit of mint"))
+            yield "v3, unchanged, new kernel", *time_loop(v3())
+            yield "v3, edit of mint", *time_loop(v3("edit of mint"))
         case "v3 swap":
-            yield "v3, edit of the swap, new kernel", time_loop(v3("edit of the swap"))
+            yield "v3, edit of the swap, new kernel", *time_loop(v3("edit of the swap"))
         case "receipt":
-            yield f"a receipt at {POSITIONS} positions", [time_receipt(v3())]
+            yield f"a receipt at {POSITIONS} positions", [time_receipt(v3())], ""
         case "server":
-            yield f"a server with {VISITORS} visitors", [time_step(lambda: serve_visitors(v3()))]
+            yield (
+                f"a server with {VISITORS} visitors",
+                [time_step(lambda: serve_visitors(v3()))],
+                "",
+            )
 
 
 SESSIONS = "v2", "v3 first", "v3 again", "v3 swap", "receipt", "server"
@@ -136,9 +141,9 @@ SESSIONS = "v2", "v3 first", "v3 again", "v3 swap", "receipt", "server"
 
 def print_rows(rows: Rows) -> None:
     """Print each row as JSON, with the peak memory in MB so far."""
-    for name, seconds in rows:
+    for row in rows:
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-        print(json.dumps([name, seconds, peak * (1 if sys.platform == "darwin" else 1_024) / 1e6]))
+        print(json.dumps([*row, peak * (1 if sys.platform == "darwin" else 1_024) / 1e6]))
 
 
 def compare_session(session: str, gallery: Path, sides: list[dict[str, str]]) -> None:
@@ -146,7 +151,8 @@ def compare_session(session: str, gallery: Path, sides: list[dict[str, str]]) ->
     command = [sys.executable, __file__, "--serve", session, "--gallery", gallery]
     outputs = [subprocess.check_output(command, env=side).splitlines() for side in sides]
     for lines in zip(*outputs, strict=True):
-        (name, now, peak), (_, then, old_peak) = map(json.loads, lines)
+        (name, now, vk, peak), (_, then, old_vk, old_peak) = map(json.loads, lines)
+        assert vk == old_vk, f"{name}: the app's id has changed"
         pairs = [*zip(now, then, strict=True), (sum(now), sum(then))][-1 if len(now) == 1 else 0 :]
         cells = "".join(f"{new:8.2f}{old:7.2f}{new / old:5.2f}" for new, old in pairs)
         print(f"{name:33}{cells:>80}{peak:8,.0f}{old_peak:6,.0f}", flush=True)
