@@ -19,9 +19,15 @@ _KEYWORD_HINTS = {
     ("swap", "timeout"): "use patience=SECONDS; it limits the wait for a block, not the whole call",
 }
 
+UPGRADE_HINT = (
+    "deploy a new app and move the money, because a deployed app's rules cannot change "
+    "(docs/how-to/migrate-an-app.md)"
+)
+
 _WALLET_HINTS = {
     "bump_fee": "use raise_fee(receipt, rate); it adds a child transaction (CPFP) by default, "
     'and replaces the transaction (RBF) with by="replacement"',
+    "upgrade": UPGRADE_HINT,
 }
 
 

@@ -1,13 +1,20 @@
 """In a notebook, a wrong attribute of our objects leads to the right one."""
 
 import linecache
+import pickle
 import re
+import sys
 
 import pytest
 
 import grail
 from grail.client.maps.views import Event
-from grail.display.wrong_names import EQUIVALENTS, explain_attribute_error
+from grail.display.wrong_names import (
+    EQUIVALENTS,
+    UNAMBIGUOUS_CALLS,
+    explain_attribute_error,
+    explain_pickling_error,
+)
 
 
 @pytest.fixture(scope="module", params=["simulation", "chain"])
@@ -116,3 +123,47 @@ def test_no_hint_leads_to_an_unrelated_value_of_the_same_name(variables):
 def test_a_table_leads_to_its_frame_and_not_to_the_methods_of_lists(variables):
     assert ".to_frame().to_csv" in explain("app.history().to_csv", variables)
     assert "append" not in explain("net.apps().xyzzy", variables)
+
+
+@pytest.mark.parametrize(
+    ("code", "misleading"),
+    [
+        ("net.reserves", "app."),
+        ("net.history", "wallet."),
+        ("app.deposit", "wallet."),
+        ("token.mint", "mint"),
+        ("wallet.mint", "mint"),
+        ("wallet.together().pay", "wallet."),
+        ("wallet.together().add_liquidity", "wallet."),
+        ("net.pool(app).plot", "port"),
+        ("app.port", "port"),
+        ("app.quote(token, 1_000).size", "side"),
+        ("wallet.balance().label", "labels"),
+        ("net.xyzzy", "hooks"),
+    ],
+)
+def test_no_hint_names_an_internal_member_or_a_call_of_another_meaning(variables, code, misleading):
+    hint = explain(code, variables)
+    assert hint
+    assert not re.search(rf"\b{re.escape(misleading)}\b", hint)
+
+
+@pytest.mark.parametrize("variables", ["chain"], indirect=True)
+def test_each_suggested_call_exists(variables):
+    for owner, names in UNAMBIGUOUS_CALLS.items():
+        assert all(callable(getattr(variables[owner], name)) for name in names.split())
+
+
+def test_an_upgrade_leads_to_the_page_on_migration(variables):
+    assert "migrate-an-app" in explain("app.upgrade", variables)
+    with pytest.raises(AttributeError, match="migrate-an-app"):
+        variables["wallet"].upgrade()
+
+
+@pytest.mark.parametrize("base", [grail.PooledApp, object])
+def test_an_apps_class_whose_cell_ran_again_leads_to_cloudpickle(base, monkeypatch):
+    old, new = (type("Jar", (base,), {"__module__": "__main__"}) for _ in range(2))
+    monkeypatch.setattr(sys.modules["__main__"], "Jar", new, raising=False)
+    with pytest.raises(pickle.PicklingError) as caught:
+        pickle.dumps(old)
+    assert ("cloudpickle" in explain_pickling_error(caught.value)) == (base is not object)
