@@ -56,6 +56,7 @@ EXPORTS = [
     lambda text: f"# Receive and change descriptor:\n{text}\n\n# Change:\n{write('1')}\n",
     lambda text: json.dumps({"descriptor": text, "blockheight": 0, "label": "bdk"}),
     export_as_core,
+    lambda text: json.dumps({"internal": [write("1")], "receive": [text]}),
     lambda text: f'{{"result": {export_as_core(text)}, "id": 1}}'.replace("/", "\\/"),
     lambda text: f"p2tr:\n  importdescriptors '{export_as_core(text)}'\n",
     lambda text: f'      "desc": "{text}",',

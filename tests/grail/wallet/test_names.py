@@ -14,6 +14,7 @@ from grail.display.user_input import at_a_glance
 from grail.errors import DecodeError, InvalidInput
 from grail.protocol.charms.app import App, Contract
 from grail.storage.store import DiskStore, MemoryStore
+from grail.wallet import class_names
 from grail.wallet.account import check_name
 from grail.wallet.names import Labels
 
@@ -233,3 +234,15 @@ def test_names_given_one_by_one_are_known_as_if_read_from_the_file(steps) -> Non
     for name, _number, _free in steps:
         similar = [each for each in labels.names if at_a_glance(each) == at_a_glance(name)]
         assert list(labels.resembling(name)) == similar
+
+
+def test_an_unknown_name_leads_to_the_teachers_new_one():
+    store = MemoryStore()
+    labels = Labels(store, App("t", bytes(32), bytes(32)))
+    store.write(class_names.FILE, class_names.ClassNames({}, {}).serialize())
+    labels.read_class()
+    newest = class_names.ClassNames({}, {"POOL@teacher": App("t", b"1" * 32, bytes(32))})
+    labels.fetch_class = lambda: store.write(class_names.FILE, newest.serialize())
+    with pytest.raises(InvalidInput) as caught:
+        labels.contract("POOL")
+    assert caught.value.hint.startswith("did you mean POOL@teacher?")
