@@ -195,6 +195,7 @@ TABLE = [
     Row("switch a rule off", "net.without", IN_PROCESS, IN_PROCESS, NEEDS_CHAIN),
     Row("web UI", "net.page", "devnet page", SETUP, NEEDS_CHAIN),
     Row("public web UI", "net.public_page", "page", SETUP, NEEDS_CHAIN),
+    Row("Esplora server", "net.esplora", "esplora", SETUP, NEEDS_CHAIN),
     Row("snapshot", "net.snapshot", "devnet save", SETUP),
     Row("undo", "net.undo", "devnet load", REWRITES_CHAIN),
     Row("connect again", "net.connect", IN_PROCESS, IN_PROCESS),

@@ -203,13 +203,19 @@ async def _handle_wrong_method(request: Request, error: HTTPException) -> Respon
     return make_error_response(405, f"got {request.method}, expected {allowed}", Allow=allowed)
 
 
-async def parse_post_body(request: Request, *, is_json: bool) -> Mapping[str, Any]:
-    """The fields of a form, or the JSON object that a script sent. Raises `InvalidInput`."""
-    raw = b""
+async def read_body(request: Request, max_bytes: int) -> bytes:
+    """Return a request's body. Raises `InvalidInput` as soon as it is too large."""
+    raw = bytearray()
     async for chunk in request.stream():
         raw += chunk
-        if len(raw) > MOST_SENT:
-            raise InvalidInput(f"more than {MOST_SENT:,} bytes were sent")
+        if len(raw) > max_bytes:
+            raise InvalidInput(f"more than {max_bytes:,} bytes were sent")
+    return bytes(raw)
+
+
+async def parse_post_body(request: Request, *, is_json: bool) -> Mapping[str, Any]:
+    """The fields of a form, or the JSON object that a script sent. Raises `InvalidInput`."""
+    raw = await read_body(request, MOST_SENT)
     try:
         if not is_json:
             return dict(parse_qsl(raw.decode(), keep_blank_values=True))
