@@ -45,6 +45,7 @@ def main() -> int:
     parser.add_argument("--zones", type=int, default=ZONES)
     parser.add_argument("--max-unconfirmed", type=int, default=DEFAULT_UNCONFIRMED)
     parser.add_argument("--node-port", type=int)
+    parser.add_argument("--peer-port", type=int)
     parser.add_argument("--node", action="store_true", help="read a node's URL from stdin")
     parser.add_argument("--cookie")
     parser.add_argument("--wallet")

@@ -65,6 +65,7 @@ from grail_devnet.network.health import check_devnet
 from grail_devnet.network.launcher import policy
 from grail_devnet.network.logs import read_logs_as_text
 from grail_devnet.network.manager_requests import serve_requests
+from grail_devnet.network.peers import check_peer_port
 from grail_devnet.network.progress import show_on_bar
 from grail_devnet.network.restart import format_upgrade_advice, resume, salvage
 from grail_devnet.network.roster_controls import LINE, RosterControls
@@ -120,6 +121,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         wallet: Path | str | None = None,
         keys: Path | str | None = None,
         max_unconfirmed: int = DEFAULT_UNCONFIRMED,
+        peer_port: int | None = None,
     ) -> None:
         """Start a network, and return when it can sign.
 
@@ -137,6 +139,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
         - `keys`: a ceremony's folder for zkBTC, token and pool. A signet needs this and `wallet`.
         - `max_unconfirmed`: the number of calls of one app that may wait for a block, up to 63.
           More than 24 need Bitcoin Core 31.
+        - `peer_port`: the node accepts peers at this port of 127.0.0.1, and serves block filters.
+          A peer can reorganise the chain.
         - `daemon`: this process only runs the network, so `down()` may end the process, too.
         - `successor_vk`: has no effect any more.
 
@@ -155,13 +159,19 @@ class Devnet(Renderable, FaultControls, RosterControls):
         max_unconfirmed = whole(max_unconfirmed, "calls")
         check_max_unconfirmed(max_unconfirmed)
         miner.check_block_time(block_time)
+        check_peer_port(peer_port, node_port, containers=containers)
         notebook.end_earlier_run()
         if folder is None:
             clear_unnamed(networks_folder())
         name = name or f"py-{os.getpid()}-{secrets.token_hex(3)}"
         path = folder or folder_of(name)
         external_node = UsersNode(node, cookie, wallet).validate_options(
-            path, block_time, node_port=node_port, bitcoind=bitcoind, containers=containers
+            path,
+            block_time,
+            node_port=node_port,
+            peer_port=peer_port,
+            bitcoind=bitcoind,
+            containers=containers,
         )
         plan = Plan(
             operators,
@@ -174,6 +184,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             zones,
             external_node,
             max_unconfirmed=max_unconfirmed,
+            peer_port=peer_port,
         )
         if keys is not None:
             check_outside_folder(path, "folder of keys", keys := read_folder_path(keys))

@@ -22,6 +22,7 @@ from grail_devnet.backend import bitcoind_process
 from grail_devnet.backend.bitcoind_process import NAME, PROCESS
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.bitcoin_core.bitcoind_binary import Progress
+from grail_devnet.network.peers import resume_peer_port
 from grail_devnet.network.progress import Notice, StepUpdate
 from grail_devnet.network.state import StateFolder
 
@@ -59,9 +60,12 @@ async def resume_node(
     port = int(file.node_url.rpartition(":")[2])
     logged_heights = _LOGGED_HEIGHT.findall(_read_log_tail(backend, LOG_TAIL_BYTES))
     old_height = int(logged_heights[-1]) if logged_heights else 0
+    peer_port = resume_peer_port(file, progress)
 
     async def start(*, reindex: bool) -> int:
-        command = bitcoind_process.command(binary, folder.node, port, again=reindex)
+        command = bitcoind_process.command(
+            binary, folder.node, port, again=reindex, peer_port=peer_port
+        )
         launch = partial(backend.start, NAME, {NAME: command})
         await start_node_again(backend, node, launch, progress)
         return await node.getblockcount()

@@ -38,7 +38,7 @@ from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.bootstrap.genesis import operator_name
 from grail_devnet.bootstrap.zones import ZONES, check, nodes_of, zones_of
-from grail_devnet.network import users_node
+from grail_devnet.network import peers, users_node
 from grail_devnet.network.enclave_socket import SocketTransport
 from grail_devnet.network.host_settings import tell_hosts, write_settings
 from grail_devnet.network.launcher import NAME as NSM
@@ -62,6 +62,7 @@ class Plan:
     - `node`: the user's Bitcoin node. Without it, the network starts its own.
     - `keys`: the keys of a ceremony. Without them, the apps have the keys of the public seed.
     - `max_unconfirmed`: the number of calls of one app that may wait for a block.
+    - `peer_port`: the port at which the node accepts peers. Without it, the node accepts none.
 
     Raises `InvalidInput`.
     """
@@ -77,6 +78,7 @@ class Plan:
     node: UsersNode | None = None
     keys: NetworkKeys | None = None
     max_unconfirmed: int = DEFAULT_UNCONFIRMED
+    peer_port: int | None = None
 
     def __post_init__(self) -> None:
         """Check the number of zones, the port, and the name of the rogue. Raises `InvalidInput`."""
@@ -191,10 +193,11 @@ class Started:
         binary = self.plan.bitcoind
         if binary is None:
             binary = await anyio.to_thread.run_sync(self.backend.node_binary, self.progress)
-        self.backend.start(
-            bitcoind_process.NAME,
-            {"bitcoind": bitcoind_process.command(binary, self.folder.node, port)},
-        )
+        peer_port = self.plan.peer_port
+        if peer_port is not None:
+            peers.claim_peer_port(self.folder.path, peer_port)
+        command = bitcoind_process.command(binary, self.folder.node, port, peer_port=peer_port)
+        self.backend.start(bitcoind_process.NAME, {"bitcoind": command})
         return binary
 
     async def _prepare_app_faucet_and_image(
