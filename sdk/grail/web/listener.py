@@ -37,12 +37,14 @@ def start_server(
     listeners: list[socket.socket],
     stop_event: threading.Event,
     closeables: Sequence[Closeable],
+    *,
+    protocol: type[asyncio.Protocol] | None = None,
 ) -> Callable[[], None]:
     """Serve an app. The returned function sets `stop_event`, stops it, and closes `closeables`."""
     config = uvicorn.Config(
         app,
         loop="asyncio",
-        http="h11",
+        http=protocol or "h11",
         ws="none",
         lifespan="off",
         log_level="error",
@@ -67,15 +69,11 @@ def bind_sockets(port: int) -> list[socket.socket]:
 
     Raises `Unavailable` if the port is taken, and `InvalidInput` if it is invalid.
     """
-    if isinstance(port, bool) or not isinstance(port, int) or not 0 <= port <= 65_535:
-        raise InvalidInput(
-            f"port: got {as_given(port)}, expected 1 to 65535",
-            hint="leave the port out to get a free one",
-        )
+    check_port_number(port)
     for _ in range(TRIES):
         sockets = []
         try:
-            sockets.append(_listen(socket.AF_INET, LOOPBACK, port))
+            sockets.append(open_listener(socket.AF_INET, LOOPBACK, port))
             sockets += _reserve_ipv6_port(sockets[0].getsockname()[1])
         except OSError as exc:
             for sock in sockets:
@@ -90,19 +88,29 @@ def bind_sockets(port: int) -> list[socket.socket]:
     raise Unavailable("this machine has no free port")
 
 
+def check_port_number(port: object) -> None:
+    """Raise `InvalidInput` unless this is a port, or 0 for any free one."""
+    if isinstance(port, bool) or not isinstance(port, int) or not 0 <= port <= 65_535:
+        raise InvalidInput(
+            f"port: got {as_given(port)}, expected 1 to 65535",
+            hint="leave the port out to get a free one",
+        )
+
+
 def _reserve_ipv6_port(port: int) -> list[socket.socket]:
     """Listen at the port of ::1. Returns [] if there is no IPv6."""
     if not socket.has_ipv6:
         return []
     try:
-        return [_listen(socket.AF_INET6, "::1", port)]
+        return [open_listener(socket.AF_INET6, "::1", port)]
     except OSError as exc:
         if exc.errno in (errno.EADDRINUSE, errno.EACCES):  # Windows uses both for a taken port
             raise
         return []  # `has_ipv6` describes Python's build; the kernel may still lack IPv6
 
 
-def _listen(family: socket.AddressFamily, address: str, port: int) -> socket.socket:
+def open_listener(family: socket.AddressFamily, address: str, port: int) -> socket.socket:
+    """Return a listening socket. Raises `OSError`."""
     # asyncio sets TCP_NODELAY only if the protocol is named. Without it, each answer waits 40 ms.
     listener = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
     try:

@@ -131,7 +131,8 @@ async function runSearches() {
   const { isStale } = searchQueue;
   searchQueue.isStale = false;
   for (const field of document.querySelectorAll("input[data-max]")) {
-    if (!field.checkVisibility() || document.hidden) {
+    const isVisible = field.checkVisibility?.() ?? field.offsetParent !== null; // Safari has it from 17.4
+    if (!isVisible || document.hidden) {
       if (isStale) searches.delete(field);
     } else if (searchInputs(field) !== null && (isStale || !currentSearch(field))) await searchMax(field);
   }

@@ -39,7 +39,9 @@ IDEMPOTENCY_PARAMETER = {
 }
 
 
-def build_openapi_document(routes: Sequence[Endpoint | Stream]) -> dict[str, Any]:
+def build_openapi_document(
+    routes: Sequence[Endpoint | Stream], about: str = API_DESCRIPTION
+) -> dict[str, Any]:
     """The OpenAPI document. Its server's URL is relative, so it contains no token."""
     types = [Problem, *(type_ for route in routes for type_ in _get_route_types(route) if type_)]
     type_schemas, components = msgspec.json.schema_components(
@@ -84,7 +86,7 @@ def build_openapi_document(routes: Sequence[Endpoint | Stream]) -> dict[str, Any
         paths.setdefault(f"/{route.path}", {})[method.lower()] = operation
     return {
         "openapi": "3.1.0",
-        "info": {"title": "Grail Pro", "version": "1", "description": API_DESCRIPTION},
+        "info": {"title": "Grail Pro", "version": "1", "description": about},
         "servers": [{"url": "."}],
         "paths": paths,
         "components": {"schemas": components},

@@ -57,7 +57,12 @@ function renderPlayChoice(view) {
   const button = document.getElementById("play");
   if (!button) return [];
   const terms = document.getElementById("play-terms").textContent;
-  return [view.renderButton(button.textContent, connectPlayWallet), element("p", { class: "soft" }, terms), headline("Or use your own wallet")];
+  const choice = [view.renderButton(button.textContent, connectPlayWallet), element("p", { class: "soft" }, terms)];
+  return offersOnlyPlayWallets() ? choice : [...choice, headline("Or use your own wallet")];
+}
+
+function offersOnlyPlayWallets() {
+  return Boolean(document.querySelector("#toolbar #play")) && !document.querySelector("#toolbar #connect");
 }
 
 function wasPlayWalletConnected() {

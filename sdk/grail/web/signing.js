@@ -95,9 +95,21 @@ function renderPsbtExchange(view, psbt, buttonText, useSigned) {
   );
 }
 
+// A page on plain HTTP has no `navigator.clipboard`.
+async function copyText(button) {
+  if (navigator.clipboard) return navigator.clipboard.writeText(button.dataset.copy);
+  const field = element("textarea", { readonly: "" }, button.dataset.copy);
+  button.after(field);
+  field.select();
+  const isCopied = document.execCommand("copy");
+  field.remove();
+  button.focus();
+  if (!isCopied) throw new Error("the browser has not copied the text");
+}
+
 document.addEventListener("click", async ({ target }) => {
   if (!target.dataset.copy) return;
-  await navigator.clipboard.writeText(target.dataset.copy).then(
+  await copyText(target).then(
     () => (target.textContent = "Copied"),
     () => (target.textContent = "Not copied: select the text"),
   );

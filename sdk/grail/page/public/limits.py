@@ -60,6 +60,27 @@ PLAY_CALLS = Quota("play wallets' calls in progress", total=120, per_visitor=3)
 REQUESTS = Quota("requests in progress", total=300, per_visitor=50, anonymous=150)
 LIVE_VIEWS = Quota("live views", total=300, per_visitor=8, anonymous=100)
 
+# A shared server also limits each IP address. Thirty visitors fit behind one, and each limit is
+# below the server's, also below that for browsers without a wallet. So one address cannot fill it.
+
+IP_REQUESTS = Quota("requests in progress from one IP address", REQUESTS.total, per_visitor=110)
+IP_LIVE_VIEWS = Quota("live views from one IP address", LIVE_VIEWS.total, per_visitor=70)
+
+IP_VISITORS = 60
+"""Maximum number of connected wallets that came from one IP address."""
+
+IP_REQUEST_RATE = 200, 1_000
+"""Requests per second from one IP address, and a burst's size."""
+
+IP_SIGN_IN_RATE = 1, 70
+"""The same for requests to connect a wallet."""
+
+IP_CONNECTIONS = 250
+"""Maximum number of TCP connections from one IP address. A browser opens up to six."""
+
+ROOM_CONNECTIONS = 500
+"""The same for all addresses together. On Windows, an event loop can have 512 sockets."""
+
 
 class Slots:
     """Enforces a `Quota` without waiting. Use it from one thread."""

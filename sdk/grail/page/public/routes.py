@@ -90,6 +90,7 @@ class VisitorNetwork:
     search_limits: Sequence[RateLimit]
     waits: Waits
     offers_play_wallets: bool
+    offers_own_wallets: bool = True
 
     def charge_search(self) -> None:
         """Count a search for Max. Raises `Unavailable` over a limit."""
@@ -103,7 +104,8 @@ class VisitorNetwork:
 def _get_visitor(call: ApiCall) -> VisitorNetwork:
     network = cast(VisitorNetwork, call.network)
     if network.address == ANONYMOUS:
-        raise NotConnected("no wallet is connected", hint="press Connect wallet")
+        button = "Connect wallet" if network.offers_own_wallets else "Use a play wallet"
+        raise NotConnected("no wallet is connected", hint=f"press {button}")
     return network
 
 

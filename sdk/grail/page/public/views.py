@@ -99,10 +99,9 @@ def _render_toolbar(visitor: VisitorNetwork) -> Html:
     if not visitor.address:
         buttons = [tag("button", "Connect wallet", id="connect", class_="main")]
         if visitor.offers_play_wallets:
-            buttons = [
-                tag("button", "Use a play wallet", id="play", class_="main"),
-                tag("button", "Connect wallet", id="connect"),
-            ]
+            buttons = [tag("button", "Use a play wallet", id="play", class_="main")]
+            if visitor.offers_own_wallets:
+                buttons.append(tag("button", "Connect wallet", id="connect"))
         return tag("section", *buttons, id="toolbar", class_="visitor", aria_label="Your wallet")
     attributes = {"data_address": visitor.address}
     if isinstance(visitor.session, PlaySession):

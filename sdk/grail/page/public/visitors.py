@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from hashlib import sha256
 
@@ -29,6 +29,7 @@ class Visitor:
     site: ASGIApp
     last_seen: float = 0.0
     cookie_hashes: list[bytes] = field(default_factory=list)
+    ip: str | None = None
 
 
 class Visitors:
@@ -50,11 +51,18 @@ class Visitors:
         self._by_address: dict[str, Visitor] = {}
         self._by_cookie: dict[bytes, tuple[Visitor, float]] = {}  # with the cookie's expiry
 
-    def connect(self, account: Account) -> str:
-        """Return a new cookie for the owner of a key. Raises `Unavailable` if there is no room."""
+    def connect(self, account: Account, ip: str | None = None) -> str:
+        """Return a new cookie for the owner of a key. Raises `Unavailable` if there is no room.
+
+        `ip` is the visitor's IP address, if it has a limit too.
+        """
         if account.address not in self._by_address:
-            self._make_room()
+            if ip is not None:
+                neighbors = [other for other in self._by_address.values() if other.ip == ip]
+                self._make_room(neighbors, limits.IP_VISITORS, "visitors from one IP address")
+            self._make_room(self._by_address.values(), limits.MAX_VISITORS, "visitors")
             self._by_address[account.address] = self._open_visitor(account)
+            self._by_address[account.address].ip = ip
         visitor = self._by_address[account.address]
         if isinstance(account, WatchOnlyAccount):
             account.import_into(visitor.store, WALLET_FILE)
@@ -86,18 +94,18 @@ class Visitors:
         for visitor in list(self._by_address.values()):
             self._remove(visitor)
 
-    def _make_room(self) -> None:
-        if len(self._by_address) < limits.MAX_VISITORS:
+    def _make_room(self, visitors: Collection[Visitor], limit: int, name: str) -> None:
+        if len(visitors) < limit:
             return
         idle_visitors = [
             visitor
-            for visitor in self._by_address.values()
+            for visitor in visitors
             if visitor.last_seen + limits.IDLE_SECONDS <= self._clock()
             and not self._is_busy(visitor.address)
         ]
         if not idle_visitors:
             raise Unavailable(
-                f"the server has reached its limit of {limits.MAX_VISITORS:,} visitors",
+                f"the server has reached its limit of {limit:,} {name}",
                 hint="try again in a few minutes",
             )
         self._remove(min(idle_visitors, key=lambda visitor: visitor.last_seen))
