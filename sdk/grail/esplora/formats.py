@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from itertools import zip_longest
 from statistics import median_high
 from typing import Any
 
@@ -73,7 +74,7 @@ def describe_tx(entry: IndexedTx) -> dict[str, Any]:
         "txid": str(tx.txid),
         "version": tx.version,
         "locktime": tx.locktime,
-        "vin": list(map(_describe_input, tx.inputs, entry.prevouts or [None])),
+        "vin": [_describe_input(*pair) for pair in zip_longest(tx.inputs, entry.prevouts)],
         "vout": list(map(_describe_output, tx.outputs)),
         "size": len(tx.serialize()),
         "weight": tx.weight,
