@@ -158,8 +158,9 @@ class _EsploraApp:
 def _reject_foreign_request(request: Request) -> Response | None:
     """The response to a request from another website, directly or by DNS rebinding."""
     if not re.fullmatch(_LOCAL_HOST, request.headers.get("host", "").lower()):
-        text = f"this server is served only as localhost or {LOOPBACK}"
-        return PlainTextResponse(text, HTTPStatus.MISDIRECTED_REQUEST)
+        return PlainTextResponse(
+            "this API is served only as localhost", HTTPStatus.MISDIRECTED_REQUEST
+        )
     origins = request.headers.getlist("origin")
     if not all(re.fullmatch(f"https?://{_LOCAL_HOST}", origin) for origin in origins):
         return PlainTextResponse("only pages on localhost may use this API", HTTPStatus.FORBIDDEN)
