@@ -4,6 +4,7 @@ from contextlib import closing
 
 import pytest
 from browsers.tabs import expect
+from harness.waiting import until
 from scenarios.public_world import FAUCET_SATS
 
 import grail
@@ -35,6 +36,8 @@ def test_a_view_whose_stream_stays_silent_polls(new_tab):
         expect(phone.locator("#holds")).to_contain_text("1,000,000 sats")
         net.mine()
         expect(phone.locator("#tip")).to_have_attribute("data-height", str(net.height))
+        # A proxy that buffers would deliver old events later.
+        until(lambda: phone.evaluate("stream instanceof Polling"))
 
         phone.locator("#tab-faucet").click()
         phone.get_by_role("button", name="Copy address").click()
