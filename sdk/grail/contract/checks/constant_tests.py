@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 from grail.contract.checks.source_index import SourceIndex, walk_source
 from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.composites.enums import Choice
+from grail.contract.datatypes.composites.packed import is_record
 from grail.contract.datatypes.list_fields import Cells
 from grail.contract.datatypes.values import Condition, Number, Text
 from grail.contract.execution.merging.states import MaybeNone
@@ -66,6 +67,7 @@ class FunctionTests:
                 yield from self._judge_comparison(node)
             elif isinstance(node, ast.Match):
                 yield from self._judge_cases(node)
+                yield from self._judge_class_cases(node)
             elif isinstance(node, ast.BoolOp):
                 yield from self._judge_alternatives(node)
             if not isinstance(node, ast.Call) or not self._index.calls_own_require(node):
@@ -141,6 +143,32 @@ class FunctionTests:
                     if _have_other_types(subjects, [value]):
                         test = ast.Compare(match.subject, [ast.Eq()], [pattern.value])
                         yield ConstantTest(ast.copy_location(test, pattern), False, _OTHER_TYPES)
+
+    def _judge_class_cases(self, match: ast.Match) -> Iterator[ConstantTest]:
+        """Find a `match` with records of which none can match, and a record's mistyped field."""
+        subjects = self._list_values(match.subject)
+        subjects = [each.value if isinstance(each, MaybeNone) else each for each in subjects]
+        patterns = [
+            case.pattern for case in match.cases if isinstance(case.pattern, ast.MatchClass)
+        ]
+        classes: list[Any] = [self._index.look_up(self._function, each.cls) for each in patterns]
+        if not classes or not all(map(is_record, classes)):
+            return
+        # A helper may serve other apps, which pass other values.
+        may_vary = self._index.is_helper_parameter(self._function, match.subject)
+        may_vary = may_vary or self._is_switch(match.subject) or all(v is None for v in subjects)
+        can_match = any(isinstance(value, tuple(classes)) for value in subjects)
+        for pattern, record in zip(patterns, classes, strict=True):
+            known_names = {*dir(record), *getattr(record, "__dataclass_fields__", ())}
+            test = ast.Call(ast.Name("isinstance"), [match.subject, pattern.cls], [])
+            if unknown := [name for name in pattern.kwd_attrs if name not in known_names]:
+                test = ast.Call(ast.Name("hasattr"), [match.subject, ast.Constant(unknown[0])], [])
+                cause = "this `case` names an unknown field. Hint: correct its name"
+            elif not can_match and not may_vary:
+                cause = "this `case` never matches. Hint: match a value of that class"
+            else:
+                continue
+            yield ConstantTest(ast.copy_location(test, pattern), False, cause)
 
     def _judge_alternatives(self, chain: ast.BoolOp) -> Iterator[ConstantTest]:
         """Find `side == BUY or SELL`."""

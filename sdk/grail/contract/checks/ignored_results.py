@@ -34,13 +34,23 @@ class IgnoredResults:
         self._observations = observations
         self._effects = EffectFinder(code)
 
-    def iter_calls(self, function: FunctionType) -> Iterator[ast.Call]:
-        """Yield the calls in a function that discard a yes or no."""
-        for call in _iter_discarded_calls(function):
-            if self._answers_yes_or_no(function, call) and self._is_query(function, call):
-                yield call
+    def iter_ignored(self, function: FunctionType) -> Iterator[ast.expr]:
+        """Yield the expressions of a function whose yes or no, or whose error, nobody reads."""
+        for node in _iter_discarded_values(function):
+            match node:
+                case ast.JoinedStr() | ast.Call(
+                    ast.Name("next"), [ast.GeneratorExp() | ast.Call(), _]
+                ):
+                    yield node
+                case ast.Call(callee) if _is_error_class(self._index.look_up(function, callee)):
+                    yield node
+                case ast.Call() if self._answers_yes_or_no(function, node):
+                    if self._is_query(function, node):
+                        yield node
 
     def _answers_yes_or_no(self, function: FunctionType, call: ast.Call) -> bool:
+        if any(map(inspect.isgeneratorfunction, self._list_helpers(function, call.func))):
+            return True  # none of its answers is even computed
         traced = self._observations.list_values(function, call)
         if _is_yes_or_no(traced):
             return True
@@ -131,10 +141,10 @@ def _iter_returned(node: ast.AST | None) -> Iterator[ast.expr]:
 def _is_yes_or_no(results: Sequence[object]) -> bool:
     """Return whether results are bools, or stand for them: 1 and 0, or an error and None."""
     answers = [answer for result in results for answer in _list_answers(result)]
-    if any(answer is False for answer in answers):
+    if any(answer is False or isinstance(answer, Exception) for answer in answers):
         return True
     are_verdicts = all(
-        isinstance(answer, str | Exception | None) or (isinstance(answer, int) and answer in {0, 1})
+        isinstance(answer, str | None) or (isinstance(answer, int) and answer in {0, 1})
         for answer in answers
     )
     return are_verdicts and len(set(map(bool, answers))) == 2
@@ -148,22 +158,38 @@ def _list_answers(result: object) -> Sequence[object]:
         return [None, *_list_answers(result.value)]
     if type(result) is tuple and len(result) == 2 and isinstance(result[1], str | None):
         return _list_answers(result[0])  # an answer with its reason
+    if type(result) is list and all(isinstance(item, str) for item in result):
+        return ["".join(result)]  # a list of errors
     return [result]
 
 
-def _iter_discarded_calls(function: FunctionType) -> Iterator[ast.Call]:
+def _is_error_class(value: object) -> bool:
+    return isinstance(value, type) and issubclass(value, Exception)
+
+
+def _iter_discarded_values(function: FunctionType) -> Iterator[ast.expr]:
+    """Yield the calls whose results nobody reads, and such texts if they depend on a test."""
     nodes = list(walk_source(function))
-    names = (node for node in nodes if isinstance(node, ast.Name))
-    read_names = {name.id for name in names if isinstance(name.ctx, ast.Load)}
+    appended = {n.value for n in nodes if isinstance(n, ast.Attribute) and n.attr == "append"}
+    names = (node for node in nodes if isinstance(node, ast.Name) and node not in appended)
+    used_names = {name.id for name in names if isinstance(name.ctx, ast.Load)}
+    assignments = (node for node in nodes if isinstance(node, ast.Assign))
+    new_lists = {ast.unparse(n.targets[0]) for n in assignments if isinstance(n.value, ast.List)}
+    conditional = {part for node in nodes if isinstance(node, ast.If) for part in node.body}
     for node in nodes:
         match node:
-            case ast.Expr(value):
-                yield from _iter_final_calls(value)
-            case ast.Assign(
-                [ast.Name(name) | ast.Tuple([ast.Name(name), _])], value
-            ) | ast.AnnAssign(ast.Name(name), _, ast.expr() as value) if (
-                name not in read_names and not name.startswith("_")
+            case (
+                ast.Assign([ast.Name(name) | ast.Tuple([ast.Name(name), _])], value)
+                | ast.AnnAssign(ast.Name(name), _, ast.expr() as value)
+                | ast.Expr(ast.Call(ast.Attribute(ast.Name(name), "append"), [value]))
             ):
+                is_alias = isinstance(node, ast.Expr) and name not in new_lists
+                if name in used_names or name.startswith("_") or is_alias:
+                    continue
+                if isinstance(value, ast.JoinedStr) and node in conditional:
+                    yield value
+                yield from _iter_final_calls(value)
+            case ast.Expr(value):
                 yield from _iter_final_calls(value)
 
 

@@ -25,6 +25,12 @@ def is_small(n):
         return False
     return True
 
+def iter_checks(n):
+    yield n < 9
+
+def list_errors(n):
+    return ["too large"] if n > limit(n) else []
+
 class Loan(NamedTuple):
     debt: U64
     def is_safe(self):
@@ -65,6 +71,7 @@ TRACED_ANSWERS = [
     "if n > limit(n):\n return f'{n} is too large'",
     "if n > limit(n):\n return ValueError('too large')",
     "return [n < limit(n), self.is_open][0]",
+    "return ValueError(f'over {limit(n)}')",
 ]
 
 OTHER_RESULTS = [
@@ -91,13 +98,22 @@ IGNORING_CALLS = [
     "is_small(n) if self.is_open else None #!",
     "self.is_open and Loan(n).is_safe() #!",
     "App._is_fine(self, tx, n) #!",
+    "next((k for k in (1, 2) if k == n), None) #!",
+    "next(filter(lambda k: k == n, (1, 2)), None) #!",
+    "checks = iter_checks(n) #!",
+    "iter_checks(n) if n else None #!",
+    "if n > 9:\n error = ValueError(f'{n} is large') #!",
+    "if n > 9:\n reason = f'{n} is large' #!",
+    "errors = []\nif n > 9:\n errors.append(f'{n} is large') #!",
+    "checks = []\nchecks.append(is_small(n)) #!",
 ]
 
 TRACED_CALLS = [
     "check = self._is_fine\ncheck(tx, n) #!",
     "def is_fine():\n return is_small(n)\nis_fine() #!",
     "is_fine = lambda: is_small(n)\nis_fine() #!",
-    "next((True for k in (1, 2) if k == n), False) #!",
+    "next(is_small(k) for k in (n, 1)) #!",
+    "list_errors(n) #!",
 ]
 
 READING_CALLS = [
@@ -106,6 +122,10 @@ READING_CALLS = [
     "is_fine = is_small(n)\ntx.require(is_fine)",
     "is_small(n) or self._add(n)",
     "print(is_small(n))",
+    "assert all(iter_checks(n))",
+    "text = f'got {n}'",
+    "errors = []\nif n > 9:\n errors.append(f'{n} is large')\nassert not errors, 'invalid'",
+    "checks = []\nalias = checks\nalias.append(is_small(n))\nassert all(checks)",
     "return is_small(n)",
     "flags = iter([False, is_small(n)])\nnext(flags)\nassert next(flags)",
     "flags = [is_small(n), False]\nflags.pop()\nassert flags[0]",
@@ -164,6 +184,44 @@ def list_warned(run, app):
     with warnings.catch_warnings(record=True, action="always") as caught:
         run(app)
     return [f"{each.filename}:{each.lineno}" for each in caught]
+
+
+RECORDS = """
+class Item(NamedTuple):
+ price: U64
+@dataclass
+class Bid:
+ sats: U64
+def check(value):
+ match value:
+  case Bid(sats=sats):
+   assert sats < 9
+"""
+
+
+@pytest.mark.parametrize("is_merged", [False, True])
+@pytest.mark.parametrize(
+    ("subject", "case"),
+    [
+        ("n", "Item(price=k): #!"),
+        ("(n,)", "Item(k): #!"),
+        ("Bid(n)", "Item(price=k): #!"),
+        ("self.bids", "Bid(sats=k): #!"),
+        ("Bid(n)", "Bid(sat=k): #!"),
+        ("Bid(n)", "Bid(sats=k):"),
+        ("Bid(n)", "Item(k):\n  pass\n case Bid(k):"),
+        ("self.bids[n]", "Bid(sats=k):"),
+        ("self.bids.get(n)", "Bid(sats=k):"),
+        ("self.best", "Item(price=k):"),
+        ("self.last", "Bid(sats=k):"),
+    ],
+)
+def test_a_case_with_a_record_is_reported_if_it_never_matches(subject, case, is_merged):
+    members = "bids: Map[U64, Bid] = Map(capacity=1)\nbest: Item\nlast: Bid | None = None\n"
+    members += "phase: Phase = Phase.OPEN" * is_merged
+    body = f"check(n)\nmatch {subject}:\n case {case}\n  assert k < 9\nself.bids[n] = Bid(n)"
+    app, places = write_app(body, ABOVE + RECORDS, members)
+    assert list_traced(app) == places
 
 
 @pytest.mark.parametrize("run", [pooled_compiler.describe, pooled_compiler.check_class])
