@@ -31,7 +31,7 @@ from public_tests import Reader, definitions
 
 ROOT = Path(__file__).resolve().parents[2]
 
-RELEASES = ("1c82faf", "3244796", "06f2887")
+RELEASES = ("5033c4a", "1c82faf", "3244796")
 """The newest first. A test that several have unchanged runs only with the first."""
 
 PACKAGES = ("sdk", "enclave", "devnet")

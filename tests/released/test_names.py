@@ -107,6 +107,7 @@ def find_lost_names():
         "06f2887",
         "3244796",
         "1c82faf",
+        "5033c4a",
     ],
 )
 def test_the_surface_of_a_release(find_lost_names, release: str) -> None:

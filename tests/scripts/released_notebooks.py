@@ -40,6 +40,7 @@ CELLS = {
     "06f2887": ["06f2887/apps.py"],
     "3244796": ["3244796/apps.py"],
     "1c82faf": ["1c82faf/apps.py"],
+    "5033c4a": ["5033c4a/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -139,6 +140,11 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         yield alice.use(vault.put("max")).gets["A"], -900
         yield vault.used(alice), 1.0
         yield alice.use(vault.take("max")).gets["A"], 900
+    if apps := cells.get("5033c4a/apps.py"):
+        board = deploy(apps.Board)
+        total = board.state.total
+        alice.use(board.enter(apps.Score(7, 1)))
+        yield board.state.total, total + 8
 
 
 def _read_fields(app: type) -> None:
