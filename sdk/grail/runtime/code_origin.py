@@ -47,6 +47,7 @@ _OUR_PACKAGES = {
     "grail.client": Origin.NETWORK,
     "grail.connection": Origin.NETWORK,
     "grail.contract": Origin.COMPILER,
+    "grail.examples": Origin.AUTHOR,  # the gallery must mean what a user's copy of it means
     "grail.protocol": Origin.PROTOCOL,
     "grail.verification": Origin.VERIFIER,
     "grail.zk": Origin.CIRCUITS,
