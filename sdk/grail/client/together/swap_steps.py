@@ -10,7 +10,7 @@ from grail.client.async_app import Preview
 from grail.client.exchanges.market import Market, get_pair_sales
 from grail.client.exchanges.paths import build_hops, quote_path
 from grail.client.together.checks import reject_options_of_the_whole
-from grail.client.together.linked import Linked, get_formula
+from grail.client.together.linked import Linked, Source, get_formula
 from grail.client.together.receipts import BY_APP, flow_told
 from grail.client.together.routes import Order
 from grail.client.together.steps import MinimumOutput, TotalLimits
@@ -75,6 +75,14 @@ class SwapSteps:
             raise InvalidInput(
                 'got "max" for a step, but other steps change what the wallet can pay',
                 hint="pass wallet.balance(token), or the amount_out of an earlier step",
+            )
+        source = get_formula(amount, block)
+        token = labels.known(source.token) if isinstance(source, Source) else None
+        if token is not None and token != order.give:
+            raise InvalidInput(
+                f"got an earlier step's amount of {labels.show(token)}, expected an amount of "
+                f"{labels.show(order.give)}, which this swap pays",
+                hint="pass the token that the earlier step gives",
             )
 
     def iter_calls(
