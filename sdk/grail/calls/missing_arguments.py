@@ -14,7 +14,7 @@ from itertools import combinations, islice
 from numbers import Number
 from typing import Any, ParamSpec, TypeVar
 
-from grail.errors import GrailError, InvalidInput
+from grail.errors import GrailError, InsufficientFunds, InvalidInput
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -32,8 +32,9 @@ class ValueKind(Flag):
     WALLET = auto()
     TOKEN = auto()
     APP = auto()
+    DICT = auto()
     OTHER = auto()
-    ANY = NUMBER | BOOLEAN | NAME | WALLET | TOKEN | APP | OTHER
+    ANY = NUMBER | BOOLEAN | NAME | WALLET | TOKEN | APP | DICT | OTHER
     ANY_TOKEN = NAME | TOKEN
     PAYEE = NAME | WALLET | APP | OTHER
 
@@ -42,6 +43,7 @@ _KINDS_BY_CLASS = {
     "bool": ValueKind.BOOLEAN,
     "NoneType": ValueKind.ANY,
     "Aio": ValueKind.ANY,
+    "dict": ValueKind.DICT,
     "App": ValueKind.TOKEN,
     **dict.fromkeys(("Wallet", "AsyncWallet"), ValueKind.WALLET),
     **dict.fromkeys(("Contract", "DeployedApp", "AsyncDeployedApp", "SimulatedApp"), ValueKind.APP),
@@ -53,14 +55,15 @@ _KINDS_BY_PARAMETER = {
     **dict.fromkeys(("shares", "supply", "rate", "number"), ValueKind.NUMBER),
     **dict.fromkeys(("token", "give", "take", "asset_a", "asset_b"), ValueKind.ANY_TOKEN),
     **dict.fromkeys(("pool", "which"), ValueKind.NAME | ValueKind.APP | ValueKind.OTHER),
-    **dict.fromkeys(("holding", "placed", "action"), ValueKind.OTHER),
+    **dict.fromkeys(("placed", "action"), ValueKind.OTHER),
+    "holding": ValueKind.DICT | ValueKind.OTHER,
     "to": ValueKind.PAYEE,
     "wallet": ValueKind.WALLET,
     "app": ValueKind.APP,
 }
 
 
-def _classify_value(value: object) -> ValueKind:
+def _classify_value(value: object, unknown: ValueKind) -> ValueKind:
     if isinstance(value, str):
         if "bitcoin:" in value.lower():  # a link may stand for the amount and the payee
             return ValueKind.ANY
@@ -71,13 +74,20 @@ def _classify_value(value: object) -> ValueKind:
     for base in type(value).__mro__:
         if base.__name__ in _KINDS_BY_CLASS:
             return _KINDS_BY_CLASS[base.__name__]
-    return ValueKind.NUMBER if isinstance(value, Number) else ValueKind.OTHER
+    return ValueKind.NUMBER if isinstance(value, Number) else unknown
 
 
-def describe_skipped(parameters: Mapping[str, ValueKind], values: Sequence[object]) -> str:
-    """Name the parameters that positional values have skipped, or return "" if none is known."""
+def describe_skipped(
+    parameters: Mapping[str, ValueKind], values: Sequence[object], *, is_short: bool = True
+) -> str:
+    """Name the parameters that positional values have skipped, or return "" if none is known.
+
+    Unless the call `is_short` of a required argument, only a value of a known kind shows a skip.
+    Any other value, such as an order or a route, may be just what its parameter takes.
+    """
     names = list(parameters)
-    kinds = [*map(_classify_value, values)]
+    unknown = ValueKind.OTHER if is_short else ValueKind.ANY
+    kinds = [_classify_value(value, unknown) for value in values]
     choices = list[list[str]]()
     for placement in islice(combinations(names, len(kinds)), MAX_PLACEMENTS):
         if all(kind & parameters[name] for name, kind in zip(placement, kinds, strict=True)):
@@ -94,6 +104,8 @@ def add_missing_hint(
     error: Exception, method: Any, args: Sequence[object], keywords: Collection[str]
 ) -> None:
     """Add a hint to a method's error if its positional `args`, after self, skip a parameter."""
+    if isinstance(error, InsufficientFunds):  # the method has accepted its arguments
+        return
     _, *declared = signature(method).parameters.values()
     names = [each.name for each in declared if each.kind <= each.VAR_POSITIONAL]
     if method.__name__ == "transfer":
@@ -101,7 +113,11 @@ def add_missing_hint(
     kinds = {
         name: _KINDS_BY_PARAMETER.get(name, ValueKind.ANY) for name in names if name not in keywords
     }
-    if not (skipped := describe_skipped(kinds, args)):
+    is_short = any(
+        each.kind < each.VAR_POSITIONAL and each.default is each.empty and each.name not in keywords
+        for each in declared[len(args) :]
+    )
+    if not (skipped := describe_skipped(kinds, args, is_short=is_short)):
         return
     hint = f"{skipped}, in {method.__name__}({', '.join(n for n in names if n != 'args')})"
     if not isinstance(error, GrailError):

@@ -43,6 +43,8 @@ def variables(request):
         ("alice.pay('plenty', to=alice)", None),
         ("alice.pay(f'bitcoin:{alice.address}?amount=900')", None),
         ("alice.peg_out('max')", None),
+        ("alice.place(object())", None),
+        ("alice.pay(object())", None),
     ],
 )
 def test_the_hint_names_a_skipped_argument(variables, call, missing):
