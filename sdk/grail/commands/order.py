@@ -7,7 +7,12 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 import grail
-from grail.commands.amounts import check_amount_syntax, read_amount, read_optional_amount
+from grail.commands.amounts import (
+    check_amount_or_max,
+    check_amount_syntax,
+    read_amount,
+    read_optional_amount,
+)
 from grail.commands.app import KeysFolder
 from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
 from grail.commands.keeping import run_logged_keeper
@@ -24,7 +29,7 @@ from grail.commands.shared_options import (
 )
 from grail.commands.terminal import READ_EXITS, Json, emit
 from grail.commands.wallet import FeeLimit
-from grail.display.user_input import outpoint
+from grail.display.user_input import MAX, outpoint
 from grail.types import OutPoint
 
 if TYPE_CHECKING:
@@ -45,7 +50,9 @@ def place(
     token: Token,
     amount: Annotated[
         str,
-        typer.Argument(metavar="AMOUNT", callback=check_amount_syntax, help="How much to sell."),
+        typer.Argument(
+            metavar="AMOUNT", callback=check_amount_or_max, help='How much to sell, or "max".'
+        ),
     ],
     *,
     wallet: WalletName,
@@ -80,7 +87,7 @@ def place(
         bought = (other for other in desk.pair if other != net.token(token))
         terms = desk.sell(
             token,
-            read_amount(net, "AMOUNT", amount, token),
+            MAX if amount == MAX else read_amount(net, "AMOUNT", amount, token),
             min_out=read_optional_amount(net, "--min-out", min_out, *bought),
             price=price,
             slippage=slippage,
@@ -91,7 +98,8 @@ def place(
         user = net.existing(wallet)
         receipt = user.place(terms, fee_rate=fee_rate, fee_limit=fee_limit, once=once)
         status = desk.status(receipt)
-    result = {**receipt.as_dict(), "id": str(OutPoint(receipt.txid, 0)), "state": status.state}
+    order_id = status.order.handle if status.order else OutPoint(receipt.txid, 0)
+    result = {**receipt.as_dict(), "id": str(order_id), "state": status.state}
     emit(result, as_json=as_json, text=f"{receipt}\n\n{status}")
 
 

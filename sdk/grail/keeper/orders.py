@@ -10,11 +10,11 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
-from functools import partial
 from typing import Any
 
 from grail.apps.pool.rules import SCALE
 from grail.client.exchanges.market import Market
+from grail.client.orders.limits import quote_whole_order
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import PlacedOrder
 from grail.display import amount
@@ -85,8 +85,8 @@ def _get_limit(order: PlacedOrder) -> Fraction:
 
 def _quote_rate(market: Market, side: int, units: int) -> Fraction | None:
     """Return the output for each unit of a trade; None unless the exchange takes all units."""
-    trade = market.tried(side, units)
-    return Fraction(trade.taken, units) if trade and trade.paid == units else None
+    amount_out = quote_whole_order(market, side, units)
+    return Fraction(amount_out, units) if amount_out else None
 
 
 def _can_fill_alone(market: Market, order: PlacedOrder) -> bool:
@@ -138,14 +138,18 @@ class DeskHandlers:
 
     def fill_orders(self) -> None:
         """Fill all orders whose limits the exchange meets."""
-        orders = self._read(partial(self._reader.list_open, None))
+        orders = self._list_open()
         for _ in range(MAX_PASSES):
             if not orders or not self._fill(orders):
                 return
 
     def refund_orders(self) -> None:
         """Refund all expired orders."""
-        self._refund(self._read(partial(self._reader.list_open, None)))
+        self._refund(self._list_open())
+
+    def _list_open(self) -> Batch:
+        orders: Batch = self._read(lambda: [*self._reader.iter_open(None)])
+        return orders
 
     def _fill(self, orders: Batch) -> bool:
         """Make one pass over these orders. Returns whether it has filled any."""

@@ -12,14 +12,15 @@ from grail.calls.sync_calls import Portal
 from grail.client.deployed_app import DeployedApp
 from grail.client.exchanges.known_classes import record_handle_classes
 from grail.client.orders.async_desk import AsyncOrderDesk
+from grail.client.orders.listing import DeskOrders
 from grail.client.orders.reader import DeskReader
-from grail.client.orders.terms import MIN_TIP, OrderOptions, OrderTerms
-from grail.client.orders.views import OrderCancellation, OrderStatus, PlacedOrder
+from grail.client.orders.terms import OrderOptions, OrderTerms
+from grail.client.orders.views import MIN_TIP, OrderCancellation, OrderList, OrderStatus
 from grail.connection.aio import Aio, construct_async
 from grail.connection.blocking_wallet import Wallet
 from grail.connection.connection import Connection
 from grail.contract.pooled_app import PooledApp
-from grail.display import Cell, Listed, Renderable, amount
+from grail.display import Cell, Renderable, amount
 from grail.display.user_input import as_given
 from grail.errors import WrongArguments
 from grail.keeper.keeper import Keeper
@@ -89,6 +90,9 @@ class OrderDesk(Renderable):
         class. The options are those of `wallet.deploy`, such as `name` and `keys`. The default name
         is `EXCHANGE.orders`, if that fits. Raises `InvalidInput` for an unsuitable exchange.
 
+        The new desk replaces this machine's earlier ones, and warns of their open orders. It lists
+        and cancels those too.
+
         Example:
             desk = grail.OrderDesk.deploy(net, alice, pool)
         """
@@ -152,6 +156,9 @@ class OrderDesk(Renderable):
     ) -> OrderTerms:
         """Write an order for `wallet.place`. Nothing is sent. Raises `InvalidInput`.
 
+        As a swap does, a market order raises `Refused` if its price impact takes three quarters.
+
+        - `amount`: "max" sells all that the placing wallet can spend, and is quoted only then.
         - `min_out` or `price`: the limit, after the exchange's fee. `price="70_000 USD"` is for one
           whole token of the pair's other kind, whether you sell or buy that.
         - `slippage`: without a limit, the order accepts so many basis points below the quote: 50.
@@ -167,31 +174,31 @@ class OrderDesk(Renderable):
         )
         return self._read(partial(self._reader.write_order, token, amount, options))
 
-    def orders(self, owner: Any = None) -> Listed[PlacedOrder]:
-        """The open orders of one wallet or of all, the oldest first.
+    def orders(self, owner: Any = None) -> OrderList:
+        """The open orders of one wallet or of all, the oldest first. Each says why it waits.
 
         Example:
             desk.orders(bob)
         """
-        return self._read(partial(self._reader.list_open, owner))
+        return self._read_orders(lambda orders: orders.list_open(owner))
 
-    def history(self, owner: Any = None, limit: int | None = None) -> Listed[PlacedOrder]:
+    def history(self, owner: Any = None, limit: int | None = None) -> OrderList:
         """The open and finished orders, the oldest first: all, or the `limit` newest.
 
         Example:
             desk.history(bob, limit=10)
         """
-        return self._read(partial(self._reader.list_history, owner, limit))
+        return self._read_orders(lambda orders: orders.list_history(owner, limit))
 
     def status(self, order: Any) -> OrderStatus:
         """The `state` and the `amount_out` of an order, given also by its id or its receipt.
 
-        Unconfirmed fills count. Raises `InvalidInput` unless it is an order of this desk.
+        Unconfirmed fills count. Raises `InvalidInput` unless this or an earlier desk has the order.
 
         Example:
             desk.status(receipt).state
         """
-        return self._read(partial(self._reader.read_status, order))
+        return self._read_orders(lambda orders: orders.read_status(order))
 
     def cancel(self, order: Any) -> OrderCancellation:
         """The request to cancel an order, for its owner's `wallet.use`. It needs no keeper.
@@ -238,6 +245,17 @@ class OrderDesk(Renderable):
             return function()
 
         return self.portal.call(refresh_and_call)
+
+    def _read_orders(self, function: Callable[[DeskOrders], T]) -> T:
+        """As `_read`, with the orders of this desk and of the earlier ones."""
+        if (inner := self._inner) is None:
+            assert isinstance(self._reader, SimulatedDeskReader)
+            return function(self._reader.read_orders())
+
+        async def read_and_call() -> T:
+            return function(await inner.read_orders())
+
+        return self.portal.call(read_and_call)
 
     def _title(self) -> str:
         title = f"order desk {self.app.name} for {self._reader.exchange.name}"

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable
 
 from grail.client.find_app import find_app
+from grail.client.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
 from grail.client.overview.units import ViewUnits
 from grail.client.rosters import books
 from grail.display import Html, amount, html_table, inside, tag
@@ -39,6 +40,7 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
     """All apps and tokens of the network. The apps come first."""
     session = request.session
     pools = await fetch_exchange_tokens(session)
+    desks = await map_desks_to_exchanges(session, pools)
     cards = []
     token_rows = []
     names = {
@@ -51,10 +53,12 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
         if supply or is_token:
             token = abbreviate_token(session.labels.denomination(contract.token))
             token_rows.append((title, NumberText(amount(supply, token))))
-        if not is_token:
+        if not is_token and contract not in desks:
             pair = " and ".join(map(abbreviate_id, pools.get(contract, ())))
             docstring = session.known_apps.get_docstring(contract.vk).partition("\n\n")[0]
             about = f"An exchange of {pair}." if pair else render_docstring(docstring)
+            if contract in desks.values():
+                about += " It takes limit orders."
             holdings = _render_coin_totals(session, _list_guarded_coins(session, contract))
             cards.append(
                 render_card(title, facts(("Holds", holdings or "nothing")), description=about)
@@ -98,7 +102,7 @@ def _render_coin_totals(session: Session, coins: Iterable[Coin]) -> str:
     return render_holdings(session.labels, dict(sorted((+total).items())))
 
 
-async def render_app_page(request: PageRequest) -> PageResponse:
+async def render_app_page(request: PageRequest) -> PageResponse | str:
     """One app or token: its state and forms, the holders of its token, and its transactions."""
     session = request.session
     await session.refresh()
@@ -128,6 +132,8 @@ async def render_app_page(request: PageRequest) -> PageResponse:
         except GrailError as exc:
             parts.append(section("state", tag("p", f"{exc}. {exc.hint}")))
         else:
+            if (exchange := await find_served_exchange(app)) is not None:
+                return f"apps/{format_app_id(exchange)}"  # whose view has the desk's orders
             return await render_app_view(request, app)
     if holders := app_state.render_holders(session, contract):
         parts.append(section("holders", holders, title="Holders"))

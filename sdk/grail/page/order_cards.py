@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import Decimal
 
 from grail.client.orders.async_desk import AsyncOrderDesk
+from grail.client.orders.chosen_desks import read_desk_orders
 from grail.client.orders.terms import DEFAULT_TIP, LIMIT_BLOCKS, MARKET_BLOCKS
 from grail.client.orders.views import PlacedOrder
 from grail.client.overview.exchange import ExchangeSummary, format_singular
@@ -52,7 +53,7 @@ class OrderCards:
             render_hidden_field("give", quote.id, data_own=""),
             # Without a name, it is not sent: an order buys the pair's other token.
             tag("input", type="hidden", id="limit-get", value=base.id, data_own=""),
-            render_unit_field("amount", "You sell", pair, unit_from="give"),
+            render_unit_field("amount", "You sell", pair, unit_from="give", takes_max=True),
             FLIP_BUTTON,
             render_amount_box("For at least", minimum, pair, "limit-get", ""),
         )
@@ -82,10 +83,11 @@ class OrderCards:
         reset = tag("button", "Market", type="button", id="market-price")
         return render_amount_box(label, control, [unit], "", "", limits=[reset])
 
-    def render_orders_tab(self, wallet: str) -> Tab:
+    async def render_orders_tab(self, wallet: str) -> Tab:
         """Render a wallet's open orders, and its newest finished ones."""
         has_wallet = wallet in wallet_names(self.desk.app.session.store)
-        orders = collect_orders(self.desk, wallet, FINISHED_ORDERS) if has_wallet else []
+        desk_orders = await read_desk_orders(self.desk.reader)
+        orders = collect_orders(desk_orders, wallet, FINISHED_ORDERS) if has_wallet else []
         text = "No orders yet. Place one under Limit." if has_wallet else "No wallet is chosen yet."
         table = tag("p", text, class_="empty")
         if orders:
@@ -96,19 +98,22 @@ class OrderCards:
 
     def _render_row(self, order: PlacedOrder) -> list[str]:
         direction = order.direction.with_btc() if self.units.in_btc else order.direction
+        format_price = replace(order, direction=direction).format_price
         bought = self.units.of(direction.bought.name)
         state = order.format_state()
         detail = ""
         if order.state == "filled":
             state = "filled for"
             detail = bought.render_amount(order.amount_out)
-        elif order.state == "open" and not order.is_expired:
-            detail = tag("div", f"until block {order.expires:,}", class_="soft")
+        elif order.state == "open":
+            lines = "" if order.is_expired else f"until block {order.expires:,}", order.reason
+            detail = join(*(tag("div", line, class_="soft") for line in lines if line))
+        price_now = order.quote and tag("div", f"now {format_price(order.quote)}", class_="soft")
         txid = self.desk.app.session.ledger.spender(order.handle) or order.handle.txid
         return [
             self.units.of(direction.sold.name).render_amount(order.amount_in),
             bought.render_amount(order.least),
-            direction.format_price(order.amount_in, order.least),
+            join(format_price(order.least) or "any", price_now or ""),
             join(link(state.capitalize(), "transactions", str(txid)), detail),
             self._render_cancel(order),
         ]

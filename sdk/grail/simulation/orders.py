@@ -3,23 +3,35 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from functools import cache
+from itertools import dropwhile
 from typing import Any
 
+from grail.calls.user_warnings import warn
 from grail.client.exchanges.market import Market
-from grail.client.orders.async_desk import choose_desk_name, format_desk_name
-from grail.client.orders.deploying import TRIAL_SENDER, build_desk
+from grail.client.orders.chosen_desks import choose_desk_name, format_desk_name
+from grail.client.orders.deploying import TRIAL_SENDER, build_desk, forecast_desk_error
+from grail.client.orders.listing import DeskOrders
 from grail.client.orders.reader import DeskReader, is_desk, make_no_desk_error
+from grail.client.orders.terms import OrderTerms
 from grail.client.orders.views import STATES_BY_ACTION, PlacedOrder
-from grail.protocol.charms.app import script_fe
+from grail.display.user_input import MAX
+from grail.errors import InvalidInput
+from grail.protocol.charms.app import Contract, script_fe
 from grail.simulation import markets
-from grail.simulation.apps import Running, SimulatedApp
+from grail.simulation.apps import Running, SimulatedApp, get_deployed_app
+from grail.simulation.compiling import DeployWarning
 from grail.simulation.history import LoggedRows, read_logged_call
 from grail.simulation.views import Views
-from grail.simulation.world import AppState, Order
+from grail.simulation.whole_balance import resolve_units
+from grail.simulation.world import AppState, Order, World
 from grail.types import OutPoint
 from grail.wallet.names import Labels
+
+INVERTED_PRICE = "inverted price"
+"""Follows the delay in the step of an order whose price was typed in the pair's first token."""
 
 
 def deploy_desk(
@@ -29,9 +41,22 @@ def deploy_desk(
     contract = sim.world.labels.contract(exchange)
     state = markets.get_exchange_state(sim.world, contract)
     market = markets.build_market(sim.world, state, script_fe(TRIAL_SENDER))
-    desk = build_desk(exchange_class or state.app.plain.rules.app, market)
+    exchange_class = exchange_class or state.app.plain.rules.app
+    desk = build_desk(exchange_class, market)
+    if (error := forecast_desk_error(exchange_class)) is not None:
+        message = f"this desk runs only in a simulation. On a chain, {error}. Hint: {error.hint}"
+        warn(DeployWarning(message))
     options["name"] = options.get("name") or choose_desk_name(sim.world.labels, contract)
-    return wallet.deploy(desk, **options)
+    app = wallet.deploy(desk, **options)
+    SimulatedDeskReader(sim, app).read_orders().warn_of_earlier_orders()
+    return app
+
+
+def complete_max_order(wallet: Any, order: OrderTerms) -> OrderTerms:
+    """Give an order for "max" a wallet's balance. Raises `InsufficientFunds` and `Refused`."""
+    get_deployed_app(wallet, order.app)
+    units = resolve_units(wallet, MAX, order.direction.token.fe)
+    return SimulatedDeskReader(wallet.simulation, order.app).complete_order(order, units)
 
 
 def _read_fields(state: AppState) -> dict[str, int]:
@@ -40,18 +65,24 @@ def _read_fields(state: AppState) -> dict[str, int]:
 
 
 def _find_desk(sim: Running, which: Any) -> AppState:
-    """Return a desk, or an exchange's newest one. A stranger may have deployed a forked desk."""
+    """Return a desk, or an exchange's newest one."""
     world = sim.world
     contract = sim.world.labels.contract(which)
     if (state := world.find_app(contract)) is not None and is_desk(state.app.outline):
         return state
-    named = world.labels.own.get(format_desk_name(world.labels, contract))
+    if (state := next(_iter_desks(world, contract), None)) is None:
+        raise make_no_desk_error(world.labels.show(contract.token))
+    return state
+
+
+def _iter_desks(world: World, exchange: Contract) -> Iterator[AppState]:
+    """Yield an exchange's desks, the newest first. A stranger may have deployed a forked desk."""
+    named = world.labels.own.get(format_desk_name(world.labels, exchange))
     for state in reversed(world.apps.values()):
         is_trusted = not state.app.is_forked or state.app.contract.token == named
-        is_for_exchange = _read_fields(state).get("exchange") == contract.token.fe
+        is_for_exchange = _read_fields(state).get("exchange") == exchange.token.fe
         if is_trusted and is_for_exchange and is_desk(state.app.outline):
-            return state
-    raise make_no_desk_error(world.labels.show(contract.token))
+            yield state
 
 
 class SimulatedDeskReader(DeskReader):
@@ -80,6 +111,15 @@ class SimulatedDeskReader(DeskReader):
     @property
     def _state(self) -> AppState:
         return self._sim.world.state_of(self._deployed)
+
+    def read_orders(self) -> DeskOrders:
+        """Return the orders at this desk, and at the exchange's earlier ones."""
+        desks = _iter_desks(self._sim.world, self.exchange.contract)
+        earlier = []
+        for state in [*dropwhile(lambda state: state is not self._state, desks)][1:]:
+            with suppress(InvalidInput):  # it has other tokens than the exchange
+                earlier.append(SimulatedDeskReader(self._sim, state.app.contract))
+        return DeskOrders(self, earlier)
 
     def build_market(self, *, confirmed: bool = False) -> Market:  # noqa: ARG002
         """See `DeskReader`. All calls of a simulation are its user's own."""
@@ -120,9 +160,9 @@ class SimulatedDeskReader(DeskReader):
         forked = dict(self._state.orders)
         for index in reversed(range(len(steps))):
             match steps[index]:
-                case ("order", height, owner, self._deployed.key, outpoint, coin, delay, *_):
+                case ("order", height, owner, self._deployed.key, outpoint, coin, delay, *rest):
                     forked.pop(outpoint, None)
-                    yield outpoint, Order(coin, owner, height + 1 + delay)
+                    yield outpoint, Order(coin, owner, height + 1 + delay, INVERTED_PRICE in rest)
         yield from reversed(forked.items())
 
     def _view_escrows(
@@ -141,6 +181,7 @@ class SimulatedDeskReader(DeskReader):
                     {token: escrow.coin.holds[index] for token, index in indexes.items()},
                     tip=escrow.coin.holds[-1],
                     take_back_at=escrow.take_back_at,
+                    is_price_inverted=escrow.is_price_inverted,
                 )
 
     def _add_outcomes(self, orders: Iterable[PlacedOrder]) -> Iterator[PlacedOrder]:

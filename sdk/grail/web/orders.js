@@ -5,7 +5,7 @@
 const AS_ORDER = { error: "NotSigned", message: "You chose an order in place of the swap." };
 const ORDER_ADVICE = "Nobody can overtake an order. It has the same minimum, and a keeper fills it in a later block, for a tip.";
 
-const limitPreview = { requests: 0, timer: null };
+const limitPreview = { requests: 0, timer: null, units: null };
 
 // ---- the Limit form
 
@@ -15,6 +15,7 @@ function limitForm() {
 
 function previewOrder(form) {
   const wish = Object.fromEntries(controlsOf(form).map((field) => [field.name, readControl(field)]));
+  if (isMaxWord(wish.amount) && chosenWallet()) wish.wallet = chosenWallet();
   return call(form.dataset.post.replace(/place$/, "preview"), { ...wish, require_units: true });
 }
 
@@ -23,12 +24,30 @@ async function fetchOrderWarnings(form) {
   return form === limitForm() ? warnings(await previewOrder(form)) : [];
 }
 
-function describeOutlook({ amount_out, min_out }, unit) {
+function describeOutlook(form, { amount_in, amount_out, min_out }, unit) {
+  const { amount } = form.elements;
+  const size = isMaxWord(amount.value) ? `You sell ${formatAmount(amount_in, unitOf(amount))}. ` : "";
   const outlook = BigInt(amount_out) < BigInt(min_out) ? "waits for a better price" : "can be filled at the present price";
-  return `After its fee, the exchange pays ${formatAmount(amount_out, unit)} now, so this order ${outlook}.`;
+  return `${size}After its fee, the exchange pays ${formatAmount(amount_out, unit)} now, so this order ${outlook}.`;
 }
 
-function showOrderPreview(form, minimum = "", notices = []) {
+// A repeat may already have paid from the balance.
+function findOrderShortfall(form) {
+  if (limitPreview.units === null || attempts.get(form)?.wasSent) return "";
+  return describeShortfall(limitPreview.units, unitOf(form.elements.amount));
+}
+
+function showOrderButton() {
+  const form = limitForm();
+  if (!form) return;
+  const shortfall = findOrderShortfall(form);
+  Object.assign(form.querySelector(":scope > .main"), { textContent: shortfall || "Place order", ariaDisabled: String(Boolean(shortfall)) });
+}
+
+// `units` is the amount that the previewed order sells.
+function showOrderPreview(form, minimum = "", notices = [], units = null) {
+  limitPreview.units = units;
+  showOrderButton();
   const output = form.querySelector("#limit-minimum");
   output.textContent = minimum;
   fitDigits(output);
@@ -44,11 +63,12 @@ async function updateOrderPreview() {
   if (request !== limitPreview.requests) return;
   if (result.error) return showOrderPreview(form, "", renderQuoteError(result));
   const unit = unitOf(form.querySelector("#limit-minimum"));
-  showOrderPreview(form, formatUnits(result.min_out, unit.decimals), [element("p", { class: "soft" }, describeOutlook(result, unit))]);
+  showOrderPreview(form, formatUnits(result.min_out, unit.decimals), [element("p", { class: "soft" }, describeOutlook(form, result, unit))], result.amount_in);
 }
 
 document.addEventListener("input", ({ target }) => {
   const form = limitForm();
+  if (target.id === "wallet") updateOrderPreview(); // "max" stands for another amount
   if (!form || target.form !== form) return;
   // An untouched field follows the market. After this assignment, no update changes the limit.
   const { price } = form.elements;
@@ -71,6 +91,18 @@ document.addEventListener("click", ({ target }) => {
   price.dispatchEvent(new Event("input", { bubbles: true }));
 });
 
+document.addEventListener(
+  "submit",
+  (event) => {
+    if (event.target !== limitForm() || !findOrderShortfall(event.target)) return;
+    event.preventDefault();
+    event.stopPropagation();
+  },
+  { capture: true },
+);
+
+document.addEventListener("balances", showOrderButton);
+document.addEventListener("updated", showOrderButton);
 document.addEventListener("updated", updateOrderPreview);
 
 // ---- a swap as an order
@@ -101,7 +133,7 @@ function renderSwapOrderForm({ quote, wallet, give, get }, error) {
 document.addEventListener("reset", ({ target }) => {
   if (!target.matches("#limit, #swap-order")) return;
   document.querySelector("#tab-orders input")?.click();
-  if (target === limitForm()) return;
+  if (target === limitForm()) return showOrderPreview(target);
   // Neither the order nor its swap must be sent a second time by one more click.
   keepingFocus(() => showLastSwap("Sent as an order.", [outputOf(target)]));
   empty(swapForm());

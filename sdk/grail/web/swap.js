@@ -52,6 +52,12 @@ function showOffer(form, offer, notices = []) {
   showSwapButton();
 }
 
+// Says what the chosen wallet has, if that is less than `units`.
+function describeShortfall(units, unit) {
+  const balance = balanceOf(unit.id);
+  return balance !== null && balance < BigInt(units) ? `${chosenWallet()} has only ${formatAmount(balance, unit)}` : "";
+}
+
 // The button's text, and whether it can be pressed.
 function describeSwapButton(form) {
   if (form.ariaBusy) return ["Swapping…", false];
@@ -60,11 +66,9 @@ function describeSwapButton(form) {
   if (!card.offer) return [form.querySelector("#swap-notices > *") ? "No quote" : "Getting a quote…", false];
   const { quote, attempt, wallet, give } = card.offer;
   if (attempt.unanswered) return ["Send again", true];
-  const balance = balanceOf(give.id);
   // A repeat may already have paid from the balance.
-  if (!attempt.wasSent && balance !== null && balance < BigInt(quote.amount_in)) {
-    return [`${wallet} has only ${formatAmount(balance, give)}`, false];
-  }
+  const shortfall = !attempt.wasSent && describeShortfall(quote.amount_in, give);
+  if (shortfall) return [shortfall, false];
   if (hasPriceMoved(quote)) return ["The price moved. Accept the new quote", true];
   return [`Swap ${formatAmount(quote.amount_in, give)} as ${wallet}`, true];
 }

@@ -83,6 +83,44 @@ def test_a_preview_warns_of_a_far_limit_and_rejects_bad_input(chain, api):
         api.post(f"{ORDERS}/preview", 400, **wish | mistake)
 
 
+def test_the_api_and_the_shell_sell_max_once(chain, api):
+    fund(chain, chain.dora)
+    wish = {"give": "X", "amount": "max", "price": "2 Y"}
+    api.post(f"{ORDERS}/preview", 400, **wish)
+    preview = api.post(f"{ORDERS}/preview", **wish | {"price": "1.5 Y"}, wallet="dora")
+    assert (preview["amount_in"], preview["min_out"]) == ("1000000", "1500000")
+    first, repeat = (api.post(f"{ORDERS}/place", key="all", wallet="dora", **wish) for _ in "12")
+    assert first["escrow"] == repeat["escrow"]
+    fund(chain, chain.dora)
+    place = "order", "place", POOL, "X", "max", "-w", "dora", "--once", "shell"
+    assert told(*place)["id"] == told(*place)["id"]
+    orders = api.get(ORDERS, owner="dora")
+    assert [order["amount_in"] for order in orders] == ["1000000", "1000000"]
+    assert orders[1]["quote"] == str(chain.quote(10**6))
+    assert "better price" in orders[1]["reason"]
+
+
+def test_the_page_and_the_shell_keep_the_orders_of_an_earlier_desk(chain, api):
+    first, second = (str(chain.place(price="1.5 Y").handle) for _ in "12")
+    with pytest.warns(UserWarning, match="open orders"):
+        desk = grail.OrderDesk.deploy(chain.net, chain.alice, POOL)
+    chain.net.mine()
+    assert [order["id"] for order in told("order", "list", POOL)] == [first, second]
+    view = api.http.get(f"apps/{POOL}", params={"wallet": "bob"}).text
+    assert "Your orders (2)" in view
+    assert "better price" in view
+    told("order", "cancel", POOL, first, "-w", "bob")
+    api.post(f"{ORDERS}/cancel", wallet="bob", order=second)
+    assert [order["state"] for order in api.get(ORDERS)] == ["cancelled", "cancelled"]
+
+    assert "Fills market and limit orders" not in api.http.get("apps").text
+    for each in desk, chain.desk:
+        path = f"apps/{str(each.contract).replace('/', ':')}"
+        assert 'id="limit"' in api.http.get(path, follow_redirects=True).text
+    forget_desk(chain)
+    assert "Fills market and limit orders" in api.http.get("apps").text
+
+
 def test_visitors_use_the_authors_desk_with_both_kinds_of_wallet(chain):
     with closing(chain.net.public_page(play_wallets=True)) as page:
         signer = VisitorClient(page).connect()

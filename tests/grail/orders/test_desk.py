@@ -208,10 +208,12 @@ def test_L17_a_desk_that_the_user_has_not_chosen_is_never_used(chain):
     other = chain.dora.deploy(desk_class(**fields), name="GIFT")
     net.mine()
     assert grail.OrderDesk(net, chain.pool).contract == chain.desk.contract
+    chain.bob.place(grail.OrderDesk(net, "GIFT").sell(chain.x, 100_000))
+    assert not grail.OrderDesk(net, chain.pool).orders()
     grail.OrderDesk(net, "GIFT").remember()
     assert grail.OrderDesk(net, chain.pool.name).contract == other.contract
     with pytest.raises(InvalidInput):
-        grail.OrderDesk(net, chain.pool).status(chain.place())
+        chain.desk.status(chain.bob.place(grail.OrderDesk(net, chain.pool).sell(chain.x, 100_000)))
 
 
 def test_L17_a_desk_with_other_tokens_than_its_exchange_is_rejected(sim):

@@ -13,7 +13,11 @@ import grail
 from grail import U64, Call, Token, action
 from grail.client.app_calls import _compile_class
 from grail.client.keys.verifying import compile_ceremony_apps
+from grail.client.orders.fill_size import count_fill_values
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied
+from grail.protocol.charms.fact_list import width
+from grail.simulation.compiling import DeployWarning
 
 BOTH = {"amount0": RESERVE, "amount1": RESERVE}
 
@@ -187,6 +191,7 @@ def test_an_exchange_that_pays_or_charges_sats_has_no_desk(start, exchange, reas
         DeskScene.on(net, lambda w, x, y: w.deploy(exchange(x=x, y=y)))
 
 
+@pytest.mark.filterwarnings("ignore:this desk runs only in a simulation")
 @pytest.mark.parametrize("start", NETWORKS)
 def test_a_deploy_or_a_check_says_why_an_exchange_has_no_desk(start):
     def deploy(wallet, x, y):
@@ -194,6 +199,25 @@ def test_a_deploy_or_a_check_says_why_an_exchange_has_no_desk(start):
 
     with start() as net, pytest.raises(InvalidInput, match=r"HookedPool cannot have.*interface"):
         DeskScene.on(net, deploy).net.check()
+
+
+def test_a_simulation_warns_of_a_desk_that_no_chain_accepts():
+    def deploy_hooked(wallet, x, y):
+        return wallet.deploy(HookedPool(token0=x, token1=y, hook=wallet.deploy(DynamicFee)), **BOTH)
+
+    def deploy_v3(wallet, x, y):
+        return wallet.deploy(PoolV3(token0=x, token1=y, root=2**96, fee=3_000, spacing=60))
+
+    for deploy, reason in (deploy_hooked, "interface"), (deploy_v3, "512"):
+        with pytest.warns(DeployWarning, match=reason):
+            DeskScene.on(grail.simulate(), deploy)
+
+
+@pytest.mark.parametrize("exchange", [grail.Pool, Wrapper])
+def test_the_forecast_counts_the_values_of_the_compiled_fill(exchange):
+    actions = describe(grail.OrderDesk.make_class(exchange)).compiled.bundle.actions.values()
+    counts = [sum(width(fact, action) for fact in action.facts) for action in actions]
+    assert 0 <= max(counts) - count_fill_values(exchange) <= 2  # it leaves out a token's supply
 
 
 @pytest.mark.nightly

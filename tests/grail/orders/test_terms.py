@@ -23,6 +23,7 @@ def market():
     return net, grail.OrderDesk.deploy(net, alice, "EX")
 
 
+@pytest.mark.filterwarnings("ignore:.*(filled at once|less than its tip)")
 @settings(max_examples=30, deadline=None, derandomize=True)
 @given(
     st.integers(40_000_00, 90_000_00), st.integers(10**5, 10**7), st.sampled_from(["", " per BTC"])
@@ -70,6 +71,56 @@ def test_wrong_options_are_rejected(market, options):
 def test_a_likely_mistake_warns(market, options):
     with pytest.warns(UserWarning, match="min_out|tip"):
         market[1].sell("zkBTC", "0.01 BTC", **options)
+
+
+@pytest.mark.parametrize(
+    ("token", "size", "limit", "fact"),
+    [
+        ("zkBTC", "0.01 BTC", {"price": "60_000 USD"}, "60,000.00 USD per BTC"),
+        ("USD", "650 USD", {"price": "72_000 USD"}, "71,999.98 USD per BTC"),
+        ("zkBTC", "0.01 BTC", {"min_out": "400 USD"}, "40,000.00 USD per BTC"),
+        ("zkBTC", 1_499, {}, "1,499 sats"),
+        ("USD", "0.5 USD", {}, "766 sats"),
+        ("zkBTC", "5 BTC", {}, "5.00 BTC"),
+    ],
+)
+def test_a_crossed_limit_a_tiny_order_and_a_large_one_warn_once(market, token, size, limit, fact):
+    with pytest.warns(UserWarning, match=fact) as caught:
+        market[1].sell(token, size, **limit)
+    assert len(caught) == 1
+
+
+@pytest.mark.parametrize(
+    "limit", [{"price": "63_000 USD"}, {"min_out": "590 USD"}, {"slippage": "20%"}]
+)
+def test_an_ordinary_tolerance_does_not_warn(market, limit):
+    assert market[1].sell("zkBTC", "0.01 BTC", **limit).least < 647_000_000
+
+
+def test_an_order_for_max_displays_what_is_known(market):
+    sell = market[1].sell
+    assert "70,000.00 USD per BTC" in repr(sell("zkBTC", "max", price="70_000 USD"))
+    assert "700.00 USD" in repr(sell("zkBTC", "max", min_out="700 USD"))
+    assert "limit price" not in repr(sell("zkBTC", "max"))
+
+
+def test_frames_have_numbers_after_their_texts(market):
+    net, desk = market
+    alice = net.wallet("alice")
+    with net.undo(), desk.serve(alice.keep()):
+        filled = desk.status(alice.place(desk.sell("zkBTC", "0.01 BTC")))
+        alice.place(desk.sell("USD", "600 USD", price="60_000 USD"))
+        quote = net.pool("EX").quote("USD", "600 USD").amount_out
+        history = pickle.loads(pickle.dumps(desk.history()))
+    units, whole = history.to_frame(), history.to_frame(whole_tokens=True)
+    assert [*units.columns[:7]] == [
+        *("owner", "sells", "minimum out", "limit price", "expires", "tip", "state")
+    ]
+    assert [*units.amount_out] == [filled.amount_out, 0]
+    assert (units.quote[1], whole.amount_in[0]) == (quote, 0.01)
+    assert whole.limit_price[1] == pytest.approx(60_000)
+    assert whole.price_now[1] == pytest.approx(600 / (quote / 10**8))
+    assert [*desk.orders().to_frame().columns] == [*units.columns]
 
 
 def test_place_takes_a_delay_but_no_second_limit(market):

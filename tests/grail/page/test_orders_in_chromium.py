@@ -72,6 +72,25 @@ def test_the_author_places_follows_and_cancels_limit_orders(net, tab):
         ]
 
 
+def test_the_limit_form_checks_the_balance_and_sells_max(net, tab):
+    with net.undo(), closing(net.page()) as page:
+        tab.goto(f"{page.url}apps/POOL")
+        form = open_form(tab, "limit")
+        form.get_by_label("Flip").click()
+        form.get_by_label("Limit price").fill("70000")
+        form.get_by_label("You sell").fill("1.5")
+        button = form.get_by_role("button", name="alice has only 1.00")
+        expect(button).to_be_disabled()
+        form.get_by_label("You sell").press("Enter")
+        form.get_by_role("button", name="Max").click()
+        expect(form.get_by_label("For at least")).to_have_text("70,000.00")
+        expect(form.locator("output.failed")).to_have_count(0)
+        form.get_by_role("button", name="Place order").click()
+        expect(tab.locator("#panel-orders")).to_contain_text("better price")
+        check_screen(tab, "6-max")
+        assert [order.amount_in for order in grail.OrderDesk(net, "POOL").orders()] == [10**8]
+
+
 @pytest.mark.parametrize(("other_trade", "state"), [("100 USD", "Filled"), ("50000 USD", "Open")])
 def test_an_overtaken_swap_becomes_an_order_with_its_limit(net, new_tab, other_trade, state):
     alice = net.wallet("alice")

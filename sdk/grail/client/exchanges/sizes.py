@@ -107,11 +107,13 @@ def check_order(
     *,
     tokens: Denominations,
     keyword: str = "least",
+    checks_size: bool = True,
 ) -> None:
     """Warn if an order would move the price a lot, has a minimum far from the quote, or many sats.
 
     `quote_payout` returns what an order with these units and no minimum would get now, or raises
     `Unsatisfied`. Raises `InvalidInput` for an order of several tokens that nobody can fill.
+    Unset `checks_size` after `PathQuote.check_price_impact`, which has warned of the size already.
     """
     try:
         payout = quote_payout(holdings)
@@ -125,15 +127,11 @@ def check_order(
     if len(holdings) == len(payout) == 1:
         [(token_in, amount_in)], [(token_out, amount_out)] = holdings.items(), payout.items()
         check_limit(min_out, amount_out, tokens.of(token_out), waits=True, keyword=keyword)
-        small_out = 0
-        with suppress(Unsatisfied):
-            small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
-        check_size(
-            amount_in,
-            amount_out,
-            (amount_in // 100, small_out),
-            tokens.of_pair(token_in, token_out),
-        )
+        if checks_size:
+            with suppress(Unsatisfied):
+                small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
+                small_trade = amount_in // 100, small_out
+                check_size(amount_in, amount_out, small_trade, tokens.of_pair(token_in, token_out))
         if min_out > 2 * amount_out:
             message = (
                 f"{label}: {format_limit(keyword, min_out, tokens.of(token_out))}, "

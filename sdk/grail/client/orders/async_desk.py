@@ -1,8 +1,4 @@
-"""An order desk for async code, and this machine's choice of a desk for each exchange.
-
-Anybody can deploy an app that looks like a desk, and keeps the orders. So nothing here searches the
-chain for one.
-"""
+"""An order desk for async code."""
 
 from __future__ import annotations
 
@@ -13,19 +9,19 @@ from grail.calls.open_payments import tracks_payments
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.on_chain import build_circuit_market, find_exchange
 from grail.client.find_app import find_app
+from grail.client.orders.chosen_desks import choose_desk_name, find_chosen_desk, read_desk_orders
+from grail.client.orders.listing import DeskOrders
 from grail.client.orders.on_chain import ChainDeskReader
 from grail.client.orders.reader import is_desk, make_no_desk_error
 from grail.client.orders.terms import OrderOptions, OrderTerms
-from grail.client.orders.views import OrderCancellation, OrderStatus, PlacedOrder
+from grail.client.orders.views import OrderCancellation, OrderList, OrderStatus
 from grail.client.wallet import AsyncWallet
 from grail.contract.pooled_app import PooledApp
-from grail.display import Listed
 from grail.errors import InvalidInput
-from grail.payments.desk_choice import make_choice_path, read_remembered_desk
+from grail.payments.desk_choice import remember_desk
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
-from grail.storage.store import MemoryStore
-from grail.wallet.names import NAME, Labels, Token
+from grail.wallet.names import Token
 
 
 class AsyncOrderDesk:
@@ -75,12 +71,17 @@ class AsyncOrderDesk:
         await wallet.session.refresh()
         desk = cls(app)
         desk.remember()
+        (await read_desk_orders(desk.reader)).warn_of_earlier_orders()
         return desk
 
     def remember(self) -> None:
         """Make this the desk that this machine uses for its exchange."""
-        path = make_choice_path(self.exchange.contract)
-        self.app.session.store.write(path, str(self.app.contract.token).encode(), lasting=True)
+        remember_desk(self.app.labels, self.exchange.contract, self.app.contract)
+
+    async def read_orders(self) -> DeskOrders:
+        """Refresh the network, and return the orders at this desk and at the earlier ones."""
+        await self.app.session.refresh()
+        return await read_desk_orders(self.reader)
 
     async def sell(
         self, token: Token, amount: int | str, **options: Unpack[OrderOptions]
@@ -89,54 +90,21 @@ class AsyncOrderDesk:
         await self.app.session.refresh()
         return self.reader.write_order(token, amount, options)
 
-    async def orders(self, owner: Any = None) -> Listed[PlacedOrder]:
+    async def orders(self, owner: Any = None) -> OrderList:
         """The open orders of a wallet or of all, the oldest first."""
-        await self.app.session.refresh()
-        return self.reader.list_open(owner)
+        return (await self.read_orders()).list_open(owner)
 
-    async def history(self, owner: Any = None, limit: int | None = None) -> Listed[PlacedOrder]:
+    async def history(self, owner: Any = None, limit: int | None = None) -> OrderList:
         """The open and finished orders, the oldest first: all, or the `limit` newest."""
-        await self.app.session.refresh()
-        return self.reader.list_history(owner, limit)
+        return (await self.read_orders()).list_history(owner, limit)
 
     async def status(self, order: Any) -> OrderStatus:
         """What has become of an order."""
-        await self.app.session.refresh()
-        return self.reader.read_status(order)
+        return (await self.read_orders()).read_status(order)
 
     def cancel(self, order: Any) -> OrderCancellation:
         """The request to cancel an order, for `wallet.use`."""
         return OrderCancellation(self.app, order)
-
-
-async def find_chosen_desk(session: Session, exchange: Contract) -> Contract | None:
-    """Return the desk that this machine's user has remembered, or has named `EXCHANGE.orders`.
-
-    The ledger must be refreshed. Raises `Unavailable` if no host has that desk's description.
-    """
-    labels = session.labels
-    labels.read()  # another program may have deployed it
-    remembered = read_remembered_desk(labels, exchange)
-    for token in (remembered, labels.own.get(format_desk_name(labels, exchange))):
-        # Its deploy may be undone, and the exchange's name may have passed to a newer exchange.
-        if token is not None and session.ledger.holders(token.contract.nft, 0):
-            app = await find_app(session, token.contract)
-            if is_desk(app.description) and ChainDeskReader(app).exchange.contract == exchange:
-                return token.contract
-    return None
-
-
-def format_desk_name(labels: Labels, exchange: Contract) -> str:
-    """Return `EXCHANGE.orders`, which may be too long for a name."""
-    return f"{labels.show(exchange.token)}.orders"
-
-
-def choose_desk_name(labels: Labels, exchange: Contract) -> str | None:
-    """Return a new desk's default name, if it is available. Only in memory does a name pass on."""
-    name = format_desk_name(labels, exchange)
-    if NAME.fullmatch(name) and (isinstance(labels.store, MemoryStore) or not labels.taken(name)):
-        return name
-    return None
 
 
 def _get_known_class(exchange: AsyncDeployedApp) -> Any:

@@ -7,14 +7,18 @@ from typing import Any
 
 from grail.apps.orders.rules import DeskClass, make_desk_class
 from grail.client.exchanges.market import COARSE_UNITS, Market, Run
+from grail.client.orders.fill_size import count_fill_values
 from grail.client.orders.reader import TOKEN_FIELDS
 from grail.contract.app_class.interfaces.signatures import uses_app_values
 from grail.contract.execution.merging.running import TooManyWays
 from grail.contract.pooled_app import PooledApp
 from grail.errors import GrailError, InvalidInput
+from grail.protocol.charms.bundle import MAX_FACTS
 
 TRIAL_SENDER = b"\x51\x20" + bytes(32)
 """Stands for the desk's script before its deploy."""
+
+_INTERFACE_REASON = "it uses an app behind an interface, which an action with orders cannot do"
 
 
 def build_desk(exchange_class: type, market: Market) -> PooledApp:
@@ -58,6 +62,23 @@ def _iter_trial_runs(market: Market) -> Iterator[Run]:
                 break
 
 
+def forecast_desk_error(exchange_class: type[PooledApp]) -> InvalidInput | None:
+    """Return an error that compiling an exchange's desk would raise, if a quick check finds one."""
+    if uses_app_values(exchange_class):
+        return _make_unsuitable_error(exchange_class, _INTERFACE_REASON)
+    if (count := count_fill_values(exchange_class)) > MAX_FACTS:
+        reason = f"a fill reads and writes at least {count} values, expected at most {MAX_FACTS}"
+        return _make_unsuitable_error(exchange_class, reason)
+    return None
+
+
+def _make_unsuitable_error(exchange_class: type, reason: str) -> InvalidInput:
+    return InvalidInput(
+        f"{exchange_class.__name__} cannot have an order desk: {reason}",
+        hint="trade there by direct swaps",
+    )
+
+
 def explain_compile_error(app: type, error: InvalidInput) -> InvalidInput:
     """Reword the error of a desk's class, whose source the user cannot edit. Others stay."""
     if not isinstance(app, DeskClass):
@@ -65,10 +86,7 @@ def explain_compile_error(app: type, error: InvalidInput) -> InvalidInput:
     if isinstance(error, TooManyWays):
         reason = "its trade has too many execution paths, and a fill needs a circuit for each"
     elif uses_app_values(app.exchange_class):
-        reason = "it uses an app behind an interface, which an action with orders cannot do"
+        reason = _INTERFACE_REASON
     else:
         reason = f"a fill that calls its trade does not compile ({error})"
-    return InvalidInput(
-        f"{app.exchange_class.__name__} cannot have an order desk: {reason}",
-        hint="trade there by direct swaps",
-    )
+    return _make_unsuitable_error(app.exchange_class, reason)

@@ -19,10 +19,12 @@ from grail.draft.draft import CARRIER
 from grail.draft.escrow import TERMS_PREFIX, Terms
 from grail.errors import InvalidInput
 from grail.payments.block_state import charms_at
+from grail.payments.desk_choice import make_inverted_price_path
 from grail.payments.receipt import txid_of
+from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import script_fe
-from grail.types import OutPoint
+from grail.types import OutPoint, Txid
 from grail.wallet.names import Labels
 
 
@@ -76,7 +78,8 @@ class ChainDeskReader(DeskReader):
             at: new.terms for at, new in self.app.escrows(coins.keys() - terms.keys()).items()
         }
         self._escrow_terms = terms
-        for at in sorted(terms, key=lambda at: (coins[at].height or self.height + 1, at)):
+        positions = self._session.ledger.find_positions({at.txid for at in terms})
+        for at in sorted(terms, key=lambda at: (positions[at.txid], at.vout)):
             if script in (None, terms[at].owner_script):
                 yield self._view_escrow(views, at, terms[at], coins[at].sats)
 
@@ -92,24 +95,27 @@ class ChainDeskReader(DeskReader):
                     yield order
 
     def find(self, order: Any) -> PlacedOrder | None:
-        """See `DeskReader`. A receipt or a txid also stands for the fee bumps of its payment."""
+        """See `DeskReader`. Each form of an order also stands for the fee bumps of its payment."""
         ledger = self._session.ledger
         handle = getattr(order, "handle", order)
         if isinstance(handle, str) and ":" in handle:
             handle = OutPoint.from_text(handle)
-        if isinstance(handle, OutPoint):
-            txids = {handle.txid}
-        else:
-            txids = self._session.outbox.find_payment_versions([txid_of(handle)])
-        txid = next(filter(ledger.is_live, txids), None)
-        if txid is None or (tx := ledger.ever_seen(txid)) is None:
+        first_txid = handle.txid if isinstance(handle, OutPoint) else txid_of(handle)
+        if (tx := find_live_version(self._session, first_txid)) is None:
+            txids = self._session.outbox.find_payment_versions([first_txid])
             if isinstance(order, str) and not any(map(ledger.ever_seen, txids)):
                 raise self._make_unknown_order_error()  # it may be mistyped
             return None
         for placed in self._iter_orders_in(self.app.views(_load_desk(self.app)), tx, None):
-            if not isinstance(handle, OutPoint) or placed.handle == handle:
+            if not isinstance(handle, OutPoint) or placed.handle.vout == handle.vout:
                 return placed
         raise self._make_unknown_order_error()
+
+    def add_typed_direction(self, order: PlacedOrder) -> PlacedOrder:
+        """See `DeskReader`. Only the machine that has placed the order knows it."""
+        terms = order.amount_in, order.least, order.expires
+        path = make_inverted_price_path(self.app.contract, order.direction.side, terms)
+        return replace(order, is_price_inverted=self._session.store.read(path) is not None)
 
     def _iter_orders_in(
         self, views: CoinViews, tx: Tx, owner_script: bytes | None
@@ -158,6 +164,14 @@ class ChainDeskReader(DeskReader):
                     payout = call.outs[row.output].get(self.pair[1 - order.direction.side], 0)
                     return replace(order, state=state, amount_out=payout * (state == "filled"))
         return replace(order, state="taken back")
+
+
+def find_live_version(session: Session, txid: Txid) -> Tx | None:
+    """Return the transaction, or this machine's fee bump of it, that the network has."""
+    ledger = session.ledger
+    txids = [txid, *session.outbox.find_payment_versions([txid])]
+    live_txid = next(filter(ledger.is_live, txids), None)
+    return None if live_txid is None else ledger.ever_seen(live_txid)
 
 
 def _load_desk(app: AsyncDeployedApp) -> AppOnChain:

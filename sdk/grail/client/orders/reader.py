@@ -4,27 +4,16 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import islice
+from dataclasses import replace
 from typing import Any
 
-from grail.apps.pool.rules import SCALE
-from grail.calls.user_warnings import warn
-from grail.client.async_app import JUST_MOVED
 from grail.client.exchanges.market import Market
-from grail.client.exchanges.sizes import check_order
-from grail.client.orders.terms import MIN_TIP, OrderOptions, OrderRequest, OrderTerms
-from grail.client.orders.views import (
-    STATES_BY_ACTION,
-    Direction,
-    OrderStatus,
-    PlacedOrder,
-    tabulate_orders,
-)
+from grail.client.orders.limits import check_order_terms, quote_market_limit
+from grail.client.orders.terms import OrderOptions, OrderRequest, OrderTerms
+from grail.client.orders.views import STATES_BY_ACTION, Direction, PlacedOrder
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.compiled.description import Description
-from grail.display import Listed, amount
-from grail.display.user_input import whole
-from grail.errors import InvalidInput, LimitMissed
+from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
 from grail.types import OutPoint
 from grail.wallet.named_values import OwnerName
@@ -52,6 +41,10 @@ def make_no_desk_error(name: str) -> InvalidInput:
         hint="give a desk's name or id, or deploy one: grail.OrderDesk.deploy(net, wallet, pool), "
         "or `grail order deploy`",
     )
+
+
+class UnknownOrder(InvalidInput):
+    """The user's argument is not an order of this desk."""
 
 
 class DeskReader(ABC):
@@ -97,32 +90,15 @@ class DeskReader(ABC):
 
     @abstractmethod
     def find(self, order: Any) -> PlacedOrder | None:
-        """Return an order, or None if it was undone. Raises `InvalidInput` for all else."""
+        """Return an order, or None if it was undone. Raises `UnknownOrder` for all else."""
 
     @abstractmethod
     def is_open(self, outpoint: OutPoint) -> bool:
         """Whether an order is still open. This takes constant time."""
 
-    def list_open(self, owner: Any) -> Listed[PlacedOrder]:
-        """See `OrderDesk.orders`."""
-        return tabulate_orders("open orders", self.iter_open(owner))
-
-    def list_history(self, owner: Any, limit: int | None) -> Listed[PlacedOrder]:
-        """See `OrderDesk.history`."""
-        if limit is not None and (limit := whole(limit, "orders")) < 0:
-            raise InvalidInput(f"limit: got {limit:,}, expected 0 or more")
-        return tabulate_orders("orders", reversed([*islice(self.iter_all(owner), limit)]))
-
-    def read_status(self, order: Any) -> OrderStatus:
-        """See `OrderDesk.status`."""
-        placed = self.find(order)
-        return OrderStatus("undone") if placed is None else placed.status
-
-    def read_order(self, order: Any) -> PlacedOrder:
-        """As `find`, but an undone order raises `InvalidInput` too."""
-        if (placed := self.find(order)) is None:
-            raise InvalidInput("this order was undone: the network does not have its transaction")
-        return placed
+    def add_typed_direction(self, order: PlacedOrder) -> PlacedOrder:
+        """Set `is_price_inverted`, if that costs more than a keeper should pay for each order."""
+        return order
 
     def write_order(self, token: Token, size: int | str, options: OrderOptions) -> OrderTerms:
         """See `OrderDesk.sell`."""
@@ -133,45 +109,21 @@ class DeskReader(ABC):
                 f"got {self.labels.show(sold)}, expected {' or '.join(market.names)}",
                 hint=f"{self.app.name} trades only these two tokens",
             )
-        direction = self.get_direction(market.side(sold))
-        request = OrderRequest.from_arguments(self.labels, sold, market.other(sold), size, options)
-        least = request.min_out or self._quote_limit(market, direction, request)
+        side = market.side(sold)
+        request = OrderRequest.from_arguments(self.labels, self.pair, side, size, options)
+        order = OrderTerms(self.app, self.get_direction(side), request, 0, self.height)
+        return order if request.is_max else self.complete_order(order, request.amount_in)
 
-        def quote_payout(holdings: Mapping[str, int]) -> dict[str, int]:
-            trade = market.tried(direction.side, holdings[direction.sold.name])
-            return {direction.bought.name: trade.taken} if trade else {}
-
-        holdings = {direction.sold.name: request.amount_in}
-        tokens = self.labels.denominations
-        check_order(
-            "Order", least, holdings, request.tip, quote_payout, tokens=tokens, keyword="min_out"
+    def complete_order(self, order: OrderTerms, units: int) -> OrderTerms:
+        """Return an order with this amount and its limit. Warns, and raises, as a swap does."""
+        request = order.request.with_amount(units)
+        market = self.build_market()
+        least = request.min_out or quote_market_limit(
+            market, self.build_market(confirmed=True), order.direction, request
         )
-        if request.tip < MIN_TIP:
-            warn(
-                UserWarning(f"by default, keepers ignore an order with a tip under {MIN_TIP} sats")
-            )
-        return OrderTerms(self.app, direction, request, least, self.height)
-
-    def _quote_limit(self, market: Market, direction: Direction, request: OrderRequest) -> int:
-        """Return a market order's limit. As for a swap, a front-runner must not set it."""
-        trade = market.sell(direction.side, request.amount_in)
-        if trade.paid != trade.offered:
-            raise InvalidInput(
-                f"{market.name} takes only {amount(trade.paid, direction.sold)} of "
-                f"{amount(trade.offered, direction.sold)} now",
-                hint="an order is filled completely or not at all: sell that amount",
-            )
-        confirmed = self.build_market(confirmed=True).tried(direction.side, request.amount_in)
-        tolerance = max(request.slippage, JUST_MOVED)
-        if confirmed and trade.taken * SCALE < confirmed.taken * (SCALE - tolerance):
-            raise LimitMissed(
-                "StaleTip",
-                "others have just moved the price: "
-                f"this gets {amount(trade.taken, direction.bought)}, "
-                f"but {amount(confirmed.taken, direction.bought)} as of the newest block",
-                hint="try again after the next block, or make a limit order",
-            )
-        return max(trade.taken * (SCALE - request.slippage) // SCALE, 1)
+        order = replace(order, request=request, least=least)
+        check_order_terms(order, market, self.labels)
+        return order
 
     def get_direction(self, side: int) -> Direction:
         """Return the direction of the orders that sell one token of the pair."""
@@ -188,6 +140,7 @@ class DeskReader(ABC):
         *,
         tip: int,
         take_back_at: int | None,
+        is_price_inverted: bool = False,
     ) -> PlacedOrder:
         """Return the view of an open escrow, whose fields are `numbers`."""
         _mark, least, expires = numbers
@@ -204,10 +157,11 @@ class DeskReader(ABC):
             take_back_at=take_back_at,
             is_well_formed=units.count(0) == 1,
             height=self.height,
+            is_price_inverted=is_price_inverted,
         )
 
-    def _make_unknown_order_error(self) -> InvalidInput:
-        return InvalidInput(
+    def _make_unknown_order_error(self) -> UnknownOrder:
+        return UnknownOrder(
             f"{self.app.name} has no such order",
             hint="give one of this desk's orders, its id, or the receipt of its placing",
         )

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import astuple, dataclass, replace
+from dataclasses import dataclass, replace
+from fractions import Fraction
 from math import ceil
 from typing import Any, TypedDict
 
@@ -14,21 +15,21 @@ from grail.client.call_options import read_slippage
 from grail.client.orders.views import Direction
 from grail.contract.app_class.utxo_classes import SATS
 from grail.display import Renderable, amount
-from grail.display.user_input import as_given, limit
+from grail.display.user_input import MAX, as_given, is_max_word, limit
 from grail.draft.app_call import MAX_AMOUNT
 from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, SERVICE_MARGIN, check_delay
 from grail.errors import InvalidInput, LimitMissed, WrongArguments
 from grail.payments.prepared_call import PreparedCall
 from grail.protocol.charms.app import App
-from grail.wallet.amount_parser import parse_exchange_rate, read_units
+from grail.wallet.amount_parser import find_price_token, parse_exchange_rate, read_units
 from grail.wallet.names import Labels
 from grail.wire import read
 
 MARKET_BLOCKS, LIMIT_BLOCKS = 144, 1_008
 """The default number of blocks in which a market order, and a limit order, can be filled."""
 
-DEFAULT_TIP, MIN_TIP = 1_500, 500
-"""The default sats for an order's keeper, and the fewest for which a keeper works by default."""
+DEFAULT_TIP = 1_500
+"""The default sats for an order's keeper."""
 
 REFUND_MARGIN = 2 * SERVICE_MARGIN
 """The minimum of blocks from an order's last fill to its take-back. About half allow a refund."""
@@ -50,6 +51,10 @@ class OrderRequest:
     """The user's arguments as numbers. They identify a repeat, which has another quote and height.
 
     A market order has no `min_out`. `blocks` and `delay` are None unless the user has chosen them.
+
+    - `rate`: the user's `price`, as the units bought for one unit sold.
+    - `is_price_inverted`: whether that price was typed in the first token of the exchange's pair.
+    - `is_max`: whether the amount is "max". `amount_in` is then 0 until `with_amount`.
     """
 
     amount_in: int
@@ -58,9 +63,12 @@ class OrderRequest:
     tip: int
     blocks: int | None
     delay: int | None
+    rate: Fraction | None = None
+    is_price_inverted: bool = False
+    is_max: bool = False
 
     def __post_init__(self) -> None:
-        _check_range("amount", self.amount_in, 1, MAX_AMOUNT)
+        _check_range("amount", self.amount_in, 0 if self.is_max else 1, MAX_AMOUNT)
         _check_range("tip", self.tip, 0, MAX_AMOUNT)
         if self.min_out is not None:
             _check_range("min_out", self.min_out, 1, MAX_AMOUNT)
@@ -73,35 +81,59 @@ class OrderRequest:
 
     @classmethod
     def from_arguments(
-        cls, labels: Labels, sold: App, bought: App, size: int | str, options: OrderOptions
+        cls, labels: Labels, pair: Sequence[App], side: int, size: int | str, options: OrderOptions
     ) -> OrderRequest:
-        """Read the arguments of `OrderDesk.sell`. Raises `InvalidInput`."""
+        """Read the arguments of `OrderDesk.sell` for `pair[side]`. Raises `InvalidInput`."""
+        sold, bought = pair[side], pair[1 - side]
         limits = [key for key in ("min_out", "price", "slippage") if options.get(key) is not None]
         if len(limits) > 1:
             raise InvalidInput(
                 f"got {' and '.join(limits)}, expected one limit",
                 hint="a limit order has a minimum output or a price; a market order has a slippage",
             )
-        amount_in = read_units(labels, size, sold)
-        min_out = options.get("min_out")
-        if (price := options.get("price")) is not None:
-            min_out = ceil(amount_in * parse_exchange_rate(labels, price, sold, bought))
-        tip = options.get("tip")
-        return cls(
+        is_max = is_max_word(size)
+        amount_in = 0 if is_max else read_units(labels, size, sold)
+        min_out, price, tip = options.get("min_out"), options.get("price"), options.get("tip")
+        request = cls(
             amount_in,
             None if min_out is None else read_units(labels, min_out, bought),
             read_slippage(options.get("slippage")),
             DEFAULT_TIP if tip is None else read_units(labels, tip, None),
             limit(options.get("blocks"), "blocks"),
             limit(options.get("delay"), "blocks"),
+            None if price is None else parse_exchange_rate(labels, price, sold, bought),
+            price is not None and find_price_token(labels, price, pair) == pair[0],
+            is_max,
         )
+        return request if is_max else request.with_amount(amount_in)
+
+    def with_amount(self, units: int) -> OrderRequest:
+        """Return the request for so many units. The minimum that a price gives follows them."""
+        min_out = self.min_out if self.rate is None else ceil(units * self.rate)
+        return replace(self, amount_in=units, min_out=min_out)
+
+    @property
+    def is_market(self) -> bool:
+        """Whether the user has stated no limit."""
+        return self.min_out is None and self.rate is None
+
+    @property
+    def written_amount(self) -> int | str:
+        """The amount that identifies the order. For "max", a repeat would find another number."""
+        return MAX if self.is_max else self.amount_in
+
+    @property
+    def identity(self) -> list[object]:
+        """The arguments that a repeat has too. Stored calls have this form."""
+        minimum = str(self.rate) if self.is_max and self.rate else self.min_out
+        return [self.written_amount, minimum, self.slippage, self.tip, self.blocks, self.delay]
 
     @property
     def lifetime(self) -> int:
         """The number of blocks that can have the order's fill. A short delay cuts the default."""
         if self.blocks is not None:
             return self.blocks
-        default = MARKET_BLOCKS if self.min_out is None else LIMIT_BLOCKS
+        default = MARKET_BLOCKS if self.is_market else LIMIT_BLOCKS
         return default if self.delay is None else min(default, self.delay - REFUND_MARGIN)
 
 
@@ -112,7 +144,10 @@ def _check_range(name: str, value: int, low: int, high: int, hint: str = "") -> 
 
 @dataclass(frozen=True, repr=False)
 class OrderTerms(Renderable):
-    """An order for `wallet.place`, written at the block `height` for the desk `app`."""
+    """An order for `wallet.place`, written at the block `height` for the desk `app`.
+
+    An order for "max" gets its amount and its limit, `least`, from the wallet that places it.
+    """
 
     app: Any
     direction: Direction
@@ -152,7 +187,7 @@ class OrderTerms(Renderable):
     @property
     def identity(self) -> list[object]:
         """What a repeat of this order has in common with it."""
-        return [bytes(self.app.contract), str(self.direction.token), *astuple(self.request)]
+        return [bytes(self.app.contract), str(self.direction.token), *self.request.identity]
 
     def with_place_arguments(
         self, holding: object, fields: Mapping[str, object], delay: int | None
@@ -182,11 +217,14 @@ class OrderTerms(Renderable):
 
     def encode(self) -> bytes:
         """Return what a repeat of the request must keep."""
-        return codec.encode([self.least, self.height])
+        amounts = [self.request.amount_in] if self.request.is_max else []
+        return codec.encode([self.least, self.height, *amounts])
 
     def with_first_limit(self, first: bytes) -> OrderTerms:
-        """Return these terms with an encoded limit and expiry."""
-        least, height = read(tuple[int, int], codec.decode(first), "an order's limit")
+        """Return these terms with an encoded expiry, and its limit if that is for this amount."""
+        least, height, *amounts = read(tuple[int, ...], codec.decode(first), "an order's limit")
+        if amounts not in ([], [self.request.amount_in]):
+            return replace(self, height=height)  # and `check` rejects the PSBT
         self.warn_of_first_limit(least)
         return replace(self, least=least, height=height)
 
@@ -202,9 +240,9 @@ class OrderTerms(Renderable):
             warn(UserWarning(message))
 
     def check(self, first: bytes) -> None:
-        """Raise `LimitMissed` if another program has just prepared the order with another limit."""
+        """Raise `LimitMissed` if the order's first PSBT has another limit or amount."""
         if first != self.encode():
-            message = "this order has just been prepared with another limit"
+            message = "this order has just been prepared with another limit or amount"
             raise LimitMissed("StaleTip", message)
 
     def annotate(self, prepared: PreparedCall, height: int) -> PreparedCall:
@@ -221,14 +259,26 @@ class OrderTerms(Renderable):
         return replace(prepared, summary=summary, rows=all_rows, deadline=self.deadline)
 
     def _title(self) -> str:
-        kind = "market" if self.request.min_out is None else "limit"
+        kind = "market" if self.request.is_market else "limit"
         return f"{kind} order for {self.app.name}\nNothing is sent until `wallet.place(order)`."
 
     def _rows(self) -> Sequence[tuple[str, str]]:
+        request, direction = self.request, self.direction
+        units, least = request.amount_in, self.least
+        if units:
+            rows = [("sells", amount(units, direction.sold))]
+        else:
+            rows = [("sells", f"all {direction.sold.name} of the wallet that places it")]
+            least = request.min_out or 0
+        if least:
+            rows.append(("minimum out", amount(least, direction.bought)))
+        if rate := Fraction(least, units) if units else request.rate:
+            price = direction.format_price(
+                rate.denominator, rate.numerator, is_inverted=request.is_price_inverted
+            )
+            rows.append(("limit price", price))
         return (
-            ("sells", amount(self.request.amount_in, self.direction.sold)),
-            ("minimum out", amount(self.least, self.direction.bought)),
-            ("limit price", self.direction.format_price(self.request.amount_in, self.least)),
+            *rows,
             ("order expires", f"with block {self.expires:,}"),
-            ("tip", amount(self.request.tip)),
+            ("tip", amount(request.tip)),
         )

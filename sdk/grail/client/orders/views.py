@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import warnings
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -9,7 +10,8 @@ from fractions import Fraction
 from typing import Any, Literal, NamedTuple
 
 from grail.display import Cell, Id, Listed, Renderable, amount
-from grail.display.amounts import Denomination, Denominations, PriceScale
+from grail.display.amounts import Denomination, Denominations, PriceScale, to_whole_tokens
+from grail.display.frames import frame
 from grail.display.key_figures import format_decimal_figure
 from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput
@@ -20,6 +22,9 @@ from grail.wallet.named_values import OwnerName, label_owner
 State = Literal["open", "filled", "refunded", "cancelled", "taken back", "undone"]
 
 STATES_BY_ACTION: dict[str, State] = {"fill": "filled", "refund": "refunded", "cancel": "cancelled"}
+
+MIN_TIP = 500
+"""The fewest sats for which a keeper works by default."""
 
 
 class Direction(NamedTuple):
@@ -36,10 +41,11 @@ class Direction(NamedTuple):
         sold, bought = tokens.with_btc().of_pair(self.sold.name, self.bought.name)
         return self._replace(sold=sold, bought=bought)
 
-    def format_price(self, amount_in: int, amount_out: int) -> str:
-        """Format a trade's price in the pair's second token, as the exchange shows its own."""
+    def format_price(self, amount_in: int, amount_out: int, *, is_inverted: bool = False) -> str:
+        """Format a trade's price in the pair's second token, or if `is_inverted` in its first."""
         legs = (self.sold, amount_in), (self.bought, amount_out)
-        (base, base_units), (quote, quote_units) = legs[self.side], legs[1 - self.side]
+        base_leg = self.side ^ is_inverted
+        (base, base_units), (quote, quote_units) = legs[base_leg], legs[1 - base_leg]
         if not base_units:
             return "any"
         scale = PriceScale.from_pair(base, quote)
@@ -76,6 +82,9 @@ class PlacedOrder(Renderable):
     - `expires`: the block with which fills end and refunds begin.
     - `take_back_at`: the first block for a take-back; None while the order is in no block.
     - `is_well_formed`: False unless it holds exactly one of the pair's tokens. No fill takes it.
+    - `quote`: what the exchange pays for an open order now; 0 if it does not take the whole amount.
+    - `is_price_inverted`: whether its price was typed here, in the pair's first token.
+    - `is_at_earlier_desk`: whether a later desk has replaced its desk on this machine.
     """
 
     handle: OutPoint
@@ -90,6 +99,9 @@ class PlacedOrder(Renderable):
     height: int = field(compare=False)
     state: State = "open"
     amount_out: int = 0
+    quote: int | None = field(default=None, compare=False)
+    is_price_inverted: bool = field(default=False, compare=False)
+    is_at_earlier_desk: bool = field(default=False, compare=False)
 
     @property
     def status(self) -> OrderStatus:
@@ -143,6 +155,31 @@ class PlacedOrder(Renderable):
             return "open, expired"
         return "open" if self.is_well_formed else "open, but it does not sell exactly one token"
 
+    @property
+    def reason(self) -> str:
+        """Why an open order is not filled, as far as its owner can know; else ""."""
+        if self.quote is None:
+            return ""
+        if self.height + 2 > self.expires:  # as in the rules
+            return "too late for a fill: cancel it, or wait for a keeper's refund"
+        if not self.quote:
+            return "the exchange does not take this amount now"
+        if self.quote < self.least:
+            return "waits for a better price"
+        if self.take_back_at is None:
+            return "the price is good, but it waits for a block"
+        if self.tip < MIN_TIP:
+            return f"the price is good, but keepers usually ignore a tip under {MIN_TIP} sats"
+        keeper = "keeper of its earlier desk" if self.is_at_earlier_desk else "keeper"
+        return f"the price is good, but no {keeper} has filled it yet"
+
+    def format_price(self, amount_out: int | None) -> str:
+        """Format the price that this output means, in the direction of the order's typed price."""
+        if not amount_out:
+            return ""
+        is_inverted = self.is_price_inverted
+        return self.direction.format_price(self.amount_in, amount_out, is_inverted=is_inverted)
+
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
         numbers = "amount_in", "amount_out", "expires", "tip", "cancel_until", "take_back_at"
@@ -154,37 +191,101 @@ class PlacedOrder(Renderable):
             "buys": self.direction.bought.name,
             "min_out": self.least,
             **{name: getattr(self, name) for name in numbers},
+            "quote": self.quote,
+            "reason": self.reason,
         }
 
     def _title(self) -> str:
         return f"order: {self.format_state()}"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        rows: list[Sequence[Cell]] = [*zip(_COLUMNS[:-1], _format_row(self), strict=False)]
+        cells = _format_cells(self)
+        del cells["state"]  # the title has it
+        rows: list[Sequence[Cell]] = [(label, text) for label, text in cells.items() if text]
         if self.state == "open" and self.take_back_at is not None:
             rows.append(("cancel", f"until block {self.cancel_until:,}"))
             rows.append(("take back", f"from block {self.take_back_at:,}"))
         return [*rows, ("id", Id(str(self.handle)))]
 
 
-_COLUMNS = "owner", "sells", "minimum out", "limit price", "expires", "tip", "state"
+_FRAME_COLUMNS = "owner", "sells", "minimum out", "limit price", "expires", "tip", "state"
+"""The text columns with which a frame begins. Programs look them up by these labels."""
+
+_COLUMNS = *_FRAME_COLUMNS[:4], "price now", *_FRAME_COLUMNS[4:], "reason"
+
+_VALUE_COLUMNS = (
+    *("amount_in", "min_out", "amount_out", "quote", "limit_price", "price_now"),
+    *("expires_at", "tip_sats", "sold_token", "bought_token", "status", "reason", "id"),
+)
 
 
-def _format_row(order: PlacedOrder) -> Sequence[Cell]:
-    return (
+def _format_cells(order: PlacedOrder) -> dict[str, str]:
+    texts = (
         str(label_owner(order.owner)),
         amount(order.amount_in, order.direction.sold),
         amount(order.least, order.direction.bought),
-        order.direction.format_price(order.amount_in, order.least),
+        order.format_price(order.least) or "any",
+        order.format_price(order.quote),
         f"block {order.expires:,}",
         amount(order.tip),
         order.format_state(),
+        order.reason,
+    )
+    return dict(zip(_COLUMNS, texts, strict=True))
+
+
+def _list_frame_values(order: PlacedOrder, *, whole_tokens: bool) -> list[object]:
+    """Return the values of `_VALUE_COLUMNS`."""
+    direction = order.direction.with_btc()
+
+    def scale(units: int, token: Denomination) -> float:
+        return to_whole_tokens(units, token) if whole_tokens else units
+
+    amount_in = scale(order.amount_in, direction.sold)
+    min_out, amount_out, quote = (
+        None if units is None else scale(units, direction.bought)
+        for units in (order.least, order.amount_out, order.quote)
     )
 
+    def compute_price(output: float | None) -> float:
+        if not output or not amount_in:
+            return math.nan
+        return amount_in / output if direction.side else output / amount_in
 
-def tabulate_orders(title: str, orders: Iterable[PlacedOrder]) -> Listed[PlacedOrder]:
-    """Return a list of orders that displays as a table."""
-    return Listed(title, _COLUMNS, _format_row, orders)
+    numbers = amount_in, min_out, amount_out, quote, compute_price(min_out), compute_price(quote)
+    tokens = direction.sold.name, direction.bought.name
+    return [
+        *numbers,
+        order.expires,
+        order.tip,
+        *tokens,
+        order.state,
+        order.reason,
+        str(order.handle),
+    ]
+
+
+class OrderList(Listed[PlacedOrder]):
+    """A list of orders that displays as a table."""
+
+    def __init__(self, title: str, orders: Iterable[PlacedOrder]) -> None:
+        super().__init__(title, _COLUMNS, lambda order: [*_format_cells(order).values()], orders)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return OrderList, (self._said[0], [*self])
+
+    def to_frame(self, *, whole_tokens: bool = False) -> Any:
+        """A pandas DataFrame with each order's texts, and then its numbers, such as `amount_out`.
+
+        Amounts are in the smallest units, or in `whole_tokens`. `limit_price` and `price_now` are
+        their ratios, in the pair's second token. Raises `Unavailable` without pandas.
+        """
+        texts = [[cells[label] for label in _FRAME_COLUMNS] for cells in map(_format_cells, self)]
+        rows = [_list_frame_values(order, whole_tokens=whole_tokens) for order in self]
+        columns = {
+            label: [row[index] for row in rows] for index, label in enumerate(_VALUE_COLUMNS)
+        }
+        return frame(_FRAME_COLUMNS, texts, columns)
 
 
 class OrderCancellation(Renderable):

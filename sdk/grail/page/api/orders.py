@@ -14,15 +14,22 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from grail.client.async_app import AsyncDeployedApp
 from grail.client.find_app import find_app
-from grail.client.orders.async_desk import AsyncOrderDesk, find_chosen_desk
+from grail.client.max_amount.whole_balance import WholeBalance
+from grail.client.orders.async_desk import AsyncOrderDesk
+from grail.client.orders.chosen_desks import find_chosen_desk, read_desk_orders
+from grail.client.orders.limits import quote_whole_order
+from grail.client.orders.listing import DeskOrders
 from grail.client.orders.terms import OrderTerms
 from grail.client.orders.views import PlacedOrder, State
 from grail.display import amount
-from grail.errors import GrailError
+from grail.display.user_input import MAX, is_max_word
+from grail.errors import GrailError, InvalidInput
 from grail.page.api.values import (
     Amount,
     AmountInput,
+    AmountOrMax,
     InBtc,
     Input,
     Payee,
@@ -38,6 +45,7 @@ from grail.page.api.values import (
     resolve_contract,
     to_api_receipt,
 )
+from grail.payments.operation import CoinPolicy
 from grail.payments.prepared_call import SignatureNeeded
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
@@ -55,7 +63,7 @@ class OrderWish(Input):
     """
 
     give: TokenName
-    amount: AmountInput
+    amount: AmountOrMax
     min_out: AmountInput | None = None
     price: Annotated[str, Meta(max_length=400)] | None = None
     slippage: Slippage | None = None
@@ -64,6 +72,12 @@ class OrderWish(Input):
     tip: AmountInput | None = None
     require_units: RequireUnits = False
     in_btc: InBtc = False
+
+
+class OrderToPreview(OrderWish, kw_only=True):
+    """An `OrderWish`. Only the amount "max" needs a `wallet`."""
+
+    wallet: WalletName | None = None
 
 
 class NewOrder(OrderWish, kw_only=True):
@@ -76,6 +90,7 @@ class NewOrder(OrderWish, kw_only=True):
 class OrderPreview(Struct):
     """An order's limit and expiry. `amount_out` is what the exchange would pay for it now."""
 
+    amount_in: Amount
     min_out: Amount
     amount_out: Amount
     expires: int
@@ -93,6 +108,7 @@ class DeskOrder(Struct):
     """An order. `amount_out` is what its fill has paid. Fills end with the block `expires`.
 
     The heights `cancel_until` and `take_back_at` are null while the order is in no block.
+    An open order has the exchange's present `quote` for it, and the `reason` why it waits.
     """
 
     id: str
@@ -107,6 +123,8 @@ class DeskOrder(Struct):
     expires: int
     cancel_until: int | None
     take_back_at: int | None
+    quote: Amount | None
+    reason: str
 
 
 class OfOrder(Paying):
@@ -150,7 +168,7 @@ async def _write_order(desk: AsyncOrderDesk, wish: OrderWish) -> OrderTerms:
     bought = next(token for token in desk.pair if token != sold)
     terms = await desk.sell(
         sold,
-        parse("amount", wish.amount, [sold]),
+        MAX if is_max_word(wish.amount) else parse("amount", wish.amount, [sold]),
         min_out=parse_optional("min_out", wish.min_out, bought),
         price=wish.price,
         slippage=wish.slippage,
@@ -161,22 +179,29 @@ async def _write_order(desk: AsyncOrderDesk, wish: OrderWish) -> OrderTerms:
     return replace(terms, direction=terms.direction.with_btc()) if wish.in_btc else terms
 
 
-async def preview_order(call: ApiCall, body: OrderWish) -> OrderPreview:
+async def preview_order(call: ApiCall, body: OrderToPreview) -> OrderPreview:
     """The limit and the warnings that an order would have. Nothing is sent."""
     desk = await _open_requested_desk(call)
     terms = await _write_order(desk, body)
-    trade = desk.reader.build_market().tried(terms.direction.side, terms.request.amount_in)
-    amount_out = trade.taken if trade and trade.paid == trade.offered else 0
-    return OrderPreview(str(terms.least), str(amount_out), terms.expires)
+    if terms.request.is_max:
+        if body.wallet is None:
+            raise InvalidInput('got the amount "max", expected a wallet too', hint='send "wallet"')
+        wallet = open_local_wallet(call.session, body.wallet)
+        balance = WholeBalance(wallet, terms.direction.token, b"", CoinPolicy.UNCONFIRMED)
+        terms = desk.reader.complete_order(terms, balance.measure())
+        call.warnings.extend(filter(None, [balance.describe_remainder()]))
+    units = terms.request.amount_in
+    amount_out = quote_whole_order(desk.reader.build_market(), terms.direction.side, units)
+    return OrderPreview(str(units), str(terms.least), str(amount_out), terms.expires)
 
 
 @contextmanager
-def _name_prompt(desk: AsyncOrderDesk, action: str) -> Iterator[None]:
+def _name_prompt(desk: AsyncDeployedApp, action: str) -> Iterator[None]:
     """Reword a request for a signature. It would name the desk, which may have only an id."""
     try:
         yield
     except SignatureNeeded as needed:
-        if needed.action.startswith(desk.app.name):  # and not a split of coins before the call
+        if needed.action.startswith(desk.name):  # and not a split of coins before the call
             needed.action = action
         raise
 
@@ -186,7 +211,7 @@ async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
     wallet = open_local_wallet(call.session, body.wallet)
     desk = await _open_requested_desk(call)
     terms = await _write_order(desk, body)
-    with _name_prompt(desk, "place an order"):
+    with _name_prompt(desk.app, "place an order"):
         receipt = await wallet.place(terms, once=call.once, fee_rate=body.fee_rate)
     api_receipt = await to_api_receipt(wallet, receipt)
     with suppress(GrailError):  # it has paid, so it must get its receipt
@@ -200,23 +225,26 @@ async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
     return api_receipt
 
 
-def collect_orders(desk: AsyncOrderDesk, owner: str | None, finished: int) -> list[PlacedOrder]:
+def collect_orders(orders: DeskOrders, owner: str | None, finished: int) -> list[PlacedOrder]:
     """Return all open orders and then some finished ones, each with the newest first."""
-    open_orders = [*desk.reader.iter_open(owner)]
-    finished_orders = (order for order in desk.reader.iter_all(owner) if order.state != "open")
+    open_orders = [*orders.iter_open(owner)]
+    finished_orders = (order for order in orders.iter_all(owner) if order.state != "open")
     return [*reversed(open_orders), *islice(finished_orders, finished)]
 
 
 async def list_orders(call: ApiCall, query: OrdersQuery) -> list[DeskOrder]:
     """An exchange's open orders and then the finished ones, each with the newest first."""
     desk = await _open_requested_desk(call)
-    return [*map(_to_api_order, collect_orders(desk, query.owner or None, query.finished))]
+    orders = collect_orders(
+        await read_desk_orders(desk.reader), query.owner or None, query.finished
+    )
+    return [*map(_to_api_order, orders)]
 
 
 def _to_api_order(order: PlacedOrder) -> DeskOrder:
     fields = order.as_dict()
-    for name in ("amount_in", "min_out", "amount_out", "tip"):
-        fields[name] = str(fields[name])
+    for name in ("amount_in", "min_out", "amount_out", "tip", "quote"):
+        fields[name] = None if fields[name] is None else str(fields[name])
     return DeskOrder(**{name: fields[name] for name in DeskOrder.__struct_fields__})
 
 
@@ -224,6 +252,7 @@ async def cancel_order(call: ApiCall, body: OfOrder) -> Receipt:
     """Get an order's tokens and tip back. After its delay, this needs no operators."""
     wallet = open_local_wallet(call.session, body.wallet)
     desk = await _open_requested_desk(call)
-    with _name_prompt(desk, "cancel an order"):
+    order_desk, _ = (await read_desk_orders(desk.reader)).read_order(body.order)
+    with _name_prompt(order_desk, "cancel an order"):
         receipt = await wallet.use(desk.cancel(body.order), once=call.once, fee_rate=body.fee_rate)
     return await to_api_receipt(wallet, receipt, in_btc=body.in_btc)

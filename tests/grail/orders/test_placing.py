@@ -1,0 +1,205 @@
+"""An order has a swap's guard and its "max", says why it waits, and stays in sight."""
+
+import asyncio
+
+import pytest
+from drivers.programs import keeping_in
+from scenarios.desk_world import RESERVE
+from scenarios.keeper_world import killed_at
+
+import grail
+from grail.calls.user_warnings import MaxWarning
+from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Refused, Unavailable
+from grail.payments.desk_choice import make_choice_path
+
+
+@pytest.mark.parametrize("size", [10 * RESERVE, "max"])
+def test_a_market_order_at_an_unfair_price_is_rejected(scene, size):
+    with pytest.raises(Refused) as caught:
+        scene.alice.place(scene.desk.sell(scene.x, size))
+    assert caught.value.rule == "PriceUnfair"
+    assert not scene.desk.orders()
+    least = int(caught.value.hint.partition("min_out=")[2].partition(",")[0])
+    with pytest.warns(UserWarning, match="large"):
+        scene.alice.place(scene.desk.sell(scene.x, size, min_out=least))
+    scene.net.mine()
+    assert not scene.serve()
+    assert [order.state for order in scene.desk.history()] == ["filled"]
+
+
+@pytest.mark.parametrize("limit", [{}, {"price": "0.99 Y"}, {"min_out": 99_000}], ids=str)
+def test_L16_an_order_for_max_sells_all_once(scene, limit):
+    desk, dora = scene.desk, scene.dora
+    scene.alice.transfer(scene.x, 100_000, dora)
+    scene.net.mine()
+    least = desk.sell(scene.x, 100_000, **limit).least
+    order = desk.status(dora.place(desk.sell(scene.x, "max", **limit), once="all")).order
+    assert (order.amount_in, order.least, dora.balance(scene.x)) == (100_000, least, 0)
+    scene.net.mine()
+    assert dora.place(desk.sell(scene.x, "max", **limit), once="all").earlier
+    with pytest.raises(InsufficientFunds):
+        dora.place(desk.sell(scene.x, "max", **limit))
+
+    scene.alice.transfer(scene.x, 10 * RESERVE, dora)  # a new order would be rejected
+    scene.net.mine()
+    assert dora.place(desk.sell(scene.x, "max", **limit), once="all").earlier
+    assert len(desk.history()) == 1
+    with pytest.raises(InvalidInput):
+        dora.place(desk.sell(scene.x, "max", price="2 Y"), once="all")
+
+
+def test_L16_an_interrupted_order_for_max_keeps_its_amount(chain):
+    chain.alice.transfer(chain.x, 100_000, chain.dora)
+    chain.net.mine()
+    with killed_at("publish"), pytest.raises(Unavailable):
+        chain.dora.place(chain.desk.sell(chain.x, "max"))
+    chain.alice.transfer(chain.x, 50_000, chain.dora)
+    chain.net.mine()
+    chain.dora.place(chain.desk.sell(chain.x, "max"))
+    assert [order.amount_in for order in chain.desk.orders()] == [100_000]
+
+
+def test_L16_a_signer_gets_the_amount_and_the_limit_that_max_first_had(scene):
+    desk = scene.desk
+    carol, sign = scene.import_carol()
+    least = desk.sell(scene.x, 10**6).least
+    first = carol.prepare.place(desk.sell(scene.x, "max"))
+    scene.alice.swap(scene.pool, scene.x, 10**8)
+    scene.net.mine(2)
+    second = carol.prepare.place(desk.sell(scene.x, "max"))
+    assert f"{least:,}" in second.summary
+    carol.submit(sign(second.psbt))
+    assert carol.submit(sign(first.psbt)).earlier
+    assert [(order.amount_in, order.least) for order in desk.orders()] == [(10**6, least)]
+
+
+def test_L16_the_first_limit_of_max_is_never_used_for_more_units(chain):
+    desk = chain.desk
+    carol, sign = chain.import_carol()
+    carol.prepare.place(desk.sell(chain.x, "max"))
+    carol.submit(sign(carol.prepare.transfer(chain.x, 10, chain.bob).psbt))
+    chain.alice.transfer(chain.x, 10**7, carol)
+    chain.net.mine()
+    with pytest.raises(LimitMissed):
+        carol.prepare.place(desk.sell(chain.x, "max"))
+    order = desk.status(
+        carol.submit(sign(carol.prepare.place(desk.sell(chain.x, "max")).psbt))
+    ).order
+    assert order.least == desk.sell(chain.x, order.amount_in).least > 10**7
+
+
+def test_max_names_the_units_that_it_cannot_spend_yet(chain, tmp_path):
+    stranger = keeping_in(tmp_path, chain.net).wallet("stranger")
+    chain.net.faucet(stranger.address, 100_000)
+    chain.alice.transfer(chain.x, 777, stranger.address)
+    chain.alice.transfer(chain.x, 100_000, chain.dora)
+    chain.net.mine()
+    stranger.transfer(chain.x, 777, chain.dora.address)
+    with pytest.warns(MaxWarning, match="777"):
+        chain.dora.place(chain.desk.sell(chain.x, "max"))
+
+
+def test_an_async_wallet_sells_max(chain):
+    chain.alice.transfer(chain.x, 100_000, chain.dora)
+    chain.net.mine()
+
+    async def place():
+        desk = await grail.OrderDesk(grail.aio(chain.net), chain.desk.contract)
+        return await grail.aio(chain.dora).place(await desk.sell(chain.x, "max"))
+
+    assert chain.desk.status(asyncio.run(place())).order.amount_in == 100_000
+
+
+def test_a_failed_order_blames_no_missing_argument(scene):
+    order = scene.desk.sell(scene.x, 100_000)
+    for wallet, options in (scene.dora, {}), (scene.bob, {"least": 5}), (scene.bob, {"delay": 0}):
+        with pytest.raises(InvalidInput) as caught:
+            wallet.place(order, **options)
+        assert "missing" not in caught.value.hint
+
+
+def test_each_cause_of_a_wait_has_its_own_reason(scene):
+    expired = scene.place(blocks=1)
+    good, dear = scene.place(), scene.place(price="1.5 Y")
+    with pytest.warns(UserWarning, match="tip"):
+        cheap = scene.place(tip=400)
+    orders = [scene.desk.status(order).order for order in (expired, good, dear, cheap)]
+    assert {order.quote for order in orders} == {scene.quote()}
+    for order, word in zip(orders, ["refund", "no keeper", "better price", "tip"], strict=True):
+        assert word in order.reason
+        assert order.reason in str(order.status)
+        assert order.reason in str(scene.desk.orders())
+    scene.serve()
+    assert scene.desk.status(good).order.reason == ""
+
+
+@pytest.mark.parametrize("size", [100_000, "max"])
+@pytest.mark.parametrize(("price", "unit"), [("1.25 Y", "Y per X"), ("0.8 X", "X per Y")])
+def test_prices_are_shown_as_they_were_typed(scene, size, price, unit):
+    scene.alice.transfer(scene.x, 100_000, scene.dora)
+    scene.net.mine()
+    terms = scene.desk.sell(scene.x, size, price=price)
+    status = scene.desk.status(scene.dora.place(terms))
+    assert str(terms).count(unit) == 1
+    for result in status, scene.desk.orders(), scene.desk.history():
+        assert str(result).count(unit) == 2  # the limit, and the current price
+
+
+def test_orders_at_earlier_desks_stay_listed_and_can_be_canceled(scene):
+    net, bob = scene.net, scene.bob
+    first, late = scene.place(123_456), scene.place(delay=144)
+    with pytest.warns(UserWarning, match="bob sells 123,456 X"):
+        grail.OrderDesk.deploy(net, scene.dora, scene.pool)
+    net.mine()
+    with pytest.warns(UserWarning, match="bob sells 123,456 X") as caught:
+        grail.OrderDesk.deploy(net, scene.dora, scene.pool)
+    net.mine()
+    advised = str(caught[0].message).split('"')[-2]
+    assert grail.OrderDesk(net, advised).contract == scene.desk.contract
+
+    desk = grail.OrderDesk(net, scene.pool)
+    new = desk.status(bob.place(desk.sell(scene.x, 5_000))).order
+    net.mine()
+    assert [order.handle for order in desk.orders(bob)] == [first.handle, late.handle, new.handle]
+    assert [order.is_at_earlier_desk for order in desk.history()] == [True, True, False]
+    assert not any(order.handle == new.handle for order in scene.desk.orders())
+    bob.use(desk.cancel(str(first.handle)))
+    net.travel(144)
+    bob.use(desk.cancel(late))
+    assert [desk.status(order).state for order in (first, late)] == ["cancelled", "taken back"]
+    assert bob.balance(scene.x) == RESERVE - 5_000
+
+
+def test_the_choice_that_0_13_0_stored_becomes_an_earlier_desk(chain):
+    choice = str(chain.desk.contract.token).encode()
+    chain.net.session.store.write(make_choice_path(chain.pool.contract), choice)
+    order = chain.place()
+    with pytest.warns(UserWarning, match="open orders"):
+        assert grail.OrderDesk.deploy(chain.net, chain.dora, chain.pool).orders() == [order]
+
+
+def test_an_order_its_id_and_its_receipt_follow_a_fee_replacement(chain):
+    desk, bob = chain.desk, chain.bob
+    receipt = bob.place(desk.sell(chain.x, 100_000, price="0.8 X", delay=144))
+    [order] = desk.orders()
+    bob.raise_fee(bob.raise_fee(receipt, 10, by="replacement"), 20, by="replacement")
+    chain.net.mine()
+    [live] = desk.orders()
+    assert live.handle != order.handle
+    assert live.is_price_inverted
+    for form in order, str(order.handle), receipt:
+        assert desk.status(form).order == live
+    with chain.net.undo():
+        assert bob.use(desk.cancel(str(order.handle))).gets["X"] == 100_000
+    chain.net.travel(144)
+    bob.take_back(desk.app, order)
+    assert bob.balance(chain.x) == RESERVE
+
+
+def test_the_orders_of_one_block_keep_their_sequence(scene):
+    sizes = [*range(100_000, 100_008)]
+    for units in sizes:
+        scene.bob.place(scene.desk.sell(scene.x, units))
+    for _ in "in the mempool", "in a block":
+        assert [order.amount_in for order in scene.desk.orders()] == sizes
+        scene.net.mine()
