@@ -77,9 +77,15 @@ def _find_desk(sim: Running, which: Any) -> AppState:
 
 def _iter_desks(world: World, exchange: Contract) -> Iterator[AppState]:
     """Yield an exchange's desks, the newest first. A stranger may have deployed a forked desk."""
-    named = world.labels.own.get(format_desk_name(world.labels, exchange))
+    name = format_desk_name(world.labels, exchange)
+    # A new desk takes the name, and the earlier one gets a number after it.
+    named = {
+        token
+        for label, token in world.labels.own.items()
+        if name in (label, label.rpartition(".")[0])
+    }
     for state in reversed(world.apps.values()):
-        is_trusted = not state.app.is_forked or state.app.contract.token == named
+        is_trusted = not state.app.is_forked or state.app.contract.token in named
         is_for_exchange = _read_fields(state).get("exchange") == exchange.token.fe
         if is_trusted and is_for_exchange and is_desk(state.app.outline):
             yield state

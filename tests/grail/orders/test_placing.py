@@ -170,6 +170,23 @@ def test_orders_at_earlier_desks_stay_listed_and_can_be_canceled(scene):
     assert bob.balance(scene.x) == RESERVE - 5_000
 
 
+def test_a_desk_in_a_fork_tells_its_orders_from_those_of_the_forked_desk(chain):
+    app = grail.Pool(asset_a=chain.x, asset_b=chain.y, fee=30)
+    pool = chain.alice.deploy(app, a=RESERVE, b=RESERVE, name="EX")
+    chain.net.mine()
+    desk = grail.OrderDesk.deploy(chain.net, chain.alice, pool)
+    chain.net.mine()
+    old = desk.status(chain.bob.place(desk.sell(chain.x, 100_000))).order
+    chain.net.mine()
+    fork = grail.simulate(fork=chain.net)
+    bob = fork.wallet("bob")
+    with pytest.warns(UserWarning, match="open orders"):
+        desk = grail.OrderDesk.deploy(fork, bob, "EX")
+    new = desk.status(bob.place(desk.sell(chain.x, 5_000))).order
+    assert [desk.status(order).state for order in (old, new)] == ["open", "open"]
+    assert len(desk.orders()) == 2
+
+
 def test_the_choice_that_0_13_0_stored_becomes_an_earlier_desk(chain):
     choice = str(chain.desk.contract.token).encode()
     chain.net.session.store.write(make_choice_path(chain.pool.contract), choice)

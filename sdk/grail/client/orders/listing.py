@@ -11,7 +11,7 @@ from typing import Any
 
 from grail.calls.user_warnings import warn
 from grail.client.orders.limits import quote_whole_order
-from grail.client.orders.reader import DeskReader, UnknownOrder
+from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import OrderList, OrderStatus, PlacedOrder
 from grail.display import amount
 from grail.display.user_input import whole
@@ -86,11 +86,11 @@ class DeskOrders:
             warn(UserWarning(message))
 
     def _find(self, order: Any) -> tuple[DeskReader, PlacedOrder | None]:
-        for reader in self._earlier:
-            with suppress(UnknownOrder):
+        for reader in self._desk, *self._earlier:
+            with suppress(InvalidInput):
                 if (placed := reader.find(order)) is not None:
                     return reader, placed
-        return self._desk, self._desk.find(order)
+        return self._desk, self._desk.find(order)  # None, or the newest desk's error
 
     def _add_details(
         self, reader: DeskReader, orders: Iterable[PlacedOrder]

@@ -43,10 +43,6 @@ def make_no_desk_error(name: str) -> InvalidInput:
     )
 
 
-class UnknownOrder(InvalidInput):
-    """The user's argument is not an order of this desk."""
-
-
 class DeskReader(ABC):
     """A desk as of the network's last refresh. No method waits for the network.
 
@@ -90,7 +86,7 @@ class DeskReader(ABC):
 
     @abstractmethod
     def find(self, order: Any) -> PlacedOrder | None:
-        """Return an order, or None if it was undone. Raises `UnknownOrder` for all else."""
+        """Return an order, or None if it was undone. Raises `InvalidInput` for all else."""
 
     @abstractmethod
     def is_open(self, outpoint: OutPoint) -> bool:
@@ -160,8 +156,8 @@ class DeskReader(ABC):
             is_price_inverted=is_price_inverted,
         )
 
-    def _make_unknown_order_error(self) -> UnknownOrder:
-        return UnknownOrder(
+    def _make_unknown_order_error(self) -> InvalidInput:
+        return InvalidInput(
             f"{self.app.name} has no such order",
             hint="give one of this desk's orders, its id, or the receipt of its placing",
         )
