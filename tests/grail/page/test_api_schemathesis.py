@@ -35,11 +35,21 @@ KNOWN = {
 """Values that exist on the network, the usual one first. Random names alone would end at the first
 look-up."""
 
+VALID = {
+    "/pay": {"wallet": "alice", "to": "bob", "token": "TOK", "amount": "1000"},
+    "/quote": {"give": "TOK", "get": "GOLD", "amount": "1000"},
+    "/swap": {"wallet": "alice", "give": "TOK", "get": "GOLD", "amount": "1000", "least": "1"},
+    "/apps/{app}/use/{action}": {"wallet": "alice", "arguments": {"amount": "5"}},
+}
+"""The first request to each of these routes. They have so many optional fields that generated
+requests seldom succeed, and the answer to a success must be checked too."""
+
 
 def conforms(examples, modes):
     schemathesis = pytest.importorskip("schemathesis", reason="the group `fuzz` is not installed")
     checks = [getattr(schemathesis.checks, name) for name in CHECKS]
     succeeded = set()
+    unsent = dict(VALID)
     with grail.local(1, 1, proofs=False) as net, Served(net) as served:
         furnish(net)
         schema = schemathesis.openapi.from_dict(served.get("openapi.json"))
@@ -64,6 +74,8 @@ def conforms(examples, modes):
                 if operation.path == "/swap" and usual and mode == "positive":
                     # The schema does not say which of these fields exclude each other.
                     case.body |= {"amount": "1000", "least": None, "buy": None, "max_in": None}
+                if usual and mode == "positive" and (valid := unsent.pop(operation.path, None)):
+                    setattr(case, "query" if operation.query else "body", valid)
                 if operation.path == "/mine" and case.body and mode == "positive":
                     case.body |= {"blocks": 1, "days": None}  # a thousand take long
                 answer = case.call(base_url=served.url + "api", timeout=120)
