@@ -1,0 +1,95 @@
+"""The options of the subcommands of `grail pool` that serve liquidity providers."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Any
+
+import typer
+
+from grail.commands.amounts import check_amount_or_max
+from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
+from grail.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from grail.client.liquidity.terms import LiquidityTerms
+    from grail.connection.connection import Connection
+
+PoolClass = Annotated[
+    str | None,
+    typer.Option(
+        "--class", metavar="FILE:CLASS", help="The pool's class. A pool with ranges needs it."
+    ),
+]
+Prices = Annotated[
+    tuple[str, str] | None,
+    typer.Option(
+        metavar="LOW HIGH", help='A range, such as "60000 USD" "70000 USD"; none is an open end.'
+    ),
+]
+FullRange = Annotated[bool, typer.Option("--full-range", help="The range of all prices.")]
+Position = Annotated[
+    int | None, typer.Option(min=0, metavar="ID", help="A position from `grail pool liquidity`.")
+]
+OnlyQuote = Annotated[bool, typer.Option("--quote", help="Show the result, and send nothing.")]
+Terms = Annotated[
+    str | None,
+    typer.Option(
+        metavar="TEXT", help="Instead of amounts: the terms that --quote --json has printed."
+    ),
+]
+Slippage = Annotated[
+    int | None,
+    typer.Option(
+        min=0,
+        max=10_000,
+        metavar="BPS",
+        help="How much worse than its quote the result may be, in basis points (100 is 1%).",
+    ),
+]
+
+
+def check_part_syntax(text: str | None) -> str | None:
+    """As `check_amount_or_max`, for an amount that may be a percentage."""
+    return text if text is not None and text.endswith("%") else check_amount_or_max(text)
+
+
+def check_amount_or_terms(
+    name: str, amount: str | None, terms: str | None, *, only_quote: bool
+) -> None:
+    """Raise `InvalidInput` unless a command has the argument `name`, or sends --terms."""
+    if amount is None and terms is None:
+        raise InvalidInput(f"Missing argument {name!r}.", hint="pass it, or a quote's --terms")
+    if terms is not None and only_quote:
+        raise InvalidInput("got --terms and --quote, expected one", hint="omit --quote to send")
+
+
+def read_prices(
+    texts: tuple[str, str] | None, is_full: bool
+) -> tuple[str | None, ...] | str | None:
+    """Return a wallet's `prices` for --prices and --full-range. Raises `InvalidInput`."""
+    if texts is None:
+        return "full" if is_full else None
+    if is_full:
+        raise InvalidInput("got --prices and --full-range, expected one", hint="omit the other")
+    return tuple(None if text.lower() == "none" else text for text in texts)
+
+
+def open_pool(net: Connection, which: str, class_spec: str | None) -> Any:
+    """Return a pool for a wallet's call: opened with its class, or else by its name."""
+    if class_spec is None:
+        return which
+    app_class = load_app_class(class_spec)
+    with redirect_prints_to_stderr():
+        return net.app(which, app_class)
+
+
+def read_terms(net: Connection, which: str, text: str | None) -> LiquidityTerms | None:
+    """Read --terms, which must be of the pool `which`. Raises `InvalidInput`."""
+    from grail.client.liquidity.terms import LiquidityTerms  # not needed for `--help`
+
+    if text is None:
+        return None
+    terms = LiquidityTerms.decode(text)
+    if terms.pool != net.contract(which):
+        raise InvalidInput(f"--terms: got a quote of another pool than {which}", hint="quote again")
+    return terms
