@@ -43,7 +43,6 @@ UPKEEP = Hole("not built: the wallet's owner manages its coins and fees in Pytho
 KEYS = Hole("no route exports or imports keys, or signs anything but a transaction")
 IN_PROCESS = Hole("it acts on objects of the calling Python process")
 AMOUNTS = Hole("each command and route reads and formats its own amounts")
-NOT_YET = Hole("not built: call the pool's own actions")
 LESSON = Hole("a picture or an experiment for notebooks")
 
 EVERYDAY = [
@@ -59,7 +58,7 @@ EVERYDAY = [
     Row("call an action", "wallet.use", "app use", "POST apps/{app}/use/{action}"),
     Row("swap", "wallet.swap", "swap", "POST swap"),
     Row("swap with a deadline", "wallet.swap deadline=", "swap --deadline", "POST swap deadline="),
-    Row("add liquidity", "wallet.add_liquidity", "pool add", "POST apps/{app}/use/{action}"),
+    Row("add liquidity", "wallet.add_liquidity", "pool add", "POST apps/{app}/liquidity/add"),
     Row("raise a fee", "wallet.raise_fee", "raise-fee", UPKEEP, NEEDS_CHAIN),
     Row("new wallet", "net.wallet", "address", "POST wallets"),
     Row("mine", "net.mine", "devnet mine", "POST mine"),
@@ -113,12 +112,26 @@ TABLE = [
     Row("snapshot of a pool", "net.pool", "pool show", "GET apps/{app}/state"),
     Row("create a pool", "wallet.create_pool", "pool create", SETUP),
     Row(
-        "remove liquidity", "wallet.remove_liquidity", "pool remove", "POST apps/{app}/use/{action}"
+        "remove liquidity",
+        "wallet.remove_liquidity",
+        "pool remove",
+        "POST apps/{app}/liquidity/remove",
     ),
-    Row("list liquidity", "wallet.liquidity", NOT_YET, NOT_YET),
-    Row("quote a deposit", "wallet.quote_add_liquidity", NOT_YET, NOT_YET),
-    Row("quote a removal", "wallet.quote_remove_liquidity", NOT_YET, NOT_YET),
-    Row("collect fees", "wallet.collect_fees", NOT_YET, NOT_YET),
+    Row("list liquidity", "wallet.liquidity", "pool liquidity", "GET apps/{app}/liquidity wallet="),
+    Row(
+        "quote a deposit",
+        "wallet.quote_add_liquidity",
+        "pool add --quote",
+        "POST apps/{app}/liquidity/quote-add",
+    ),
+    Row(
+        "quote a removal",
+        "wallet.quote_remove_liquidity",
+        "pool remove --quote",
+        "POST apps/{app}/liquidity/quote-remove",
+    ),
+    Row("collect fees", "wallet.collect_fees", "pool collect", "POST apps/{app}/liquidity/collect"),
+    Row("liquidity by price", "net.liquidity_chart", LESSON, "POST apps/{app}/liquidity/chart"),
     Row(
         "several apps at once",
         "wallet.together",

@@ -31,7 +31,7 @@ from grail.web.site import Action, Network, PageRequest, PageResponse, View, con
 
 T = TypeVar("T")
 
-STYLE_SHEETS = ("page.css", "forms.css", "views.css", "metrics.css")
+STYLE_SHEETS = ("page.css", "forms.css", "views.css", "metrics.css", "liquidity.css")
 """The files that are served together as `page.css`."""
 
 TABS = 200

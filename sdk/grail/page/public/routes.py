@@ -33,6 +33,9 @@ _READING = {
     "apps/{app}/events",
     "apps/{app}/maps/{map}",
     "apps/{app}/ask/{question}",
+    "apps/{app}/liquidity",
+    "apps/{app}/liquidity/chart",
+    "apps/{app}/liquidity/quote-add",
     "apps/{app}/orders/preview",
 }
 """The paths that need no wallet."""
@@ -45,6 +48,7 @@ _WITH_WALLET = {
     "max/pay",
     "apps/{app}/max/{action}",
     "apps/{app}/preview/{action}",
+    "apps/{app}/liquidity/quote-remove",
     "apps/{app}/orders",
     "submit",
     "retry",
@@ -61,6 +65,9 @@ _PROVING = {
     "cancel",
     "give-up",
     "apps/{app}/use/{action}",
+    "apps/{app}/liquidity/add",
+    "apps/{app}/liquidity/remove",
+    "apps/{app}/liquidity/collect",
     "apps/{app}/place",
     "apps/{app}/take-back",
     "apps/{app}/orders/place",

@@ -1,0 +1,179 @@
+"""The API's endpoints that read a pool for its providers: positions, and liquidity by price."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+from msgspec import Meta, Struct
+
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.exchanges.on_chain import find_exchange
+from grail.client.liquidity.chart import build_liquidity_chart
+from grail.client.liquidity.on_chain import read_provider
+from grail.client.liquidity.prices import PriceDirection
+from grail.client.liquidity.provider import Provider
+from grail.client.liquidity.steps import run_yielding
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+from grail.page.api.values import (
+    Amount,
+    AmountInput,
+    Decimals,
+    Input,
+    WalletName,
+    open_local_wallet,
+    parse_decimal,
+    resolve_contract,
+    to_json_value,
+)
+from grail.web.api import ApiCall
+
+PriceUnit = Annotated[
+    str, Meta(description='The direction of the answer\'s prices, such as "USD per BTC".')
+]
+PositionId = Annotated[AmountInput | None, Meta(description="The `id` of one of the positions.")]
+PriceText = Annotated[str, Meta(max_length=400)]
+RangeInput = Annotated[
+    Literal["full"] | tuple[PriceText | None, PriceText | None] | None,
+    Meta(description='Two prices such as "60000 USD", where null is an open end; or "full".'),
+]
+PriceRange = Annotated[
+    tuple[float | None, float | None] | None,
+    Meta(description="The lowest and the highest price. An open end is null."),
+]
+
+
+class LiquidityQuery(Input):
+    """The wallet whose positions are listed, if any."""
+
+    wallet: WalletName = ""
+    price_unit: PriceUnit = ""
+
+
+class LiquidityPosition(Struct):
+    """A wallet's shares, or one of its ranges. Shares have no `id`, `prices` and `in_range`.
+
+    `amounts` is what leaving would pay now; if it is null, `problem` says why. `fees` comes on top,
+    and is null if the pool does not pay them apart. `share` is a part of all shares, from 0 to 1.
+    """
+
+    id: Amount | None
+    size: Amount
+    amounts: dict[str, Amount] | None
+    fees: dict[str, Amount] | None
+    share: float | None
+    prices: PriceRange
+    in_range: bool | None
+    problem: str
+
+
+class Liquidity(Struct):
+    """A pool's `price` in whole tokens, what its providers can do, and a wallet's `positions`.
+
+    The price is null while a pool with shares is empty. Anybody can move the price of a shallow
+    pool, so show it to users. `flipped_unit` is the other direction of `price_unit`.
+    """
+
+    price: float | None
+    price_unit: str
+    flipped_unit: str
+    has_ranges: bool
+    can_add: bool
+    can_increase: bool
+    removes_parts: bool
+    positions: list[LiquidityPosition]
+    decimals: Decimals
+
+
+class ChartRequest(Input):
+    """A range to mark: its `prices`, or a `position`."""
+
+    prices: RangeInput = None
+    position: PositionId = None
+    price_unit: PriceUnit = ""
+
+
+class LiquidityBand(Struct):
+    """The `liquidity` between two `prices`, in the pool's own measure."""
+
+    prices: PriceRange
+    liquidity: Amount
+
+
+class LiquidityByPrice(Struct):
+    """The `bands` that have liquidity, and the web UI's chart of them as an `svg` element."""
+
+    price: float
+    price_unit: str
+    bands: list[LiquidityBand]
+    svg: str
+
+
+async def open_requested_pool(call: ApiCall) -> AsyncDeployedApp:
+    """Return the exchange that the path names. Raises `InvalidInput`."""
+    await call.session.refresh()
+    app = await find_exchange(call.session, resolve_contract(call.session, call.path_params["app"]))
+    await app.open_others()
+    return app
+
+
+def read_position_id(position: str | int | None) -> int | None:
+    """Read a `PositionId`. Raises `InvalidInput`."""
+    return None if position is None else parse_decimal(position, "position")
+
+
+def choose_direction(provider: Provider, price_unit: str) -> PriceDirection:
+    """Return the direction that has this unit, or else the usual one. Raises `InvalidInput`."""
+    directions = provider.direction, provider.direction.flip()
+    for direction in directions:
+        if price_unit in ("", direction.unit):
+            return direction
+    units = " or ".join(as_given(direction.unit) for direction in directions)
+    raise InvalidInput(f"price_unit: got {as_given(price_unit)}, expected {units}", hint="omit it")
+
+
+def to_api_fields(fields: dict[str, Any], *names: str) -> dict[str, Any]:
+    """Return these fields of `as_dict()`, with strings for the integers."""
+    has_floats = "share", "prices", "price"
+    return {
+        name: fields[name] if name in has_floats else to_json_value(fields[name]) for name in names
+    }
+
+
+async def get_liquidity(call: ApiCall, query: LiquidityQuery) -> Liquidity:
+    """A pool's price, and a wallet's positions in it."""
+    app = await open_requested_pool(call)
+    provider = read_provider(app)
+    direction = choose_direction(provider, query.price_unit)
+    rate = provider.price
+    positions = []
+    if query.wallet:
+        for position in await open_local_wallet(call.session, query.wallet).liquidity(app):
+            shown = position if position.price_unit == direction.unit else position.flip()
+            fields = to_api_fields(shown.as_dict(), *LiquidityPosition.__struct_fields__)
+            positions.append(LiquidityPosition(**fields))
+    return Liquidity(
+        price=None if rate is None else direction.convert(rate),
+        price_unit=direction.unit,
+        flipped_unit=direction.flip().unit,
+        has_ranges=provider.has_ranges,
+        can_add=provider.declared.add is not None,
+        can_increase=provider.declared.increase is not None,
+        removes_parts=provider.removes_parts,
+        positions=positions,
+        decimals=dict(app.labels.denominations.select(provider.market.names).decimals),
+    )
+
+
+async def get_liquidity_chart(call: ApiCall, body: ChartRequest) -> LiquidityByPrice:
+    """All providers' liquidity by price, in a pool with ranges. Nothing is sent."""
+    provider = read_provider(await open_requested_pool(call))
+    position = read_position_id(body.position)
+    chart = await run_yielding(build_liquidity_chart(provider, body.prices, position))
+    if body.price_unit and chart.unit != choose_direction(provider, body.price_unit).unit:
+        chart = chart.flip()
+    bands = [
+        LiquidityBand((low or None, None if high == float("inf") else high), str(liquidity))
+        for low, high, liquidity in chart.bands
+    ]
+    return LiquidityByPrice(chart.price, chart.unit, bands, chart.render_svg())
