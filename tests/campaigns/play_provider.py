@@ -213,6 +213,7 @@ def run_on_devnet(tab, version):
     """Run the visit, and print its figures."""
     from grail_devnet import Devnet
 
+    tab.set_default_timeout(STEP_MILLISECONDS)  # the first request makes the server open the class
     app_class = CLASSES[version]
     options = ["--play-wallets", "--faucet-wallet=alice"]
     options += [f"--class={inspect.getfile(app_class)}:{app_class.__name__}"]
