@@ -53,7 +53,7 @@ def run_nginx(folder, port, server_port):
     """Run the guide's file. Only its name, ports and folder differ."""
     program = shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin")
     if program is None:
-        lacks("setup", "no nginx: .ci/setup")
+        lacks("setup", "no nginx: make setup-servers")
     [recipe] = re.findall(r"```text\n(limit_req_zone.*?)```", GUIDE, re.DOTALL)
     replacements = {
         "listen 443": f"listen 127.0.0.1:{port}",
