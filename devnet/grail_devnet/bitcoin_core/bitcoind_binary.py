@@ -17,6 +17,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -71,6 +72,16 @@ def made(progress: Progress = lambda _: None, *, release_url: str = node_release
 
     Raises `Unavailable`, and `InvalidInput` if other users can write to the cache.
     """
+    try:
+        return _fetch_or_build(progress, release_url)
+    except OSError as exc:
+        raise Unavailable(
+            f"cannot download or build a bitcoind in {cache_root()}: {exc}",
+            hint="free some disk space, or set XDG_CACHE_HOME to a writable folder",
+        ) from exc
+
+
+def _fetch_or_build(progress: Progress, release_url: str) -> Path:
     folder = private_folder(cache_root() / "bitcoind")
     release_path = folder / f"release-{node_release.VERSION}-{node_release.target()}"
     build_path = folder / f"built-{node_build.key()}"
@@ -100,14 +111,16 @@ def _check_version(path: Path) -> None:
     `bitcoind_process.check_fit()` then tests whether the node relays spells.
     """
     try:
-        process = subprocess.run(
-            [str(path), "-version"],
-            check=False,
-            capture_output=True,
-            text=True,
-            timeout=10,
-            errors="replace",
-        )
+        # Even `-version` reads and writes the data folder, by default the user's ~/.bitcoin.
+        with tempfile.TemporaryDirectory() as folder:
+            process = subprocess.run(
+                [str(path), f"-datadir={folder}", "-version"],
+                check=False,
+                capture_output=True,
+                text=True,
+                timeout=10,
+                errors="replace",
+            )
     except (OSError, subprocess.TimeoutExpired) as exc:
         raise NodeUnfit(f"{path}: cannot be run as a bitcoind ({exc})") from exc
     first_line = process.stdout.partition("\n")[0][:100]

@@ -57,9 +57,12 @@ def fetch(
         raise DecodeError(f"{name}: SHA-256 is {actual}, expected {expected}")
     binary = _read_archive_member(archive, f"bitcoin-{VERSION}/bin/bitcoind")
     partial_file = place.with_name(f"{place.name}.part")
-    partial_file.write_bytes(binary)
-    partial_file.chmod(0o755)
-    partial_file.replace(place)
+    try:
+        partial_file.write_bytes(binary)
+        partial_file.chmod(0o755)
+        partial_file.replace(place)
+    finally:
+        partial_file.unlink(missing_ok=True)
     return place
 
 
@@ -68,7 +71,16 @@ def _download_archive(url: str, timeout: float, progress: Callable[[str], None])
 
     raw = bytearray()
     try:
-        with httpx.stream("GET", url, timeout=timeout, follow_redirects=True) as response:
+        client = httpx.Client(timeout=timeout, follow_redirects=True)
+    except (ImportError, OSError, ValueError, httpx.InvalidURL) as exc:
+        # httpx's own message may contain the proxy's password.
+        setting = "SSL_CERT_FILE or SSL_CERT_DIR" if isinstance(exc, OSError) else "proxy setting"
+        raise Unavailable(
+            f"Bitcoin Core {VERSION}: the download cannot use this machine's {setting}",
+            hint="use an HTTP proxy and existing certificates, or set BITCOIND to a bitcoind",
+        ) from None
+    try:
+        with client, client.stream("GET", url) as response:
             response.raise_for_status()
             total = int(response.headers.get("Content-Length", "0"))
             for chunk in response.iter_bytes(1 << 20):
@@ -77,7 +89,7 @@ def _download_archive(url: str, timeout: float, progress: Callable[[str], None])
                     raise TooLarge(f"{url}: more than {MAX_ARCHIVE} bytes")
                 total_suffix = f" of {total >> 20}" if total else ""
                 progress(f"fetching Bitcoin Core {VERSION}: {len(raw) >> 20}{total_suffix} MB")
-    except httpx.HTTPError as exc:
+    except (httpx.HTTPError, httpx.InvalidURL, OSError) as exc:
         reason = str(exc) or type(exc).__name__  # a timeout may have no text
         raise Unavailable(f"Bitcoin Core {VERSION}: {reason}") from exc
     except ValueError as exc:

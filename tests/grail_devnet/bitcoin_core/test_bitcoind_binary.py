@@ -47,6 +47,18 @@ def test_the_one_that_is_named_comes_first(machine, monkeypatch) -> None:
     assert bitcoind_binary.find() == named
 
 
+def test_the_version_check_does_not_use_the_users_data_folder(machine, monkeypatch) -> None:
+    """Like Bitcoin Core, the stand-in writes its settings before it prints its version."""
+    text = f"""folder=$HOME
+    for argument; do case $argument in -datadir=*) folder=${{argument#*=}};; esac; done
+    : >"$folder/settings.json" && echo '{CORE_31}'"""
+    named = script(machine / "mine", text)
+    monkeypatch.setenv("HOME", str(machine))
+    monkeypatch.setenv("BITCOIND", str(named))
+    assert bitcoind_binary.find() == named
+    assert not (machine / "settings.json").exists()
+
+
 def test_D8_a_program_that_others_could_plant_is_not_run(machine) -> None:
     """A cache folder that several users share, or that was left open."""
     folder = machine / "cache" / "grail-pro" / "bitcoind"
@@ -121,7 +133,7 @@ def serving(body: bytes, status: int = 200) -> Iterator[str]:
             pass
 
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    thread = threading.Thread(target=server.serve_forever)
+    thread = threading.Thread(target=server.serve_forever, args=[0.01])
     thread.start()
     try:
         yield f"http://127.0.0.1:{server.server_port}"
@@ -266,6 +278,38 @@ def test_it_is_built_once_and_kept(machine) -> None:
     assert bitcoind_binary.made(said.append, release_url="http://127.0.0.1:9") == first
     assert (machine / "count").read_text().split() == ["built"]
     assert sorted(path.name for path in first.parent.iterdir()) == sorted([first.name, "lock"])
+
+
+@pytest.mark.usefixtures("toolchain")
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("all_proxy", "socks5://user:secret@{address}"),
+        ("all_proxy", "socks4://user:secret@{address}"),
+        ("all_proxy", "http://user:secret@127.0.0.1:port"),
+        ("SSL_CERT_FILE", "/missing/certificates.pem"),
+    ],
+)
+def test_a_setting_that_prevents_the_download_leads_to_the_build(monkeypatch, name, value) -> None:
+    messages: list[str] = []
+    with serving(b"", 404) as url:
+        monkeypatch.setenv(name, value.format(address=url.removeprefix("http://")))
+        path = bitcoind_binary.made(messages.append, release_url=url)
+    assert path.name.startswith("built-")
+    assert "secret" not in "".join(messages)
+
+
+def test_a_full_disk_is_a_plain_error_and_leaves_no_part(machine, monkeypatch) -> None:
+    folder = private_folder(bitcoind_binary.cache_root() / "bitcoind")
+    name = f"release-{node_release.VERSION}-{node_release.target()}.part"
+    (folder / name).symlink_to("/dev/full")
+    release = archive(b"new")
+    digest = hashlib.sha256(release).hexdigest()
+    monkeypatch.setitem(node_release.SHA256, node_release.target(), digest)
+    with serving(release) as url, pytest.raises(Unavailable, match="No space left") as caught:
+        bitcoind_binary.made(release_url=url)
+    assert str(machine) in str(caught.value)
+    assert [path.name for path in folder.iterdir()] == ["lock"]
 
 
 @pytest.mark.usefixtures("toolchain")
