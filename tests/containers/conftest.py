@@ -15,7 +15,8 @@ from harness.skips import lacks
 
 from grail.errors import Unavailable
 from grail_devnet.backend.backends import IMAGE
-from grail_devnet.backend.containers import LABEL, connect_to_engine
+from grail_devnet.backend.container_engine import connect_to_engine
+from grail_devnet.backend.containers import LABEL
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -26,9 +26,9 @@ def choose_backend(folder: Path, *, containers: bool, replicas: int = 1) -> Proc
     """
     require_linux()
     if containers:
-        from grail_devnet.backend.containers import check_image_exists
+        from grail_devnet.backend.container_engine import check_engine
 
-        check_image_exists(IMAGE)
+        check_engine(IMAGE)
         write_private(
             folder / CONTAINERS_FILE,
             json.dumps({"image": IMAGE, "own_network": replicas == 1}).encode(),

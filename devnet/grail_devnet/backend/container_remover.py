@@ -19,7 +19,8 @@ def main() -> None:
         signal.signal(signum, signal.SIG_IGN)  # this process has to outlive the one that it watches
     while os.read(sys.stdin.fileno(), 4_096):
         pass
-    from grail_devnet.backend.containers import connect_to_engine, remove_containers
+    from grail_devnet.backend.container_engine import connect_to_engine
+    from grail_devnet.backend.containers import remove_containers
 
     remove_containers(connect_to_engine(), Path(sys.argv[1]))
 

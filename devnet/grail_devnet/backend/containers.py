@@ -2,7 +2,7 @@
 
 It has the same interface as the process backend. It tracks each container's command by the process
 id that the command has outside the container. So signals, memory and status work as for ordinary
-processes. This requires a container engine that runs on this machine.
+processes. This requires a container engine that runs on this machine (`container_engine`).
 
 The container of an enclave has only the enclave's measured image, which is mounted read-only. It
 has no network and no capabilities. Its system calls (`seccomp_filter`), its memory and its number
@@ -27,14 +27,20 @@ import sys
 import time
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from grail.errors import Unavailable
 from grail.storage.network_file import start_time
 from grail_devnet.aws import kms_service as key_service
 from grail_devnet.backend import bitcoind_process, relay, seccomp_filter
+from grail_devnet.backend.container_engine import (
+    ENGINE_SECONDS,
+    connect_to_engine,
+    engine_errors,
+    find_container_process,
+)
 from grail_devnet.backend.fork_server import NSM, Child, Hosted
 from grail_devnet.backend.processes import (
     CONTAINERS_FILE,
@@ -54,9 +60,6 @@ LABEL: Final = "grail.network"
 EMPTY_IMAGE: Final = "grail-empty"
 """Name of an empty Docker image. An enclave's container mounts the measured files into it."""
 
-ENGINE_SECONDS: Final = 300
-"""Timeout in seconds for an answer of the engine, which starts dozens of containers at once."""
-
 MAX_MEMORY: Final = 2 << 30
 """Maximum memory of each container in bytes. This is far above what any container needs."""
 
@@ -67,42 +70,6 @@ PARALLEL_REMOVALS: Final = 8
 """Number of containers that are removed at the same time."""
 
 
-def connect_to_engine() -> Any:
-    """Return the client of the container engine.
-
-    Raises `Unavailable` if the Docker SDK is missing, or if no engine answers.
-    """
-    try:
-        docker: Any = importlib.import_module("docker")
-    except ImportError as exc:
-        raise Unavailable(
-            "the Docker SDK for Python is missing",
-            hint="install the extra: pip install 'grail-pro[containers]'",
-        ) from exc
-    try:
-        client = docker.from_env(timeout=ENGINE_SECONDS)
-        client.ping()
-    except docker.errors.DockerException as exc:
-        docker_host = os.environ.get("DOCKER_HOST", "its usual socket")
-        raise Unavailable(
-            f"no container engine answers at {docker_host}",
-            hint="start Docker, or install it: https://docs.docker.com/engine/install",
-        ) from exc
-    return client
-
-
-def check_image_exists(image: str) -> None:
-    """Raise `Unavailable` if there is no container engine, or if the engine lacks this image."""
-    client = connect_to_engine()
-    try:
-        client.images.get(image)
-    except importlib.import_module("docker.errors").ImageNotFound as exc:
-        raise Unavailable(
-            f"the container image {image!r} is missing",
-            hint=f"build it in a clone of the project: docker build -t {image} .",
-        ) from exc
-
-
 def remove_containers(client: Any, folder: Path, names: Iterable[str] | None = None) -> None:
     """Remove the named containers, or with None a devnet's containers and Docker network.
 
@@ -110,7 +77,8 @@ def remove_containers(client: Any, folder: Path, names: Iterable[str] | None = N
     the enclave's log first.
     """
     label_filter = {"label": f"{LABEL}={folder}"}
-    containers = client.containers.list(all=True, filters=label_filter, ignore_removed=True)
+    with engine_errors():
+        containers = client.containers.list(all=True, filters=label_filter, ignore_removed=True)
     targets = [
         container
         for container in containers
@@ -119,7 +87,9 @@ def remove_containers(client: Any, folder: Path, names: Iterable[str] | None = N
     with ThreadPoolExecutor(PARALLEL_REMOVALS) as pool:
         list(pool.map(lambda container: _remove_container(container, folder), targets))
     if names is None:
-        for network in client.networks.list(filters=label_filter):
+        with engine_errors():
+            networks = client.networks.list(filters=label_filter)
+        for network in networks:
             _call_ignoring_missing(network.remove)
 
 
@@ -135,14 +105,13 @@ def _remove_container(container: Any, folder: Path) -> None:
 def _call_ignoring_missing(call: Any) -> Any:
     """Run `call`. Returns None if the container or network is gone, or is being removed."""
     errors = importlib.import_module("docker.errors")
-    try:
-        return call()
-    except errors.NotFound:
-        return None
-    except errors.APIError as exc:
-        if exc.status_code == 409:
-            return None
-        raise Unavailable(f"container engine: {exc.explanation}") from exc
+    with engine_errors():
+        try:
+            return call()
+        except errors.APIError as exc:
+            if exc.status_code in (404, 409):
+                return None
+            raise
 
 
 class Container(Child):
@@ -155,8 +124,7 @@ class Container(Child):
         self.identity = container_id
         self._client = client
         self._leash = stdin_socket
-        self.pid = int(client.api.inspect_container(container_id)["State"]["Pid"])
-        self._started = start_time(self.pid) if self.pid else None
+        self.pid, self._started = find_container_process(client, container_id)
         self._code: int | None = None
 
     def poll(self) -> int | None:
@@ -169,10 +137,14 @@ class Container(Child):
             if not state["Running"]:
                 code = int(state["ExitCode"])
                 self._code = 128 - code if code > 128 else code
-                connection = self._leash._sock  # noqa: SLF001 -- the SDK wraps it in a file
-                self._leash.close()
-                connection.close()
+                _close_stdin(self._leash)
         return self._code
+
+
+def _close_stdin(stdin_socket: Any) -> None:
+    connection = stdin_socket._sock  # noqa: SLF001 -- the SDK wraps it in a file
+    stdin_socket.close()
+    connection.close()
 
 
 class ContainerBackend(ProcessBackend):
@@ -281,8 +253,7 @@ class ContainerBackend(ProcessBackend):
                 "networking_config": api.create_networking_config(endpoints),
                 "port_bindings": {relay.EXTERNAL_PORT: ("127.0.0.1", port)},
             }
-        self._unlearned.add(name)
-        return self._run_container(
+        container = self._run_container(
             name,
             self.image,
             [*relay_command, "--", program, *command[1:]],
@@ -294,6 +265,8 @@ class ContainerBackend(ProcessBackend):
             tmpfs={"/tmp": ""},  # noqa: S108
             **options,
         )
+        self._unlearned.add(name)
+        return container
 
     def _run_container(
         self,
@@ -315,7 +288,7 @@ class ContainerBackend(ProcessBackend):
         api = self.client.api
         types = importlib.import_module("docker.types")
         bindings = options.get("port_bindings") or {}
-        try:
+        with engine_errors(f"{name}: its container does not start"), ExitStack() as on_failure:
             response = api.create_container(
                 image,
                 list(command[1:]),
@@ -343,10 +316,10 @@ class ContainerBackend(ProcessBackend):
                 ),
             )
             stdin_socket = api.attach_socket(response["Id"], {"stdin": 1, "stream": 1})
+            on_failure.callback(_close_stdin, stdin_socket)
             api.start(response["Id"])
-        except importlib.import_module("docker.errors").APIError as exc:
-            raise Unavailable(f"{name}: its container does not start: {exc.explanation}") from exc
-        container = Container(self.client, response["Id"], stdin_socket)
+            container = Container(self.client, response["Id"], stdin_socket)
+            on_failure.pop_all()
         self._register_process(name, kept or [], container, self._get_log_path(name))
         if kept is None:
             del self._commands[name]  # only its launcher can restart a confined command
@@ -354,14 +327,16 @@ class ContainerBackend(ProcessBackend):
 
     def _ensure_docker_network(self) -> None:
         if not self._has_network:
-            self.client.networks.create(self.name_prefix, labels={LABEL: str(self.folder)})
+            with engine_errors("the Docker network cannot be created"):
+                self.client.networks.create(self.name_prefix, labels={LABEL: str(self.folder)})
             self._has_network = True
 
     def _ensure_empty_image(self) -> str:
-        if not self.client.images.list(EMPTY_IMAGE):
-            self.client.api.import_image_from_data(
-                bytes(1_024), repository=EMPTY_IMAGE, tag="latest"
-            )
+        with engine_errors(f"the image {EMPTY_IMAGE} cannot be created"):
+            if not self.client.images.list(EMPTY_IMAGE):
+                self.client.api.import_image_from_data(
+                    bytes(1_024), repository=EMPTY_IMAGE, tag="latest"
+                )
         return EMPTY_IMAGE
 
     def _start_container_remover(self) -> None:

@@ -148,6 +148,8 @@ class Process:
         This opens a pidfd, checks the start time, and then signals through the pidfd. So the signal
         cannot reach a later process with the same id.
         """
+        if not self.pid:  # a container that ended at its start
+            return False
         try:
             pidfd = pidfd_open(self.pid)
         except ProcessLookupError:
