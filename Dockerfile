@@ -73,6 +73,8 @@ COPY LICENSE-MIT LICENSE-APACHE ./
 COPY sdk/grail sdk/grail
 COPY notebooks sdk/grail/notebooks
 COPY examples/apps sdk/grail/examples/apps
+COPY docs sdk/grail/docs
+COPY ARCHITECTURE.md CHANGELOG.md README.md SECURITY.md sdk/grail/
 COPY enclave enclave
 COPY devnet devnet
 COPY --from=crate /ready/_native.abi3.so /ready/

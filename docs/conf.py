@@ -29,6 +29,7 @@ extensions = [
     "sphinx.ext.napoleon",
     "contents",
     "docstrings",
+    "llms_txt",
     "moved",
     "source_pages",
 ]

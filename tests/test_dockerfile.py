@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 from docker.utils.build import exclude_paths
 
+from grail.commands.docs import list_pages
 from grail_devnet.backend.bitcoind_process import free_ports
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -41,7 +42,9 @@ def test_every_copied_file_is_there_and_is_sent() -> None:
     assert not [
         each for each in sent if each.suffix in {".pyc", ".so"} and "build" not in each.parts
     ]
-    assert not [each for each in sent if each.parts[0] in {"tests", "docs", ".git", ".venv"}]
+    assert not [each for each in sent if each.parts[0] in {"tests", ".git", ".venv"}]
+    assert {each.suffix for each in sent if each.parts[0] == "docs"} == {"", ".md", ".txt"}
+    assert {*map(Path, list_pages(ROOT))} <= sent
 
 
 def imported(module: str, found: set[Path]) -> set[Path]:

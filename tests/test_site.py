@@ -61,6 +61,16 @@ def test_the_reference_shows_the_listed_names_as_users_write_them(site: Path) ->
     )
 
 
+def test_llms_txt_leads_to_the_markdown_of_every_guide(site: Path) -> None:
+    text = (site / "llms.txt").read_text()
+    assert text.startswith("# Grail Pro\n\n> Grail Pro ")
+    linked = set(re.findall(r"^- \[.*?\]\((.*?)\)", text, re.MULTILINE))
+    guides = {f"docs/how-to/{page.name}" for page in site_build.ROOT.glob("docs/how-to/*.md")}
+    assert guides <= linked
+    for page in linked:
+        assert (site / page).read_bytes() == (site_build.ROOT / page).read_bytes()
+
+
 def test_the_site_shows_what_the_notebook_gave(site: Path) -> None:
     page = (site / "notebooks" / "01_first_swap.html").read_text()
     assert "ProofInvalid" in page

@@ -255,6 +255,7 @@ STARTING = {
     "grail devnet list",
     "grail devnet up",
     "grail devnet salvage",
+    "grail docs",
     "grail init",
     "grail notebooks",
 }

@@ -43,7 +43,7 @@ def adapt_to_folder(
     notes = []
 
     def replace_in_commands(old: str, new: str) -> None:
-        for path in files.keys() & {WORKFLOW, "README.md", REQUIREMENTS}:
+        for path in files.keys() & {WORKFLOW, "AGENTS.md", "README.md", REQUIREMENTS}:
             files[path] = files[path].replace(old, new)
 
     if any(folder.glob("*.py")) or any(folder.glob("[!.]*/**/*.py")):
@@ -72,6 +72,7 @@ def adapt_to_folder(
     class_name = to_class_name(name)
     advice = {
         ".gitignore": f"it should list {', '.join(project['.gitignore'].split())}",
+        "AGENTS.md": "add to it that `grail docs` prints Grail Pro's manual",
         "costs.json": f"to add the app, run: grail app costs {name}.py:{class_name} --save",
         EXTRA_REQUIREMENTS: "it must name Grail Pro",
     }

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from grail.commands.docs import find_manual_root
 from grail.commands.init import write_files
 from grail.commands.shared_options import format_epilog
 from grail.commands.terminal import LOCAL_EXITS, Json, emit
@@ -19,9 +20,6 @@ if TYPE_CHECKING:
 
 Folder = Annotated[Path, typer.Argument(metavar="FOLDER", help="The new folder for the notebooks.")]
 
-REPOSITORY_ROOT = Path(__file__).parents[3]
-"""The repository, if the package runs from there. Only a wheel has a copy of the notebooks."""
-
 GALLERY = "gallery"
 
 REQUIRED_PACKAGES = ("jupyterlab", "matplotlib", "pandas")
@@ -29,8 +27,6 @@ REQUIRED_PACKAGES = ("jupyterlab", "matplotlib", "pandas")
 
 REPOSITORY_LINK = re.compile(r"\[([^]\n]*)\]\((?:\.\./)+([^)\n]*)\)")
 """A link to another file of the repository. Such a link would be broken in a copied notebook."""
-
-LINK_REPLACEMENT = r"\1 (`\2` in Grail Pro's repository)"
 
 
 verbs = typer.Typer()
@@ -43,10 +39,7 @@ def notebooks(folder: Folder = Path("notebooks"), *, as_json: Json = False) -> N
     The first notebook needs no knowledge of Bitcoin. To open the notebooks, first run: pip install
     jupyterlab matplotlib pandas.
     """
-    from importlib.resources import files
-
-    package = files("grail")
-    root = package if package.joinpath("notebooks").is_dir() else REPOSITORY_ROOT
+    root = find_manual_root()
     books = dict(sorted(_iter_notebook_files(root / "notebooks")))
     gallery = dict(sorted(_iter_gallery_files(root / "examples" / "apps")))
     write_files(folder, books | gallery)
@@ -62,12 +55,19 @@ def notebooks(folder: Folder = Path("notebooks"), *, as_json: Json = False) -> N
     emit(result, as_json=as_json, text=text)
 
 
+def _replace_link(link: re.Match[str]) -> str:
+    title, path = link.groups()
+    if re.search(r"\.md(#|$)", path):
+        return f"{title} (read `{path}` with `grail docs`)"
+    return f"{title} (`{path}` in Grail Pro's repository)"
+
+
 def _iter_gallery_files(folder: Traversable) -> Iterator[tuple[str, str]]:
     for file in folder.iterdir():
         if file.name.endswith(".py"):
             yield f"{GALLERY}/{file.name}", file.read_text("utf-8")
     readme = folder.joinpath("README.md").read_text("utf-8")
-    yield f"{GALLERY}/README.md", REPOSITORY_LINK.sub(LINK_REPLACEMENT, readme)
+    yield f"{GALLERY}/README.md", REPOSITORY_LINK.sub(_replace_link, readme)
 
 
 def _iter_notebook_files(folder: Traversable, prefix: str = "") -> Iterator[tuple[str, str]]:
@@ -75,5 +75,5 @@ def _iter_notebook_files(folder: Traversable, prefix: str = "") -> Iterator[tupl
         if file.is_dir():
             yield from _iter_notebook_files(file, f"{prefix}{file.name}/")
         elif file.name.endswith(".ipynb"):
-            text = REPOSITORY_LINK.sub(LINK_REPLACEMENT, file.read_text("utf-8"))
+            text = REPOSITORY_LINK.sub(_replace_link, file.read_text("utf-8"))
             yield f"{prefix}{file.name}", text

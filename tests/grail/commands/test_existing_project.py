@@ -36,7 +36,7 @@ def test_an_empty_repository_gets_the_same_project_as_a_new_folder(tmp_path, mon
 
 def test_existing_files_stay_and_the_workflow_uses_the_new_ones():
     paths = ["README.md", ".gitignore", "requirements.txt", "pytest.ini", "costs.json"]
-    paths.append(".github/workflows/test.yml")
+    paths += [".github/workflows/test.yml", "AGENTS.md"]
     create_files(dict.fromkeys([*paths, "tools/untyped.py"], "# mine\n"))
     before = read_tree()
     result = shell.told("init", ".", "--app", "jar")

@@ -23,6 +23,7 @@ from grail.errors import InvalidInput
 FILES = [
     ".github/workflows/test.yml",
     ".gitignore",
+    "AGENTS.md",
     "README.md",
     "costs.json",
     "pytest.ini",

@@ -61,4 +61,4 @@ def test_the_next_step_installs_what_is_missing(monkeypatch) -> None:
 def test_a_link_to_the_manual_becomes_the_path_of_its_page(here: Path) -> None:
     shell.told("notebooks")
     text = (here / "notebooks/03_lending.ipynb").read_text("utf-8")
-    assert "`docs/how-to/keepers.md`" in text
+    assert "`docs/how-to/keepers.md` with `grail docs`" in text
