@@ -64,6 +64,7 @@ TREES = {
             "how-to/notebooks",
             "how-to/web-ui",
             "how-to/public-web-ui",
+            "how-to/esplora",
             "reference/json-api",
             "how-to/circom-and-snarkjs",
             "../examples/multiplier/README",
