@@ -54,9 +54,9 @@ def describe_block(index: ChainIndex, block: IndexedBlock) -> dict[str, Any]:
     }
 
 
-def describe_status(entry: IndexedTx) -> dict[str, Any]:
-    """Return whether a transaction is confirmed, and in which block."""
-    if entry.block is None:
+def describe_status(entry: IndexedTx | None) -> dict[str, Any]:
+    """Return whether a transaction is confirmed, and in which block. An unknown one is not."""
+    if entry is None or entry.block is None:
         return {"confirmed": False}
     return {
         "confirmed": True,

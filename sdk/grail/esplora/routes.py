@@ -40,6 +40,8 @@ def answer_query(index: ChainIndex, path: Sequence[str]) -> object:
             if block is None:
                 raise NotFound("Block not found")
             return _answer_block_query(index, block, rest)
+        case ["tx", txid, "status"]:  # wallets also ask about one that was replaced or undone
+            return formats.describe_status(index.find_tx(Txid.from_hex(txid)))
         case ["tx", txid, *rest]:
             entry = index.find_tx(Txid.from_hex(txid))
             if entry is None:
@@ -84,8 +86,6 @@ def _answer_tx_query(index: ChainIndex, entry: IndexedTx, path: Sequence[str]) -
     match path:
         case []:
             return formats.describe_tx(entry)
-        case ["status"]:
-            return formats.describe_status(entry)
         case ["hex"]:
             return tx.serialize().hex()
         case ["raw"]:

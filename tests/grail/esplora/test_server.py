@@ -110,6 +110,7 @@ def test_an_undo_is_followed_even_to_a_chain_of_the_same_height(net, http):
     net.wallet("alice").pay(8_000, address)
     net.mine()
     assert http.get(f"tx/{undone.txid}").status_code == 404
+    assert http.get(f"tx/{undone.txid}/status").json() == {"confirmed": False}
     assert [utxo["value"] for utxo in http.get(f"address/{address}/utxo").json()] == [8_000]
     with net.undo():
         net.mine(3)
