@@ -60,8 +60,8 @@ PLAY_CALLS = Quota("play wallets' calls in progress", total=120, per_visitor=3)
 REQUESTS = Quota("requests in progress", total=300, per_visitor=50, anonymous=150)
 LIVE_VIEWS = Quota("live views", total=300, per_visitor=8, anonymous=100)
 
-# A shared server also limits each IP address. Thirty visitors fit behind one, and each limit is
-# below the server's, also below that for browsers without a wallet. So one address cannot fill it.
+# A shared server also limits each IP address. Thirty visitors fit behind one, but it cannot take
+# all seats, streams, requests in progress or connections, nor all of those without a wallet.
 
 IP_REQUESTS = Quota("requests in progress from one IP address", REQUESTS.total, per_visitor=110)
 IP_LIVE_VIEWS = Quota("live views from one IP address", LIVE_VIEWS.total, per_visitor=70)

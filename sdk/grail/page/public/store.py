@@ -63,6 +63,8 @@ class VisitorStore:
     def delete_if_unused(self) -> None:
         """Delete the folder if it has only the wallet's file, which the next visit writes again."""
         self.restore_folder()
+        if self._in_memory is None and self._folder is not None and not self._folder.exists():
+            return  # the devnet was deleted
         # A call that is being proved outlives the server, and its repeat must find its records.
         has_running_call = self._own.read(CLAIMS) is not None
         has_records = any(self._own.names(folder) for folder in FOLDERS if folder != WALLETS)

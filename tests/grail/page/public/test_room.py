@@ -81,6 +81,13 @@ def test_V10_nothing_is_served_without_the_join_code(open_page):
                 assert code not in response.text
 
 
+def test_V10_an_exception_has_no_join_code(net):
+    with closing(net.public_page(**OPTIONS)) as page, pytest.raises(InvalidInput) as caught:
+        net.public_page(faucet=FAUCET_SATS)
+    assert page.origin in str(caught.value)
+    assert page.url.split("/")[-2] not in str(caught.value)
+
+
 def test_V10_only_play_wallets_are_offered(open_page):
     visitor = visit(open_page())
     visitor.post("challenge", 404, descriptor=visitor.key.descriptor)
@@ -192,12 +199,14 @@ def test_V11_an_address_has_a_limited_number_of_live_views(open_page, monkeypatc
 
 
 @needs_many_loopbacks
-def test_V11_unfinished_requests_block_only_their_own_address(open_page, monkeypatch):
+@pytest.mark.parametrize("accept", ["*/*", "text/event-stream"], ids=["honest", "posing"])
+def test_V11_unfinished_requests_block_only_their_own_address(open_page, monkeypatch, accept):
     monkeypatch.setattr(limits, "IP_REQUESTS", limits.IP_REQUESTS._replace(per_visitor=1))
     page = open_page()
     with connect_socket(page, "127.0.0.1") as slow:
         slow.sendall(
             f"POST {httpx.URL(page.url).path}api/play HTTP/1.1\r\nHost: 127.0.0.1:{page.port}\r\n"
+            f"Accept: {accept}\r\n"
             "Content-Type: application/json\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n".encode()
         )
         assert b" 100 " in slow.recv(100)

@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import shutil
 import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -468,6 +469,15 @@ def test_V5_only_an_idle_visitor_makes_room_for_a_new_one(net, monkeypatch, tmp_
     visitors.find(cookies[0]).store.write("unfinished/call", b"")
     visitors.close()
     assert [folder.name for folder in (tmp_path / "all").iterdir()] == [accounts[0].address]
+
+
+def test_a_visitor_is_removed_after_the_devnet_was_deleted(tmp_path):
+    devnet = tmp_path / "devnet"
+    devnet.mkdir(0o700)
+    store = VisitorStore(MemoryStore(), devnet / "visitors" / "address")
+    shutil.rmtree(devnet)
+    store.delete_if_unused()
+    assert not devnet.exists()
 
 
 def test_V5_a_visitors_cookies_are_few_and_expire(net):
