@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 from typing import Final, NamedTuple
 
-from grail.bitcoin import addresses
 from grail.bitcoin.network import Chain
 from grail.bitcoin.script import dust_limit
 from grail.bitcoin.tx import Tx, TxIn
@@ -22,6 +21,7 @@ from grail.types import OutPoint, Sats, Txid, TxOut
 from grail.wallet import fee_rates
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
+from grail.wallet.payee import parse_address
 from grail_devnet.bootstrap.faucet import GRAIL_COIN, Faucet
 from grail_operator.folder import OperatorFolder
 
@@ -124,8 +124,10 @@ async def sweep_plain_coins(
 ) -> SweepResult:
     """Pay all plain coins but `exclude` to `to`. Raises `InvalidInput`, `InsufficientFunds`."""
     if user_input.parse_bip21_amount(to) is not None:
-        raise InvalidInput("got a link with an amount", hint="give the address: it gets all sats")
-    script = addresses.from_address(user_input.address(to), account.chain.hrp)
+        raise InvalidInput(
+            "got a link with an amount", hint="pass only the address: it receives all sats"
+        )
+    script = parse_address(user_input.address(to), account.chain.hrp)
     plain_coins = await _fetch_plain_coins(node, account)
     coins = [coin for coin in plain_coins if coin.outpoint != exclude]
     if plain_coins and not coins:
@@ -145,7 +147,7 @@ async def sweep_plain_coins(
     if total - fee < dust_limit(script):
         raise InsufficientFunds(
             f"the operator's wallet has {total:,} confirmed sats, too few for a payment",
-            hint="if a transaction of it is new, wait for a block",
+            hint="if it has unconfirmed transactions, wait for a block",
         )
     return SweepResult(
         await node.sendrawtransaction(build_signed_tx(total - fee).serialize()), total - fee, fee

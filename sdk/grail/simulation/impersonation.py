@@ -9,6 +9,7 @@ from grail.protocol.charms.app import script_fe
 from grail.simulation.world import ADDRESS_PREFIX, World
 from grail.wallet.account import NAME
 from grail.wallet.named_values import OwnerName
+from grail.wallet.payee import parse_address
 
 _CHAINS = {"bc": "mainnet", "tb": "a signet or testnet", "bcrt": "regtest"}
 
@@ -64,4 +65,4 @@ def _reject_unusable_owner(world: World, text: str) -> None:
             hint=f"here, the same owner is {addresses.to_address(script, own_hrp)}",
         )
     if address.lower().startswith(tuple(f"{hrp}1" for hrp in _CHAINS)):
-        addresses.from_address(address, own_hrp)  # raises the error for a mistyped address
+        parse_address(address, own_hrp)  # raises the error for a mistyped address

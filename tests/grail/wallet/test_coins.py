@@ -145,3 +145,10 @@ def test_change_serves_where_the_confirmed_coins_are_too_many(app: App | None) -
     held = {} if app is None else {app: need}
     change = replace(coin(need, held, len(small)), height=None, own=True)
     assert select([*small, change], need) == [change]
+
+
+def test_a_shortfall_of_tokens_or_sats_says_insufficient_funds() -> None:
+    with pytest.raises(InsufficientFunds, match=r"^insufficient funds: "):
+        select_units([coin(1_000, {TOKEN: 1})], TOKEN, 2)
+    with pytest.raises(InsufficientFunds, match="insufficient funds"):
+        select_sats([coin(1_000)], 2_000, 100)
