@@ -200,7 +200,7 @@ def _check_node() -> None:
     if chain.initial_download and chain.chain != "regtest":
         raise Unavailable(f"the node has {chain.blocks} of {chain.headers} blocks")
     if index is None:
-        raise Unavailable("the node has no index of transactions: start it with -txindex")
+        raise Unavailable("the node has no transaction index: start it with -txindex")
     if not index["synced"]:
         raise Unavailable(f"the node's index has {index['best_block_height']} blocks")
 

@@ -122,8 +122,8 @@ async def _fetch_current_roster(enclave: EnclaveClient) -> RosterState:
     status = await enclave.status()
     if status.epoch is None or view.state is None or view.state.epoch != status.epoch:
         raise InvalidInput(
-            "this operator's enclave does not have the present roster",
-            hint="a member proposes, once `grail operator status` says that it signs",
+            "this operator's enclave does not have the current roster",
+            hint="propose as a member, once `grail operator status` reports that it signs",
         )
     return view.state
 
@@ -134,7 +134,7 @@ async def _fetch_newcomer_notice(card: Card, charter: Charter) -> Notice:
         try:
             host_notices = await notices.fetch_notices(host, 0)
         except Unavailable as exc:
-            hint = f"{card.name} first starts their operator: grail operator run INVITE"
+            hint = f"ask {card.name} to start their operator first: grail operator run INVITE"
             raise Unavailable(f"{card.name}: {exc}", hint=hint) from exc
     if not host_notices:
         raise Unavailable(f"{card.name}'s enclave has not started yet", hint="try again soon")
@@ -162,8 +162,8 @@ def _check_unique_owner_names(state: RosterState) -> None:
     for name, count in state.shares("owner").items():
         if count > 1:
             raise InvalidInput(
-                f"the roster would have two operators called {name}",
-                hint=f"to replace the present one, add --remove {name}",
+                f"the roster would have two operators named {name}",
+                hint=f"to replace the current one, add --remove {name}",
             )
 
 
@@ -172,8 +172,8 @@ def check_keys_never_seated(status: Status, joining: Sequence[Seat]) -> None:
     for seat in joining:
         if any(seat.key in roster.keys for roster in status.seats):
             raise InvalidInput(
-                f"{seat.owner}'s enclave has left the roster, and its key never gets a seat again",
-                hint=f"{seat.owner} starts once with `grail operator run --afresh`; then propose",
+                f"{seat.owner}'s enclave has left the roster, and its key cannot rejoin",
+                hint=f"ask {seat.owner} to run `grail operator run --afresh` once; then propose",
             )
 
 
@@ -195,7 +195,7 @@ async def create_proposal(folder: OperatorFolder, change: ProposedChange) -> Pro
     )
     if (proposed.seats, proposed.quorum, proposed.images) == (last.seats, last.quorum, last.images):
         raise InvalidInput(
-            "nothing would change", hint="give --add CARD, --remove NAME or --quorum"
+            "nothing would change", hint="pass --add CARD, --remove NAME or --quorum"
         )
     check_keys_never_seated(status, next_roster.list_new_seats(last, proposed))
     _check_unique_owner_names(proposed)
@@ -231,16 +231,19 @@ async def agree_to_proposal(
             raise InvalidInput(
                 f"the proposal follows the roster of epoch {last.epoch}, but the chain has epoch "
                 f"{status.epoch}",
-                hint="if the change is still wanted, make a new proposal",
+                hint="if the change is still wanted, create a new proposal",
             )
         await call_enclave(enclave, ROSTER_SAY, last.serialize())
         if await _fetch_current_roster(enclave) != last:
-            raise FoundingInvalid("RosterSwapped", "the proposal misstates the present roster")
+            raise FoundingInvalid(
+                "RosterSwapped",
+                "the proposal's copy of the current roster does not match the chain",
+            )
     if status.key not in (*last.keys, *proposal.proposed.keys):
         raise InvalidInput(
             f"{own_card.name}'s enclave is in neither roster of the proposal",
-            hint="a newcomer's enclave draws a new key at each start until it has agreed: ask for "
-            "a new proposal",
+            hint="a newcomer's enclave generates a new key at each start until it has agreed: "
+            "ask for a new proposal",
         )
     if status.key not in last.keys:
         next_roster.check_seat_owner(proposal.proposed, own_card.seat(status.key))
@@ -254,7 +257,7 @@ async def agree_to_proposal(
     )
     if rebuilt_roster != proposal.proposed:
         raise FoundingInvalid(
-            "RosterSwapped", "the proposal changes the seat of a member who stays"
+            "RosterSwapped", "the proposal changes the roster entry of a remaining member"
         )
     _check_unique_owner_names(rebuilt_roster)
     check_provable(len(rebuilt_roster.seats), rebuilt_roster.quorum)

@@ -66,7 +66,7 @@ class CharterShown(Renderable):
         quorum_text = f"any {policy.quorum} of {policy.operators} must sign"
         lines = [
             f"charter {charter.fingerprint}",
-            f"{chain}: {quorum_text}, and {policy.network.k} blocks are final",
+            f"{chain}: {quorum_text}, and {policy.network.k} confirmations are final",
         ]
         if policy.max_unconfirmed != DEFAULT_UNCONFIRMED:
             lines.append(f"unconfirmed calls of one app: at most {policy.max_unconfirmed}")
@@ -79,7 +79,7 @@ class CharterShown(Renderable):
                 f"keys by {', '.join(contributor.name for contributor in self.keys.contributors)}"
             )
             if not self.keys.hermez:
-                lines.append("The powers of tau are not Hermez's. Their makers can forge proofs.")
+                lines.append("The powers of tau are not Hermez's. Their creators can forge proofs.")
         if policy.single_party:
             lines.append("The keys come from a public seed: anybody can forge proofs.")
         if charter.attesting.root != AWS_ROOT:
@@ -138,9 +138,9 @@ async def create_charter(
         await check_cluster_support(node, max_unconfirmed)
         if inputs.keys is None and node_chain.chain != REGTEST:
             raise InvalidInput(
-                f"got no keys, and operators on {node_chain.chain.name} refuse those of the public "
-                "seed",
-                hint="hold a ceremony with `grail keys`, and name its folder with --keys",
+                f"got no keys, and operators on {node_chain.chain.name} reject keys from the "
+                "public seed",
+                hint="hold a ceremony with `grail keys`, and specify its folder with --keys",
             )
         coin = await wallet.select_deploy_coin(
             node, wallet.load_or_create_account(folder, node_chain.chain)
@@ -170,14 +170,14 @@ def check_charter(folder: OperatorFolder, charter: Charter, inputs: FounderInput
     if inputs.keys is None and not charter.policy.single_party:
         raise InvalidInput(
             "the charter has the keys of a ceremony, which you must verify",
-            hint="get the ceremony's last folder, and name it with --keys",
+            hint="get the ceremony's last folder, and specify it with --keys",
         )
     bundles, keys = _load_network_bundles(inputs)
     if bundles != charter.bundles:
         raise FoundingInvalid(
             "KeysSwapped",
-            f"the charter's keys are not those of {inputs.keys or 'this version and its seed'}",
-            hint="use the same folder of keys, and the same version, as the charter's maker",
+            f"the charter's keys differ from those of {inputs.keys or 'this version and its seed'}",
+            hint="use the same folder of keys, and the same version, as the charter's creator",
         )
     if keys is not None:
         consent.check_ceremony(keys, trusts_keys=inputs.trusts_keys, trusts_ptau=inputs.trusts_ptau)
@@ -200,7 +200,7 @@ async def check_node_chain(node: Node, charter: Charter) -> None:
     header = policy.pinned.header.serialize()
     if await node.getblockcount() < height or await node.headers(height, height) != [header]:
         raise NodeUnfit(
-            f"node {node.url}: it lacks the charter's block at height {height:,}",
+            f"node {node.url}: it does not have the charter's block at height {height:,}",
             hint="connect it to the other operators' nodes (-addnode), and wait until it is synced",
         )
 

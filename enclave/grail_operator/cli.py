@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 HELP_SECTIONS = {
-    "Found a network, or join one": "init found run publish status",
+    "Create a network, or join one": "init found run publish status",
     "Change its roster": "propose agree leave",
     "Empty the operator's wallet": "withdraw",
 }
@@ -60,7 +60,9 @@ Home = Annotated[
 ]
 Cards = Annotated[
     list[Path] | None,
-    typer.Argument(metavar="[CARD...]", help="The cards' files, as their owners gave them to you."),
+    typer.Argument(
+        metavar="[CARD...]", help="The operators' card files, as received from their owners."
+    ),
 ]
 KeysFolder = Annotated[
     Path | None,
@@ -103,7 +105,7 @@ def _read_cards(paths: list[Path] | None) -> list[Card]:
 def init(
     *,
     name: Annotated[str, typer.Option(metavar="NAME", help="Your name in the roster.")],
-    url: Annotated[str, typer.Option(metavar="URL", help="Where others reach your host.")],
+    url: Annotated[str, typer.Option(metavar="URL", help="The public URL of your host.")],
     node: Annotated[
         str | None, typer.Option(metavar="URL", help="Your Bitcoin node's RPC server.")
     ] = None,
@@ -113,7 +115,9 @@ def init(
     ] = None,
     listen: Annotated[
         str | None,
-        typer.Option(metavar="[ADDRESS:]PORT", help="Where the host listens, if not as in --url."),
+        typer.Option(
+            metavar="[ADDRESS:]PORT", help="The listen address, if it differs from --url."
+        ),
     ] = None,
     build: Annotated[
         Path | None,
@@ -128,7 +132,7 @@ def init(
     home: Home = None,
     as_json: Json = False,
 ) -> None:
-    """Make an operator, and print its card for the other operators.
+    """Create an operator, and print its card for the other operators.
 
     Save the card in a file: add `> ann.card`. Run it again to change the URL or the node. The
     operator keeps its keys.
@@ -146,7 +150,7 @@ def init(
         print_note(f"{card.name}'s folder is {folder.path}\ncard {card.fingerprint}")
         if account is not None:
             print_note(
-                "If you will make the charter or a proposal: "
+                "If you will create the charter or a proposal: "
                 f"{wallet.format_funding_hint(account)}."
             )
 
@@ -162,7 +166,12 @@ def found(
     ] = None,
     depth: Annotated[
         int,
-        typer.Option(min=1, max=144, metavar="BLOCKS", help="When a deposit or a roster is final."),
+        typer.Option(
+            min=1,
+            max=144,
+            metavar="BLOCKS",
+            help="Confirmations that make a deposit or a roster final.",
+        ),
     ] = 6,
     max_unconfirmed: Annotated[
         int,
@@ -202,7 +211,7 @@ def run(
     network: Annotated[
         str | None,
         typer.Argument(
-            metavar="[CHARTER|INVITE]", help="Its file or its text. Needed at the first start only."
+            metavar="[CHARTER|INVITE]", help="A file or a string. Needed at the first start only."
         ),
     ] = None,
     cards: Cards = None,
@@ -217,7 +226,7 @@ def run(
     ] = False,
     afresh: Annotated[
         bool,
-        typer.Option("--afresh", help="Give an enclave without a seat an empty store, once."),
+        typer.Option("--afresh", help="Start once with an empty store. Only for a non-member."),
     ] = False,
     prepare: Annotated[
         bool, typer.Option("--prepare", help="Check and store the charter, but start nothing.")
@@ -229,10 +238,10 @@ def run(
     home: Home = None,
     as_json: Json = False,
 ) -> None:
-    """Run your host and enclave until Ctrl-C. A founder gives the charter, a newcomer the invite.
+    """Run your host and enclave until Ctrl-C. A founder passes the charter, a newcomer the invite.
 
-    To run a charter is to agree to it. Its cards, builds, keys and limits are checked first. At a
-    later start, give the new cards of members who have moved: `grail operator run bob.card`.
+    Running a charter means agreeing to it. Its cards, builds, keys and limits are checked first. At
+    a later start, pass the new cards of members who have moved: `grail operator run bob.card`.
     """
     from grail.protocol.founding.card import Card
     from grail.protocol.founding.charter import Charter, Invite
@@ -274,7 +283,7 @@ def publish(*, fee_rate: FeeRate = None, home: Home = None, as_json: Json = Fals
     folder = _open_operator_folder(home)
     txid = _run_coroutine(changes.publish_agreed_roster(folder, fee_rate))
     k = folder.require_charter().policy.network.k
-    text = f"published in transaction {txid}\nThe roster is in charge after {k} blocks."
+    text = f"published in transaction {txid}\nThe roster takes effect after {k} blocks."
     emit({"txid": str(txid), "blocks": k}, as_json=as_json, text=text)
 
 
@@ -327,7 +336,7 @@ def propose(
         typer.Option(metavar="CARD", help="A newcomer, who runs the invite. Repeatable."),
     ] = None,
     remove: Annotated[
-        list[str] | None, typer.Option(metavar="NAME", help="A member who leaves. Repeatable.")
+        list[str] | None, typer.Option(metavar="NAME", help="A member to remove. Repeatable.")
     ] = None,
     quorum: Annotated[
         int | None, typer.Option(min=1, metavar="N", help="How many must sign from then on.")
@@ -360,17 +369,17 @@ def propose(
 
 @verbs.command(epilog=format_epilog("operator agree proposal eve.card", READ_EXITS))
 def agree(
-    proposal: Annotated[str, typer.Argument(metavar="PROPOSAL", help="Its file or its text.")],
+    proposal: Annotated[str, typer.Argument(metavar="PROPOSAL", help="A file or a string.")],
     cards: Cards = None,
     *,
     builds: Builds = None,
     show_only: Annotated[
-        bool, typer.Option("--show", help="Show what would change, and agree to nothing.")
+        bool, typer.Option("--show", help="Show what would change, without agreeing.")
     ] = False,
     home: Home = None,
     as_json: Json = False,
 ) -> None:
-    """Agree to a proposal, in place of any earlier one. Give the newcomers' cards with it."""
+    """Agree to a proposal, replacing any earlier one. Pass the newcomers' cards with it."""
     from grail.protocol.founding.proposal import Proposal
     from grail_operator import changes, document_files
 
@@ -407,7 +416,7 @@ def leave(
     home: Home = None,
     as_json: Json = False,
 ) -> None:
-    """Ask the other members to remove you. You keep your seat until they do."""
+    """Ask the other members to remove you. You remain a member until they do."""
     from grail_operator import changes
 
     folder = _open_operator_folder(home)
@@ -425,7 +434,7 @@ def leave(
 
 @verbs.command(epilog=format_epilog("operator withdraw tb1p...", READ_EXITS))
 def withdraw(
-    to: Annotated[str, typer.Argument(metavar="ADDRESS", help="Who gets the sats.")],
+    to: Annotated[str, typer.Argument(metavar="ADDRESS", help="The address to pay.")],
     *,
     abandon: Annotated[
         bool,

@@ -39,16 +39,16 @@ def check_cards(listed_cards: Sequence[Card], trusted_cards: Collection[Card], s
         if namesakes and card not in namesakes:
             raise FoundingInvalid(
                 "CardSwapped",
-                f"the {source} has another card of {card.name} than the one that you have",
+                f"the {source} has a card of {card.name} that differs from yours",
                 got=f"{card.fingerprint} at {card.url}",
                 expected=f"{namesakes[0].fingerprint} at {namesakes[0].url}",
                 hint=f"ask {card.name} which card is theirs before you use this {source}",
             )
     if unknown_names := [card.name for card in listed_cards if card not in trusted_cards]:
         raise InvalidInput(
-            f"the {source} has cards that you did not give: {', '.join(unknown_names)}",
-            hint=f"get each card from its owner, not from the {source}'s maker, and name the files "
-            f"after the {source}",
+            f"the {source} has cards that you did not pass: {', '.join(unknown_names)}",
+            hint=f"get each card from its owner, not from the {source}'s creator, and list the "
+            f"files after the {source}",
         )
 
 
@@ -91,15 +91,15 @@ def check_charter_for_founder(
         raise FoundingInvalid(
             "CardMissing",
             f"{own_card.name} is not among the charter's founders",
-            hint="to join a network that exists, run its invite",
+            hint="to join an existing network, run its invite",
         )
     other_cards = [card for card in cards if card.name != own_card.name]
     check_cards(charter.cards, [own_card, *other_cards], "charter")
     if omitted_names := [card.name for card in other_cards if card not in charter.cards]:
         raise FoundingInvalid(
             "CardMissing",
-            f"the charter leaves out {', '.join(omitted_names)}",
-            hint="if that was agreed, give only the founders' cards",
+            f"the charter omits {', '.join(omitted_names)}",
+            hint="if that was agreed, pass only the founders' cards",
         )
     check_builds(charter.attesting.images, [own_card.build], builds, charter.cards)
     check_policy(charter)
@@ -134,7 +134,7 @@ def check_policy(charter: Charter) -> None:
                     f"the charter's {name} is not the one that this version writes",
                     got=str(getattr(actual, name))[:200],
                     expected=str(getattr(expected, name))[:200],
-                    hint="make the charter with the same version of Grail Pro",
+                    hint="create the charter with the same version of Grail Pro",
                 )
 
 
@@ -154,8 +154,10 @@ def check_ceremony(keys: Keys, *, trusts_keys: bool, trusts_ptau: bool) -> None:
     if not (keys.hermez or trusts_ptau):
         raise FoundingInvalid(
             "PtauUnknown",
-            "the powers of tau are not those of the Hermez ceremony: their makers can forge proofs",
-            hint="begin the ceremony with a Hermez file. If you trust the makers, add --trust-ptau",
+            "the powers of tau are not those of the Hermez ceremony: "
+            "their creators can forge proofs",
+            hint="begin the ceremony with a Hermez file. If you trust the creators, "
+            "add --trust-ptau",
         )
 
 
@@ -167,5 +169,5 @@ def check_nitro_root(charter: Charter) -> None:
             "this operator runs on AWS Nitro, but the charter trusts another root certificate",
             got=charter.attesting.root.hex(),
             expected=AWS_ROOT.hex(),
-            hint="all operators of a network run on Nitro, or all are emulated",
+            hint="run all operators of a network on Nitro, or emulate all of them",
         )

@@ -55,7 +55,7 @@ def make_image(folder: OperatorFolder) -> Image:
         raise InvalidInput(
             f"{folder.path}: the path is {socket_path_length - MAX_SOCKET_PATH} bytes too long for "
             "a socket",
-            hint="give a shorter path with --home",
+            hint="specify a shorter path with --home",
         )
     private_folder(state.path)
     if state.image.exists():
@@ -77,8 +77,8 @@ def load_authority(charter: Charter) -> Authority:
             return authority
     raise FoundingInvalid(
         "RootWrong",
-        "this operator's hardware is emulated, but the charter has no authority for its root",
-        hint="for AWS Nitro, make the operator with `grail operator init --build FILE`",
+        "this operator's hardware is emulated, but the charter does not trust its root certificate",
+        hint="for AWS Nitro, create the operator with `grail operator init --build FILE`",
     )
 
 
@@ -92,7 +92,7 @@ class EmulatedHardware:
         if image.registers != build:
             raise FoundingInvalid(
                 "BuildWrong",
-                f"the files in {state.image} are not the build on this operator's card",
+                f"the files in {state.image} do not match the build on this operator's card",
                 got=image.registers[0].hex()[:12],
                 expected=build[0].hex()[:12],
                 hint="restore the files: another build cannot open the enclave's records",
@@ -155,7 +155,7 @@ class EmulatedHardware:
             return False
         with contextlib.suppress(InvalidInput):
             log.warning(
-                "%s: ended, and starts again: %s",
+                "%s: exited, restarting: %s",
                 name,
                 self._backend.logs(f"{NODE_NAME}/{name}", 1),
             )

@@ -338,7 +338,7 @@ class NoticeExchange:
         if contact_notice is not None:
             contact_notice.check(board.charter.digest, board.charter.policy.network.id)
             if board.state.epoch is None and contact_notice.card != card:
-                raise FoundingInvalid("CardSwapped", f"{card.name} has another card by now")
+                raise FoundingInvalid("CardSwapped", f"{card.name} now has a different card")
 
     def _is_quiet(self) -> bool:
         board = self.board
@@ -349,7 +349,7 @@ class NoticeExchange:
     def _record_contact_error(self, card: Card, error: str) -> None:
         errors = self._report.others
         if errors.get(card.name, "") != error:
-            log.info("%s: %s", card.name, error or "no trouble any more")
+            log.info("%s: %s", card.name, error or "the error has cleared")
             errors = {n: text for n, text in (errors | {card.name: error}).items() if text}
             self._report = msgspec.structs.replace(self._report, others=errors)
 

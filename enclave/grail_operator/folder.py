@@ -107,7 +107,7 @@ class OperatorFolder:
             raise InvalidInput(
                 f"{folder.path} has no operator",
                 hint=f"make one with `grail operator init{folder.home_option}`, "
-                "or name its folder with --home",
+                "or specify its folder with --home",
             )
         folder.read_config()
         return folder
@@ -148,7 +148,7 @@ class OperatorFolder:
         try:
             return KeyPair(bytes.fromhex((raw or b"").decode()))
         except ValueError:
-            raise InvalidInput(f"{path} is missing or damaged", hint="restore it") from None
+            raise InvalidInput(f"{path} is missing or corrupt", hint="restore it") from None
 
     def read_card(self) -> Card:
         """Return the operator's card."""

@@ -71,7 +71,8 @@ def resolve_listen_address(url: str, listen: str | None) -> tuple[str, int]:
         if 0 < int(port) < 1 << 16:
             return str(ipaddress.ip_address(address_text.strip("[]") or address)), int(port)
     raise InvalidInput(
-        f"--listen: got {listen[:60]!r}, expected PORT or ADDRESS:PORT", hint="such as 0.0.0.0:8443"
+        f"--listen: got {listen[:60]!r}, expected PORT or ADDRESS:PORT",
+        hint="use a value such as 0.0.0.0:8443",
     )
 
 
@@ -86,7 +87,7 @@ async def init_operator(folder: OperatorFolder, options: InitOptions) -> tuple[C
     port_of(url)
     address, port = resolve_listen_address(url, options.listen)
     if options.node is None and options.build is None:
-        raise InvalidInput("got no Bitcoin node", hint="add --node URL --cookie FILE")
+        raise InvalidInput("no Bitcoin node was specified", hint="add --node URL --cookie FILE")
     build = None if options.build is None else read_image_pcrs(options.build)
     private_folder(folder.path)
     with folder.hold_lock():
@@ -164,7 +165,7 @@ def _check_card_change(
         if has_changed:
             raise InvalidInput(
                 f"{old_card.name} has accepted a charter, so the {field_name} cannot change",
-                hint="for another operator, name another folder with --home",
+                hint="for another operator, specify another folder with --home",
             )
     has_tls = all((folder / name).exists() for name in TLS_FILES)
     is_same = (
@@ -175,9 +176,9 @@ def _check_card_change(
     if not is_same and Board(folder.require_charter(), old_card, Known.load(folder)).is_founding:
         raise InvalidInput(
             f"the charter has {old_card.name}'s card, "
-            "so his URL and certificate cannot change before the deploy",
-            hint="finish the founding, and change them then. Or make a new card in another folder "
-            "(--home), and a new charter with it",
+            "so its URL and certificate cannot change before the deploy",
+            hint="finish the founding, and change them then. Or create a new card in another "
+            "folder (--home), and a new charter with it",
         )
 
 

@@ -53,7 +53,7 @@ class Readiness:
     def describe_problem(self, key: XOnlyKey) -> str:
         """Return why a member cannot serve a request, or "" if it can."""
         if key not in self.probes:
-            return "his host's URL is not known"
+            return "the host's URL is not known"
         if (error := self.probes[key].error) or not (lag := self.count_blocks_behind(key)):
             return error
         return f"his node is {lag:,} block{'s' * (lag > 1)} behind"
@@ -72,7 +72,7 @@ async def probe_host(host: Host) -> Probe:
     except GrailError as exc:
         return Probe(error=format_transport_error(exc))
     if not (status.seats and status.seats[-1].begun):
-        return Probe(status.best.height, "his enclave waits for its share of the group key")
+        return Probe(status.best.height, "the enclave waits for its share of the group key")
     return Probe(status.best.height)
 
 

@@ -86,12 +86,12 @@ async def accept_charter(
     if old_charter is not None and digest not in (None, old_charter.digest) and not options.afresh:
         raise InvalidInput(
             f"this operator has accepted another charter, {old_charter.fingerprint}",
-            hint="if it has no seat there, add --afresh; or name another folder with --home",
+            hint="if it is not a member there, add --afresh; or specify another folder with --home",
         )
     if options.afresh and not folder.read_config().emulated:
         raise InvalidInput(
             "--afresh cannot empty the store of an enclave on AWS Nitro",
-            hint="make a new folder and a new stack, with a new database",
+            hint="create a new folder and a new stack, with a new database",
         )
     summary = None
     board_state = Known()
@@ -170,7 +170,7 @@ def run_operator(
     if not is_emulated and not {"socket", "calls", "store", "key"} <= overrides.keys():
         raise InvalidInput(
             "an operator on AWS Nitro needs the settings socket, calls, store and key",
-            hint="name their file with --settings (docs/how-to/aws-nitro.md)",
+            hint="specify their file with --settings (docs/how-to/aws-nitro.md)",
         )
     with folder.hold_lock(), contextlib.ExitStack() as stack:
         charter = asyncio.run(_accept_charter_and_check_node(folder, options, notify))

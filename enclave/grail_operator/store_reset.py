@@ -63,13 +63,15 @@ def check_share_not_needed(board: Board, rosters: Sequence[Roster], final_count:
     key = state.own.enclave
     if state.epoch is not None and state.epoch >= len(rosters):
         raise InvalidInput(
-            f"the node lacks the roster of epoch {state.epoch}, so it cannot tell who has a seat",
+            f"the node is missing the roster of epoch {state.epoch}, "
+            "so it cannot tell who has a seat",
             hint="wait until the node is synced",
         )
     if any(key in roster.keys for roster in rosters[max(final_count - 1, 0) :]):
         raise InvalidInput(
-            "this enclave has a seat, and an empty store would lose its share of the key",
-            hint="start it without --afresh. If its store is lost, the others first remove it",
+            "this enclave is a member, and an empty store would lose its share of the key",
+            hint="start it without --afresh. If its store is lost, "
+            "ask the others to remove it first",
         )
     if final_count > 1 and key in rosters[final_count - 2].keys:
         current_roster = rosters[final_count - 1]
@@ -118,7 +120,7 @@ async def reset_enclave_store(
         await _check_key_unused_on_chain(board, node)
     elif any((folder / name).exists() for name in emulated.STATE_FOLDERS):
         raise InvalidInput(
-            "the board does not name this enclave's key, which may have a seat",
+            "the stored notices do not include this enclave's key, which may be in the roster",
             hint=OMIT_AFRESH_HINT,
         )
     backup_folder = private_folder(folder / f"earlier-{secrets.token_hex(4)}")

@@ -94,7 +94,7 @@ class HttpClient:
         except _OtherCertificateError as exc:
             raise Unavailable(
                 f"{server_name}: wrong certificate: {exc}",
-                hint="another server answers at this address, "
+                hint="a different server responds at this address, "
                 f"or the {server_name.partition(' ')[0]} has a new certificate: ask its operator",
             ) from exc
         except (TimeoutError, httpx.TimeoutException) as exc:
@@ -179,7 +179,9 @@ async def _send_and_read_response(
     assert isinstance(response.stream, httpx.AsyncByteStream)
     try:
         if response.headers.get("content-encoding", "identity") != "identity":
-            raise DecodeError(f"{server_name}: got a compressed answer, expected a plain one")
+            raise DecodeError(
+                f"{server_name}: got a compressed response, expected an uncompressed one"
+            )
         body = bytearray()
         chunk_count = 0
         async for chunk in response.stream:
@@ -188,10 +190,10 @@ async def _send_and_read_response(
             # parsing tiny chunks would block the event loop
             if chunk_count > 1_000 + len(body) // 256:
                 raise TooLarge(
-                    f"{server_name}: the answer has {chunk_count} pieces for {len(body)} bytes"
+                    f"{server_name}: the response has {chunk_count} chunks for {len(body)} bytes"
                 )
             if len(body) > max_bytes:
-                raise TooLarge(f"{server_name}: the answer is longer than {max_bytes} bytes")
+                raise TooLarge(f"{server_name}: the response is longer than {max_bytes} bytes")
     finally:
         await response.aclose()
     return Response(response.status_code, dict(response.headers.items()), bytes(body))

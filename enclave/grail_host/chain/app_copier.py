@@ -143,7 +143,7 @@ class AppCopier:
             set(),
             POLL_SECONDS,
         )
-        log.info("has the apps of the roster before epoch %d", epoch)
+        log.info("copied the apps of the roster before epoch %d", epoch)
 
     async def _fetch_entries(
         self, status: Status, names: Sequence[bytes], claim: StorageClaim
@@ -249,7 +249,7 @@ class _MemberDownloader:
                 part: apps.Part = "bundle" if area is self.store.bundles else "description"
                 raw = apps.read_answer(await self.hosts.post(host, apps.ASK, apps.ask(name, part)))
                 if raw is not None and part == "bundle" and vk_of(raw) != name:
-                    raise Incorrect("the member sends another bundle")
+                    raise Incorrect("the member sent a different bundle than requested")
                 return raw
             if not await files.has_file(name, self.hosts, host):
                 return None

@@ -243,7 +243,7 @@ class _AncestorGraph:
             if self._fetch_count > MAX_FETCHED:
                 raise Refused(
                     "HistoryMissing",
-                    f"the request leaves out more than {MAX_FETCHED} ancestors",
+                    f"the request omits more than {MAX_FETCHED} ancestors",
                     hint="send them first, with the frame `ancestors`",
                 )
             try:

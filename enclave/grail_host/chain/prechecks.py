@@ -220,7 +220,7 @@ class Prechecks:
         if candidate.fee < min_fee and not await self._node.has(candidate.tx, LOOKUP_BATCH_SIZE):
             raise Refused(
                 "FeeTooLow",
-                "the node's mempool takes only transactions with a higher fee now",
+                "the node's mempool accepts only transactions with a higher fee now",
                 got=f"{candidate.fee} sats for {candidate.vsize} vB",
                 expected=f"at least {min_fee} sats",
                 hint="build the transaction again with a higher fee",

@@ -55,7 +55,7 @@ MAX_ATTEMPT: Final = 1 << 20
 
 STAGES: Final = {
     "first_signature": "first messages of the key generation are missing",
-    "parts": "parts of the key are missing",
+    "parts": "parts of the key (shares) are missing",
     "group": "group keys are missing",
     "signature": "signatures of the first roster are missing",
     "founded": "the first roster is not accepted yet",
@@ -63,7 +63,7 @@ STAGES: Final = {
 """The fields of a statement in the order of the steps, and what to say while some lack them."""
 
 START_AFRESH_HINT: Final = (
-    "unless the network's deploy is published, each of them starts its enclave with an empty store"
+    "unless the network's deploy is published, ask each to start its enclave with an empty store"
 )
 
 
@@ -89,13 +89,11 @@ class _Founders:
         if duplicate_owners := list_owners(
             statement for statement in sorted_statements if key_counts[statement.seat.key] > 1
         ):
-            raise StatementInvalid(duplicate_owners, "these founders name the same key")
+            raise StatementInvalid(duplicate_owners, "these founders use the same key")
         if owners_over_limit := list_owners(
             statement for statement in sorted_statements if statement.attempt > MAX_ATTEMPT
         ):
-            raise StatementInvalid(
-                owners_over_limit, f"the number of the attempt is above {MAX_ATTEMPT}"
-            )
+            raise StatementInvalid(owners_over_limit, f"the attempt number exceeds {MAX_ATTEMPT}")
         return (
             cls(configuration, sorted_statements)
             if len(sorted_statements) == configuration.operators
@@ -206,7 +204,7 @@ def find_founding_blocker(
     if founders is None:
         silent_owners = tuple(sorted(set(owners) - set(list_owners(statements))))
         return FoundingBlocker(
-            "enclaves' keys are missing", silent_owners, "each of them starts its operator"
+            "enclaves' keys are missing", silent_owners, "ask each of them to start its operator"
         )
     seats = [statement.seat for statement in statements]
     if blocker := founders.find_stuck_founders() or find_missing_links(statements, seats):
@@ -341,7 +339,7 @@ async def _begin_key_generation(
     if attempt > MAX_ATTEMPT:  # the others would blame this founder for such a number
         raise InvalidInput(
             "the key generation has no attempt left: one of the founders has skipped numbers",
-            hint="find out who, and make a new charter without that founder",
+            hint="find out who, and create a new charter without that founder",
         )
     answer = await _call_uncommitted_enclave(
         enclave, own, frames.KEY_BEGIN, founders.terms.fields()
@@ -436,7 +434,7 @@ async def _sign_first_roster(
     enclave: EnclaveClient, founders: _Founders, own: Statement
 ) -> Statement:
     founders.reject_invalid_statements(
-        lambda statement: statement.group != own.group, "the group key differs from the one here"
+        lambda statement: statement.group != own.group, "the group key differs from this enclave's"
     )
     roster = await _send_roster_state(enclave, founders, own)
     signature = await _call_uncommitted_enclave(

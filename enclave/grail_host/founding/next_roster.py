@@ -88,7 +88,9 @@ def propose_roster(
     for name in remove:
         if not any(name in (seat.owner, seat.key) for seat in last.seats):
             owners = ", ".join(sorted({seat.owner for seat in last.seats}))
-            raise InvalidInput(f"{str(name)[:64]!r} is not in the roster", hint=f"it has {owners}")
+            raise InvalidInput(
+                f"{str(name)[:64]!r} is not in the roster", hint=f"choose one of {owners}"
+            )
     keys = [*last.keys, *(seat.key for seat in add)]
     for seat in add:
         if keys.count(seat.key) > 1:
@@ -127,7 +129,7 @@ def check_seat_owner(proposed: RosterState, own: Seat) -> None:
     for seat in proposed.seats:
         if seat.key == own.key and seat.owner != own.owner:
             raise InvalidInput(
-                f"the proposal gives {own.owner}'s enclave the seat of {seat.owner}",
+                f"the proposal lists {own.owner}'s enclave under the name {seat.owner}",
                 hint="tell the members not to agree to it, and ask for a new proposal",
             )
 
@@ -149,11 +151,11 @@ def find_proposal_blocker(
     ):
         reason = "these newcomers have a new key since the proposal"
         return FoundingBlocker(
-            reason, tuple(sorted(rekeyed_owners)), "make a new proposal", is_stuck=True
+            reason, tuple(sorted(rekeyed_owners)), "create a new proposal", is_stuck=True
         )
     if silent_owners := {seat.owner for seat in new_seats if seat.key not in agreed_keys}:
         return FoundingBlocker(
-            "newcomers have not agreed", tuple(sorted(silent_owners)), "they agree first"
+            "newcomers have not agreed", tuple(sorted(silent_owners)), "ask them to agree first"
         )
     new_keys = {seat.key for seat in new_seats}
     supporters = [
@@ -170,7 +172,7 @@ def find_proposal_blocker(
             "these newcomers have restarted, and too few members are linked with them",
             restarted_owners,
             "members that had agreed before the restart link again within a minute. If too few do, "
-            "each of these newcomers starts with an empty store, and somebody proposes anew",
+            "each of these newcomers starts with an empty store, and a member proposes again",
             is_stuck=len(agreed_keys & set(last.keys)) < last.quorum,
         )
     if len(supporters) >= last.quorum and (
@@ -207,8 +209,8 @@ async def agree_to_roster(
     if key not in (*last.keys, *proposed.keys):
         raise InvalidInput(
             f"the key of {own.seat.owner}'s enclave is in neither roster of the proposal",
-            hint="a newcomer's enclave draws a new key at each start until it has agreed: "
-            "make a new proposal",
+            hint="a newcomer's enclave generates a new key at each start until it has agreed: "
+            "create a new proposal",
         )
     new_keys = [seat.key for seat in list_new_seats(last, proposed)]
     link_status = await fetch_link_status(enclave)
@@ -258,7 +260,8 @@ async def _check_published(enclave: EnclaveClient, proposed: RosterState) -> Non
         await _send_roster_states(enclave, proposed)
     except Refused as exc:
         raise InvalidInput(
-            f"the chain has another roster of epoch {proposed.epoch}", hint="make a new proposal"
+            f"the chain has a different roster for epoch {proposed.epoch}",
+            hint="create a new proposal",
         ) from exc
 
 

@@ -36,7 +36,7 @@ class StatementInvalid(Incorrect):
 
     def __init__(self, owners: Sequence[str], message: str, *, hint: str = "") -> None:
         self.owners = tuple(owners)
-        hint = hint or "ask them to start afresh, or go on with other operators in their place"
+        hint = hint or "ask them to start afresh, or replace them with other operators"
         super().__init__(f"{', '.join(owners)}: {message}", hint=hint)
 
 

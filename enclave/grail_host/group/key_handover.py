@@ -129,7 +129,7 @@ async def _reshare_from_dealing(
     # Accept an answer only if it names the seat that gave it. Otherwise a lying member could
     # replace the answers of other members.
     deals = [deal for seat, deal in replies.items() if deal.dealer == seat]
-    require_quorum(deals, dealers, "dealt their shares anew")
+    require_quorum(deals, dealers, "reshared their key shares")
     # Only the dealers need the attestation documents.
     first_messages = [
         replace(firsts_by_seat.get(seat, empty_first), document=b"").fields() for seat in seats
@@ -179,8 +179,10 @@ async def _distribute_shares(
         # Ask only if enough members can take shares, because an enclave accepts new shares from the
         # same host only a few times.
         if own_seat not in ready_seats:
-            raise Unavailable("this host's enclave cannot take its share from the chosen dealers")
-        require_quorum(ready_seats, new_members, "can take their shares")
+            raise Unavailable(
+                "this host's enclave cannot get its key share from the chosen dealers"
+            )
+        require_quorum(ready_seats, new_members, "can receive their key shares")
         body = [old_terms.fields(), parts.first_messages, [deal.fields() for deal in chosen_deals]]
         replies = await new_members.ask(Frame(KEY_TAKE, body), read_word)
         group, _ = replies.get(own_seat, (b"", b""))

@@ -145,7 +145,7 @@ class EntryCopier:
         self._tries_left -= 1
         await self.inherit_entries(status)
         self._tries_left, self._next_sync_at = 0, now + COMPARE_SECONDS
-        log.info("has the keystore's entries of the roster before epoch %d", status.epoch)
+        log.info("copied the keystore's entries of the roster before epoch %d", status.epoch)
 
     async def inherit_entries(self, status: Status) -> None:
         """Copy all entries of the previous roster. Raises `Unavailable` if some may be missing."""

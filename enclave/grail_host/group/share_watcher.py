@@ -122,7 +122,7 @@ class ShareWatcher:
         self._next_attempt = roster_id, time.monotonic() + wait
         if await self._run_handover(status):
             self._completed_roster = roster_id
-            log.info("the roster of epoch %d has the key", status.epoch)
+            log.info("the key handover to the roster of epoch %d is complete", status.epoch)
 
     async def _may_need_handover(self, seats: Sequence[EpochSeat]) -> bool:
         """Whether there may be something to do for this host.

@@ -146,7 +146,7 @@ class SocketClient(EnclaveClient):
             raw = await reader.readexactly(announced(await reader.readexactly(4)))
         except TooLarge as exc:
             writer.close()
-            raise Unavailable(f"the enclave's answer cannot be read: {exc}") from exc
+            raise Unavailable(f"the enclave's response cannot be read: {exc}") from exc
         except BaseException:
             # After an error, a late reply may still arrive on this connection. It must not be taken
             # for the reply to another frame.

@@ -115,8 +115,8 @@ class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise InvalidInput("public.url: a host with a certificate needs an https:// URL")
         if not (self.key or self.proxies or is_local):
             raise InvalidInput(
-                f"public: a host at {self.address} without TLS would show its peers' tokens",
-                hint="set `key` and `certificate`, or name the proxy that speaks TLS in `proxies`",
+                f"public: a host at {self.address} without TLS would expose its peers' tokens",
+                hint="set `key` and `certificate`, or list the TLS proxy in `proxies`",
             )
         if min(self.requests, self.megabytes) < 1:
             raise InvalidInput("public: quotas must be above zero")
@@ -139,11 +139,13 @@ class MetricsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         except ValueError as exc:
             raise InvalidInput(f"metrics.address: {exc}") from exc
         if not 0 < self.port < 1 << 16 or self.port == api_port:
-            raise InvalidInput(f"metrics.port: got {self.port}, expected a port beside the API's")
+            raise InvalidInput(
+                f"metrics.port: got {self.port}, expected a port other than the API's"
+            )
         if len(self.token) < MIN_TOKEN_LENGTH or self.token in api_tokens:
             raise InvalidInput(
                 f"metrics.token: expected at least {MIN_TOKEN_LENGTH} characters, "
-                "and no token of the API",
+                "different from the API's tokens",
                 hint="make one with `openssl rand -hex 16`",
             )
 

@@ -176,7 +176,7 @@ class AccessMiddleware:
             values.setdefault(name.lower(), []).append(value)
         hosts = [value.decode("latin-1").lower() for value in values.get(b"host", [])]
         if len(hosts) != 1 or not self._is_allowed_host(hosts[0]):
-            return 421, "HostForbidden", "the Host header does not name this server"
+            return 421, "HostForbidden", "the Host header does not match this server"
         origins = [value.decode("latin-1").lower() for value in values.get(b"origin", [])]
         if any(origin not in self._origins for origin in origins):
             return 403, "OriginForbidden", "another site's pages may not call this host"
@@ -192,7 +192,11 @@ class AccessMiddleware:
             if scope["method"] not in SAFE_METHODS:
                 return 401, "TokenMissing", "the bearer token is missing or wrong"
         elif scope["path"] not in self._open_paths:
-            return 401, "TokenMissing", "this path is not public, and the caller is no known peer"
+            return (
+                401,
+                "TokenMissing",
+                "this path is not public, and the caller is not a known peer",
+            )
         return None
 
     def _identify_token(self, authorization: list[bytes]) -> str:

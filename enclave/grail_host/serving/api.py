@@ -64,8 +64,8 @@ SCARCE_FRAMES = frozenset({frames.ATTEST, frames.KEYSTORE_ASK})
 SCARCE_FRAME_LIMIT = 60
 """Maximum requests per minute from a stranger's IP address, for each of `SCARCE_FRAMES`."""
 
-ENCLAVE_DOWN = "the host's enclave does not answer"
-NODE_DOWN = "the host's Bitcoin node does not answer"
+ENCLAVE_DOWN = "the host's enclave does not respond"
+NODE_DOWN = "the host's Bitcoin node does not respond"
 """What strangers are told in place of an error that names the operator's sockets and URLs."""
 
 S = TypeVar("S", bound=msgspec.Struct)
@@ -203,7 +203,7 @@ class Api:
             ),
             self._make_upload_endpoint(
                 apps.STOCK,
-                "The room that is left for apps, and which of the named files this host lacks.",
+                "The free space for apps, and which of the listed files this host is missing.",
                 self.service.files.serve_inventory,
                 40 * apps.MAX_ASKED,
             ),

@@ -115,8 +115,8 @@ class FileService:
                     raise unknown_app_error
                 raise Refused(
                     apps.FAMILY_FULL,
-                    f"{txid} has brought {apps.MAX_FAMILY} bundles already",
-                    hint="send a further child with the transaction that creates it",
+                    f"{txid} has reached the limit of {apps.MAX_FAMILY} bundles",
+                    hint="upload each further child app with the transaction that creates it",
                 )
             try:
                 bundle = Bundle.parse(raw)

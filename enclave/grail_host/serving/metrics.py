@@ -73,13 +73,13 @@ class Metrics:
         )
         self._rejections = Counter(
             "grail_refusals_total",
-            "Requests that the host or the enclave refused, by kind and rule.",
+            "Requests that the host or the enclave rejected, by kind and rule.",
             ("kind", "by", "rule"),
             registry=self._registry,
         )
         self._over_quota = Counter(
             "grail_quota_refusals_total",
-            "Requests that were refused because of a quota or a full queue.",
+            "Requests that were rejected because of a quota or a full queue.",
             registry=self._registry,
         )
         self._durations = Histogram(
@@ -138,8 +138,8 @@ class Metrics:
             _await_or_none(enclave.status()), _await_or_none(self._node.getblockcount())
         )
         set_gauge("host_working", "1 on the working machine, 0 on standby.", self._is_working())
-        set_gauge("enclave_up", "1 if the enclave answers.", status is not None)
-        set_gauge("node_up", "1 if the Bitcoin node answers.", height is not None)
+        set_gauge("enclave_up", "1 if the enclave responds.", status is not None)
+        set_gauge("node_up", "1 if the Bitcoin node responds.", height is not None)
         set_gauge(
             "transactions_unfinished",
             "Transactions that the enclave locked, and that the host still waits for.",
@@ -181,7 +181,11 @@ class Metrics:
                 silent = sum(member.silent for member in members)
                 set_gauge("links", "Open links to other enclaves.", view.links)
                 set_gauge("members_alive", "Members that were alive in the last minute.", alive)
-                set_gauge("members_silent", "Members that should be replaced for silence.", silent)
+                set_gauge(
+                    "members_silent",
+                    "Members that should be replaced because they do not respond.",
+                    silent,
+                )
                 set_gauge("members_guilty", "Members with a proven equivocation.", len(view.guilty))
         return generate_latest(registry) + generate_latest(self._registry)
 

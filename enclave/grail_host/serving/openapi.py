@@ -19,11 +19,11 @@ FAILURES = {
     "401": "The bearer token is missing or wrong.",
     "403": "The request came from another website.",
     "408": "The body came too slowly.",
-    "409": "The host refuses: an input is spent or lacks the data that the quorum needs to sign, "
+    "409": "Rejected: an input is spent or is missing the data that the quorum needs to sign, "
     "or only the operator may send this frame.",
     "413": "The body is too long.",
     "415": "The body has the wrong content type.",
-    "421": "The Host header does not name this server.",
+    "421": "The Host header does not match this server.",
     "429": "The requester has exceeded its quota, or a queue is full.",
     "503": "The enclave or the node is down.",
 }

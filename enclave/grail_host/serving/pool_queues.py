@@ -268,7 +268,7 @@ class TurnQueues:
         if own_count >= MAX_PLACES_PER_REQUESTER or total >= MAX_PLACES:
             raise Refused(
                 "QueueFull",
-                f"{total} tickets wait already, {own_count} of them are yours",
+                f"{total} tickets are already queued, {own_count} of them are yours",
                 expected=f"fewer than {MAX_PLACES}, and {MAX_PLACES_PER_REQUESTER} of one "
                 "requester",
                 hint="send the transaction without queueing",

@@ -93,7 +93,7 @@ class AppStore:
             and hashlib.sha256(raw[CHECKSUM_SIZE:]).digest() == raw[:CHECKSUM_SIZE]
         ):
             return raw[CHECKSUM_SIZE:]
-        log.warning("the %s of %s is damaged", part, vk.hex())
+        log.warning("the %s of %s is corrupt", part, vk.hex())
         if area.is_permanent(vk):
             self.mark_wanted([vk])
         area.remove(vk)
@@ -204,7 +204,7 @@ class AppStore:
         if self._waiting >= MAX_WAITING:
             raise Refused(
                 "QueueFull",
-                f"{self._waiting} descriptions of apps wait for their check already",
+                f"{self._waiting} app descriptions are already waiting for validation",
                 expected=f"fewer than {MAX_WAITING}",
                 hint="try again later, or send the description to another operator",
             )
@@ -224,7 +224,7 @@ class AppStore:
         """
         bundle = self.require_bundle(vk)
         if bundle.about is None:
-            raise Refused("AppUnknown", "the app's bundle names no description")
+            raise Refused("AppUnknown", "the app's bundle does not refer to a description")
         if self.read_part(vk, "description") is None:
             self.descriptions.check_capacity(len(packed), StorageClaim.CONFIRMED, vk)
             self.put_app_file(vk, self.descriptions, vk, _encode_description_file(bundle, packed))
@@ -242,13 +242,13 @@ class AppStore:
                     )
                     self.descriptions.put(vk, file, StorageClaim.OWED)
             except (OSError, GrailError) as exc:
-                log.warning("the app %s is not taken over: %s", path.stem, exc)
+                log.warning("the app %s could not be migrated: %s", path.stem, exc)
         if (legacy_folder / "keys").is_dir():
             for digest in (keys := BlobFolder(legacy_folder / "keys")):
                 try:
                     self.keys.import_file(digest, keys)
                 except GrailError as exc:
-                    log.warning("the key %s is not taken over: %s", digest.hex(), exc)
+                    log.warning("the key %s could not be migrated: %s", digest.hex(), exc)
 
     def _purge_removed_apps(self, legacy_folder: Path) -> None:
         """Delete the descriptions of the `removed` apps, and the keys that no other app names."""

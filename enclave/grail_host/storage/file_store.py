@@ -57,7 +57,9 @@ class FileStore:
         """
         self._check_upload_allowed(upload)
         if self._pending_checks >= MAX_UPLOADS // 4:
-            raise Refused("QueueFull", "too many keys wait for their check", hint="try again later")
+            raise Refused(
+                "QueueFull", "too many keys are waiting for validation", hint="try again later"
+            )
         try:
             file = self._append_piece(upload)
         except OSError as exc:
@@ -77,7 +79,9 @@ class FileStore:
         """Raise `Refused` unless a stored bundle names the file, and the file fits."""
         digests = {*get_zkey_hashes(self.apps.require_bundle(upload.vk)).values()}
         if upload.digest not in digests:
-            raise Refused("FileUnnamed", f"the app's bundle names no file {upload.digest.hex()}")
+            raise Refused(
+                "FileUnnamed", f"the app's bundle does not list the file {upload.digest.hex()}"
+            )
         other_sizes = (self.keys.get_size(digest) or 0 for digest in digests - {upload.digest})
         if (size := upload.size + sum(other_sizes)) > (limit := self.keys.share):
             raise Refused(
@@ -134,7 +138,7 @@ def store_proving_key(apps: AppStore, vk: bytes, digest: bytes, raw: bytes) -> N
     """Check and store a proving key of an app. Raises `InvalidInput`, `Refused`, `Unavailable`."""
     bundle = apps.require_bundle(vk)
     if hashlib.sha256(raw).digest() != digest:
-        raise InvalidInput("files: the file does not have the hash that its bundle names")
+        raise InvalidInput("files: the file's hash does not match its bundle")
     actions = (
         action for action, key_digest in get_zkey_hashes(bundle).items() if key_digest == digest
     )

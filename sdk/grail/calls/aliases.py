@@ -39,7 +39,7 @@ def resolve_alias(name: str, value: T, alias: str, alias_value: T) -> T:
         # The message omits the values, because a mnemonic is a secret.
         raise WrongArguments(
             f"got both {name} and {alias}, expected one of them",
-            hint=f"pass only {name}: {alias} is another name for it",
+            hint=f"pass only {name}: {alias} is an alias of it",
         )
     return value
 

@@ -152,7 +152,7 @@ def _has_paid(result: Any) -> bool:
 def _add_sent_calls(error: BaseException, sent_calls: str) -> None:
     if not sent_calls:
         return
-    note = f"These calls were sent apart from the together() block, and stay: {sent_calls}"
+    note = f"These calls were sent outside the together() block, and remain valid: {sent_calls}"
     if isinstance(error, GrailError):
         error.args = (f"{error.args[0]}\n{note}", *error.args[1:])
     else:

@@ -101,7 +101,7 @@ class Backtest:
         if evidence := describe_other_holdings(self.venue):
             self.warnings["holdings"] = (
                 f"holds tokens that are not reserves: {evidence}. The results count them as the "
-                "liquidity providers' money. Declare what the providers own in Trades(..): "
+                "liquidity providers' money. Declare what the providers own in Trades(...): "
                 'reserves=("FIELD0", "FIELD1") or reserves="_METHOD"'
             )
 
@@ -109,7 +109,7 @@ class Backtest:
         """Compare a stated fee with trial trades in the present state."""
         if isinstance(self.fee, StatedFee) and "stated" not in self.warnings:  # noqa: SIM102
             if mismatch := next(filter(None, self._iter_fee_mismatches(self.fee)), ""):
-                self.warnings["stated"] = f"{mismatch}: check fee= in its Trades(..)"
+                self.warnings["stated"] = f"{mismatch}: check fee= in its Trades(...)"
 
     def _iter_fee_mismatches(self, fee: StatedFee) -> Iterator[str]:
         for divisor in (1_000, 10_000):
@@ -195,7 +195,7 @@ class Backtest:
             self.warnings["hook"] = (
                 "had the ratio of its reserves changed by on_step, as by a swap or a one-sided "
                 "deposit. That counts as liquidity added or removed at the market price, so the "
-                "results leave out what the providers gained or lost in those calls"
+                "results omit what the providers gained or lost in those calls"
             )
         return factor
 
@@ -216,7 +216,7 @@ class Backtest:
                     side, int(arbitrageur.compute_reserves_value(side) / 1_000)
                 )
                 if reason and not arbitrageur.get_rate(1 - side).units:
-                    self.warnings["stuck"] = f"has refused all trades in a step: {reason}"
+                    self.warnings["stuck"] = f"has rejected all trades in a step: {reason}"
 
     def _execute_arbitrage_trade(self, side: int, fill: Fill) -> None:
         self.arbitrage += self.execute_trade(side, fill)
@@ -302,14 +302,14 @@ class Backtest:
             )
         elif isinstance(self.fee, fees.MeasuredFee) and self.fee.is_assumed:
             self.warnings["fee"] = (
-                f"is taken to have one fee for both directions: {fees.DECLARE_FEE_HINT}"
+                f"is assumed to have one fee for both directions: {fees.DECLARE_FEE_HINT}"
             )
         if not math.isnan(self.growth) and self.rounding > max(
             abs(math.log(self.growth)) / 10, self.turnover / 10_000, 1e-5
         ):
             self.warnings["units"] = (
-                f"has so few units that roundings gain it about {self.rounding:.3%}, which blur "
-                "its fees, IL and LVR: multiply both reserves by a million"
+                f"has so few units that rounding earns it about {self.rounding:.3%}, which "
+                "distorts its fees, IL and LVR: multiply both reserves by a million"
             )
         return Played(
             columns,

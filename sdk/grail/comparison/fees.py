@@ -15,7 +15,9 @@ MIN_EXACT_RESERVE = 10**7
 
 NO_FIXED_FEE = "no fixed fee was found that fits its trades and reserves"
 
-DECLARE_FEE_HINT = 'state the fee in Trades(..): fee=0.003, fee=("FIELD", 10_000) or fee="METHOD"'
+DECLARE_FEE_HINT = (
+    'declare the fee in Trades(...): fee=0.003, fee=("FIELD", 10_000) or fee="METHOD"'
+)
 
 
 # ---------------------------------------------------------------------- stated fees
@@ -51,7 +53,7 @@ def describe_round_trip_mismatch(fee: StatedFee, venue: Venue, side: int, units:
     if excess <= actual_loss * (0.02 + price_move):
         return ""
     return (
-        f"states fees of {stated_loss:.3%} for a trade and its reversal, "
+        f"declares fees of {stated_loss:.3%} for a trade and its reversal, "
         f"which lose {actual_loss:.3%}"
     )
 
@@ -66,7 +68,7 @@ def describe_product_fee_mismatch(fee: StatedFee, venue: Venue) -> str:
             )
             if abs(stated_share - share) > share / 100 + 2 * _estimate_rounding_error(fill):
                 return (
-                    f"states a fee of {stated_share:.3%} for {market.names[side]}, "
+                    f"declares a fee of {stated_share:.3%} for {market.names[side]}, "
                     f"and takes {share:.3%}"
                 )
     return ""

@@ -31,7 +31,7 @@ def describe_other_holdings(venue: Venue) -> str:
             _execute_large_trade(venue, side, venue.market.reserves[side] // 4)
         for call in _iter_simple_calls(venue):
             if _pays_without_changing_quotes(venue.copy(), *call):
-                return f"{call[0]}() pays some out without changing its quotes"
+                return f"{call[0]}() pays out tokens without changing its quotes"
         for side in (0, 1):
             if _has_untradable_remainder(venue.copy(), side):
                 return f"trial trades cannot buy all of its {venue.market.names[1 - side]}"

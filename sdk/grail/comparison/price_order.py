@@ -85,13 +85,18 @@ def sort_rows_by_time(
         if _is_strictly_monotonic(
             times := cells.parse_time_candidates(time_cells)[0]
         ) and _are_spaced_as_times(times):
-            warning = f"the times are a guess: {table.describe_column(index)}; order= decides"
+            warning = (
+                f"the times are a guess: {table.describe_column(index)}; set order= to override"
+            )
             return _sort_by_time_cells(table, times, [], prices)._replace(guess=warning)
     is_bare = all(
         not table.sample_column(index) or is_row_numbering(table.columns[index])
         for index in other_columns
     )
-    warning = f"no column has times, so the first row is taken as the oldest; {_ORDER_HINT} decides"
+    warning = (
+        "no column has times, so the first row is taken as the oldest; "
+        f"to override, set {_ORDER_HINT}"
+    )
     return RowOrder(rows, guess="" if is_bare else warning)
 
 
@@ -107,7 +112,7 @@ def _keep_explicit_order(
     )
     ascending_readings = [reading for reading in readings if sorted(reading) == reading]
     warning = (
-        "the dates are not in the order that order= gives"
+        "the dates are not in the order that order= specifies"
         if readings and not ascending_readings
         else ""
     )
@@ -196,7 +201,7 @@ def _sort_by_time_cells(
                 )
                 raise InvalidInput(
                     f"{first_place} and {second_place} have the same time, and different prices",
-                    hint=f"keep the rows of one token; to play every row, write {_ORDER_HINT}",
+                    hint=f"keep the rows of one token; to use every row, write {_ORDER_HINT}",
                 )
         return indices
 
@@ -204,7 +209,10 @@ def _sort_by_time_cells(
         # such as a spreadsheet's numbers of days
         if None not in (counts := ids or cells.parse_numbers(time_cells)):
             order = sort_and_deduplicate(counts)
-            warning = f"the rows are sorted by numbers that may be no times; {_ORDER_HINT} decides"
+            warning = (
+                "the rows are sorted by numbers, with no times to confirm their order; "
+                f"to override, set {_ORDER_HINT}"
+            )
             is_clear = sorted(order) in (order, order[::-1])
             return RowOrder([rows[n] for n in order], guess="" if is_clear else warning)
         bad_index = next(
@@ -216,7 +224,7 @@ def _sort_by_time_cells(
             if bad_index is None
             else f"{table.locate_row(rows[bad_index])}: got {as_given(time_cells[bad_index], 40)}, "
             "expected a date",
-            hint=f"write all dates as 2024-01-31; or, to do without them, write {_ORDER_HINT}",
+            hint=f"write all dates as 2024-01-31; or, to ignore them, write {_ORDER_HINT}",
         )
     readings = [
         reading for reading in readings if sorted(reading) in (reading, reading[::-1])
@@ -234,7 +242,7 @@ def _sort_by_time_cells(
             f"{as_given(time_cells[0], 40)} is read as {readings[0][0].date()}, "
             "and the rows are sorted"
         )
-        guess += "; a year of four digits, or order=, decides"
+        guess += "; to override, use four-digit years or set order="
     times = None if other_orders else [readings[0][n] for n in order]
     return RowOrder([rows[n] for n in order], times, guess)
 

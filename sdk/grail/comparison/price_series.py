@@ -55,7 +55,7 @@ class PriceSeries(Table, Sequence[float]):
         """
         if not isinstance(unit, str) or "per" not in unit.split()[1:-1]:
             raise InvalidInput(
-                f"with_unit: got {as_given(unit)}, expected one token per another",
+                f"with_unit: got {as_given(unit)}, expected a unit of the form TOKEN per TOKEN",
                 hint='write with_unit("USD per ETH") if the numbers are the price of one ETH',
             )
         return [f"{_to_decimal(price):f} {unit.strip()}" for price in self.path]

@@ -101,9 +101,9 @@ class PriceTable:
             "" if matches else nearest(str(selector), filter(None, map(self.name, indices)))
         )
         raise InvalidInput(
-            f"{argument}: {len(matches)} columns are called {as_given(selector)}, expected one",
+            f"{argument}: {len(matches)} columns are named {as_given(selector)}, expected one",
             hint=suggestion
-            or f"give one of {self.format_column_choices(matches or data_columns)}; "
+            or f"choose one of {self.format_column_choices(matches or data_columns)}; "
             f"a position is from 0 to {len(data_columns) - 1}",
         )
 

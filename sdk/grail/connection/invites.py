@@ -53,16 +53,16 @@ RESERVED_NAMES: Final = ("default", "class")
 """Names that stand for a devnet, and for the class that was joined last."""
 
 EMULATED_WARNING: Final = (
-    "The hardware is emulated: anybody can make its attestation documents, so they prove nothing, "
-    "and each operator can read his enclave's keys. Use this network for tests only."
+    "The hardware is emulated: anybody can forge its attestation documents, so they prove nothing, "
+    "and each operator can read its enclave's keys. Use this network for tests only."
 )
 NO_SPARE_WARNING: Final = (
-    "All operators must sign. If one of them loses his store or quits, nobody can replace him, and "
+    "All operators must sign. If one of them loses its store or quits, nobody can replace it, and "
     "the vault's coins are lost."
 )
 TRUST_WARNING: Final = (
-    "Anybody can make a charter, and run all of its operators. Use this network only if the invite "
-    "came from somebody whom you trust."
+    "Anybody can create a charter, and run all of its operators. Use this network only if the "
+    "invite came from somebody whom you trust."
 )
 
 
@@ -92,7 +92,7 @@ class Joined(Renderable):
             app for app, setup in zip(APPS, setups, strict=True) if setup.single_party
         ]
         keys_warning = (
-            f"One party made the keys of {', '.join(single_party_apps)}, and can forge proofs."
+            f"One party created the keys of {', '.join(single_party_apps)}, and can forge proofs."
         )
         has_no_spare = self.state.quorum == len(self.state.seats)
         conditions = {
@@ -192,13 +192,13 @@ async def _download_charter(invite: Invite) -> bytes:
     if urls_without_charter:
         raise FoundingInvalid(
             "CharterUnknown",
-            f"the invite names a charter that {', '.join(sorted(urls_without_charter))} does not "
-            "have",
+            f"the invite refers to a charter that {', '.join(sorted(urls_without_charter))} "
+            "does not have",
             expected=invite.charter.hex(),
-            hint="ask an operator for the present invite: grail operator status",
+            hint="ask an operator for the current invite: grail operator status",
         )
     raise Unavailable(
-        f"no host of the invite delivers the charter: {'; '.join(sorted(errors))}",
+        f"no host in the invite provides the charter: {'; '.join(sorted(errors))}",
         hint="check your connection, or ask an operator for a newer invite",
     )
 
@@ -216,7 +216,7 @@ async def fetch_charter(invite: Invite | str) -> Charter:
     except TooNew:
         raise
     except InvalidInput as exc:
-        message = f"the invite names a file that is no charter: {exc}"
+        message = f"the invite refers to a file that is not a charter: {exc}"
         raise FoundingInvalid("CharterInvalid", message, hint=FALSE_INVITE_HINT) from exc
 
 
@@ -310,12 +310,14 @@ def _choose_network_folder(charter: Charter, name: str | None) -> Path:
             raise InvalidInput(
                 f"you have joined this network as {existing_folder.name}, "
                 "and your wallets are there",
-                hint=f"leave out the name; or rename the folder {existing_folder}",
+                hint=f"omit the name; or rename the folder {existing_folder}",
             )
         return existing_folder
     name = name or f"net-{charter.digest[:4].hex()}"
     if name in RESERVED_NAMES or (network_file.networks_folder() / name).exists():
-        raise InvalidInput(f"the name {name} is for a devnet or a class", hint="give another name")
+        raise InvalidInput(
+            f"the name {name} is in use by a devnet or a classroom", hint="choose another name"
+        )
     return root / name
 
 
@@ -323,7 +325,7 @@ def _check_folder_free(folder: Path, charter: Charter) -> None:
     """Raise `InvalidInput` if a folder has the files of another network."""
     if _contains_network(folder, charter) is False:
         raise InvalidInput(
-            f"{folder} has another network, and perhaps its wallets", hint="give another name"
+            f"{folder} has another network, and perhaps its wallets", hint="choose another name"
         )
 
 

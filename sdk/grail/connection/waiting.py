@@ -54,7 +54,7 @@ async def wait_for_confirmations(
     hint = "wait longer; on a devnet, call net.mine(), or run `grail devnet mine`"
     if is_slow:
         minutes = (confirmations - status.depth) * chain.target_spacing // 60
-        hint = f"wait longer, or leave the timeout out: the rest takes about {minutes:,} minutes"
+        hint = f"wait longer, or omit the timeout: the rest takes about {minutes:,} minutes"
     elif not session.mines:
         hint = session.block_hint
     raise Unavailable(

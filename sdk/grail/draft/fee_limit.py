@@ -93,4 +93,6 @@ def at_rate(build: Callable[[int], Assembled], rate: int, below: int = 0) -> Ass
         if required_fee <= fee:
             return assembled
         fee = required_fee
-    raise InvalidInput("no fee fits the size of this transaction", hint="try another amount")
+    raise InvalidInput(
+        "could not compute a fee that covers this transaction's size", hint="try another amount"
+    )

@@ -204,8 +204,9 @@ class DraftAppResolver:
         if (result := transit.tried.get(key)) is None:
             if len(transit.tried) + 1 >= MAX_CONTRACTS:
                 raise InvalidInput(
-                    f"the call reaches more than {MAX_CONTRACTS} apps, which no transaction holds",
-                    hint="use an app that calls fewer others",
+                    f"the call reaches more than {MAX_CONTRACTS} apps, "
+                    "which no transaction can hold",
+                    hint="use an app that calls fewer other apps",
                 )
             transit.tried[key] = None
             result = transit.tried[key] = self._dry_run(callee, sender)

@@ -51,7 +51,7 @@ def follow_route(app: AppT, route: Sequence[int]) -> AppT:
         if field_index not in app.peers:
             raise Unavailable(
                 f"{app.description.name} uses another app, which this machine has not opened",
-                hint="open the app again with net.app(..), which fetches the apps that it names",
+                hint="open the app again with net.app(...), which fetches the apps that it uses",
             )
         app = app.peers[field_index]
     return app
@@ -97,8 +97,8 @@ def _compute_link_elements(app: AppLike, link: Fact, coins: Sequence[Coin] = ())
     bundle = other.description.compiled.bundle
     if bundle.class_id != link.args[1]:
         raise InvalidInput(
-            f"{app.description.name} names an app of another class than it was written for, so "
-            "the operators sign no action that uses it",
+            f"{app.description.name} refers to an app of another class than it expects, so "
+            "the operators sign no action that uses that app",
             hint="deploy the app again, with an app of the field's class",
         )
     facts = other._build_facts([cast(Coin, other.pool), *coins], app.script)  # noqa: SLF001 -- one subject
@@ -133,7 +133,7 @@ def check_map_accesses(other: Description, accesses: Sequence[Access], name: str
 
 def make_contradiction_error(name: str) -> InvalidInput:
     """Return the error for a description whose parts do not fit together."""
-    return InvalidInput(f"{name}: the app's description contradicts itself")
+    return InvalidInput(f"{name}: the app's description is inconsistent")
 
 
 def check_read_order(calls: Sequence[tuple[AppLike, ExecutionPath]]) -> None:

@@ -83,7 +83,7 @@ def make_wallet_in_use_error(name: str) -> InvalidInput:
     """Return the error for a second keeper of one wallet."""
     return InvalidInput(
         f"another keeper is using the wallet {name}",
-        hint="stop that one first, or give each keeper a wallet of its own",
+        hint="stop that one first, or use a separate wallet for each keeper",
     )
 
 

@@ -220,8 +220,8 @@ class Subscription:
         if height > cursor.start:
             raise Reorganised(
                 f"the call {call} of {self.feed.name} was read in block {height:,}, and "
-                f"is undone. The handler reads again from block {cursor.height + 1:,}",
-                hint="check what it has paid for undone events, and raise confirmations=",
+                f"is now reverted. The handler reads again from block {cursor.height + 1:,}",
+                hint="check what it has paid for reverted events, and raise confirmations=",
             )
 
     def iter_due_events(self, tip: int) -> Iterator[Delivery]:

@@ -122,7 +122,7 @@ class Keeper(StaysHere, Renderable):
         if confirmations < 1:
             raise InvalidInput(
                 f"confirmations: got {confirmations}, expected at least 1",
-                hint="for unconfirmed calls, read app.history(since=..) in a block handler",
+                hint="for unconfirmed calls, read app.history(since=...) in a block handler",
             )
         for text in (event, event if name is None else name):
             if not isinstance(text, str) or not text:
@@ -168,8 +168,8 @@ class Keeper(StaysHere, Renderable):
         if new.events is not None:
             if any(old.events and old.events.id == new.events.id for old in others):
                 raise InvalidInput(
-                    f"two handlers of {new.events.event} are called {new.name}",
-                    hint="they would get the same keys: give one another name=",
+                    f"two handlers of {new.events.event} are named {new.name}",
+                    hint="they would get the same keys: pass a different name= to one",
                 )
             self._backend.refresh()
             new.events.begin()
@@ -256,7 +256,9 @@ class Keeper(StaysHere, Renderable):
     def _load(self, *, discard: bool = False) -> None:
         self._backend.progress.load(discard=discard)
         if self._backend.progress.state.keeper != self._instance:
-            self._log_line("stopping: the network has returned to a state without this keeper")
+            self._log_line(
+                "stopping: the network was reverted to a state before this keeper existed"
+            )
             self.stop()
 
     # ---- a round

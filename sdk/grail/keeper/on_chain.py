@@ -159,7 +159,7 @@ class OnChain:
         if not isinstance(app, DeployedApp):
             raise InvalidInput(
                 f"got {as_given(app, 60)}, expected an app of this network",
-                hint="give the result of deploy() or net.app()",
+                hint="pass the result of deploy() or net.app()",
             )
         journal = app.inner.description.journal
         names = [] if journal is None else [shape.name for shape in journal.events]

@@ -230,7 +230,7 @@ class DeskHandlers:
                 f"an order costs {amount(loss)} more than its tip, "
                 f"which would leave {wallet.name} less than its reserve of {amount(reserve)}",
                 hint="the order waits until others share the fee. To serve it now, send the keeper "
-                "sats, or lower the reserve: desk.serve(keeper, reserve=..)",
+                "sats, or lower the reserve: desk.serve(keeper, reserve=...)",
             )
 
     def _report(self, error: Exception) -> None:

@@ -64,9 +64,9 @@ class KeeperProgress:
             raise
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as exc:
             raise DecodeError(
-                f"{path}: the file is not a keeper's progress",
-                hint="delete it, and give the event handlers since=HEIGHT. Under the same names, "
-                "they pay for no event twice",
+                f"{path}: the file is not a valid keeper progress file",
+                hint="delete it, and pass since=HEIGHT to the event handlers. "
+                "Under the same names, they pay for no event twice",
             ) from exc
 
 

@@ -149,7 +149,7 @@ def _reject_if_problems(node: Node, problems: list[_NodeProblem]) -> None:
 
 async def _fetch_chain_info(node: Node) -> Fields:
     """Return the answer to `getblockchaininfo`. Errors get a hint for a node that is new to us."""
-    port_hint = "give the node's RPC port (-rpcport): 18443 on regtest, 38332 on a signet"
+    port_hint = "use the node's RPC port (-rpcport): 18443 on regtest, 38332 on a signet"
     try:
         return Fields("getblockchaininfo", await node.call("getblockchaininfo"))
     except NodeError as exc:
@@ -157,7 +157,9 @@ async def _fetch_chain_info(node: Node) -> Fields:
             raise
         raise NodeUnfit(f"node {node.url}: it is still starting", hint="try again soon") from exc
     except DecodeError as exc:
-        raise NodeUnfit(f"node {node.url}: this server is no Bitcoin node", hint=port_hint) from exc
+        raise NodeUnfit(
+            f"node {node.url}: this server is not a Bitcoin node", hint=port_hint
+        ) from exc
     except Unavailable as exc:
         if exc.__cause__ is not None:  # the connection has failed
             exc.hint = f"is the node up, with -server? Then {port_hint}"
@@ -179,7 +181,7 @@ def _identify_chain(chain_info: Fields, expected: NodeChain | None) -> NodeChain
     challenge = f" -signetchallenge={expected.challenge.hex()}" if expected.challenge else ""
     raise NodeUnfit(
         f"it is on {actual}, expected {expected}",
-        hint=f"start a node with -{expected.chain.name}{challenge}, in a folder of its own",
+        hint=f"start a node with -{expected.chain.name}{challenge}, in a separate data directory",
     )
 
 
@@ -196,7 +198,8 @@ async def _find_whitelist_problems(node: Node, calls: tuple[str, ...]) -> list[_
         return []
     return [
         _NodeProblem(
-            "this user may not make all calls", f"add {','.join(forbidden_calls)} to -rpcwhitelist"
+            "this RPC user is not allowed some required calls",
+            f"add {','.join(forbidden_calls)} to -rpcwhitelist",
         )
     ]
 
@@ -214,20 +217,23 @@ def _find_sync_problems(chain_info: Fields, chain: Chain) -> list[_NodeProblem]:
     problems = []
     if chain_info.has("pruned") and chain_info.flag("pruned"):
         problems.append(
-            _NodeProblem("it deletes old blocks", "start it once with -prune=0 -reindex")
+            _NodeProblem("it deletes old blocks (pruning)", "start it once with -prune=0 -reindex")
         )
     height = chain_info.uint("blocks")
     headers = chain_info.uint("headers")
     if headers - height > BLOCKS_BEHIND:
         problems.append(
-            _NodeProblem(f"it is still syncing, at block {height:,} of {headers:,}", "wait for it")
+            _NodeProblem(
+                f"it is still syncing, at block {height:,} of {headers:,}",
+                "wait until it has synced",
+            )
         )
     elif chain != REGTEST and chain_info.flag("initialblockdownload"):
         # Such a node ignores the transactions of its peers. On regtest, the next block ends this.
         problems.append(
             _NodeProblem(
                 f"it is still syncing: its last block, {height:,}, is more than a day old",
-                "give it a peer with -addnode, or have the signet's miner make a block",
+                "add a peer with -addnode, or have the signet's miner mine a block",
             )
         )
     return problems
@@ -236,7 +242,7 @@ def _find_sync_problems(chain_info: Fields, chain: Chain) -> list[_NodeProblem]:
 async def _find_txindex_problems(node: Node, chain_info: Fields) -> list[_NodeProblem]:
     indexes = Fields("getindexinfo", await node.call("getindexinfo"))
     if not indexes.has("txindex"):
-        return [_NodeProblem("it has no index of transactions", "start it with -txindex=1")]
+        return [_NodeProblem("it has no transaction index", "start it with -txindex=1")]
     index = Fields("getindexinfo", indexes.get("txindex"))
     index_height = index.uint("best_block_height")
     tip = chain_info.uint("blocks")
@@ -253,7 +259,7 @@ async def _find_mempool_problems(node: Node, network: Fields) -> list[_NodeProbl
     problems = []
     if not network.flag("localrelay"):
         problems.append(
-            _NodeProblem("it takes no transactions from peers", "start it with -blocksonly=0")
+            _NodeProblem("it accepts no transactions from peers", "start it with -blocksonly=0")
         )
     mempool = Fields("getmempoolinfo", await node.call("getmempoolinfo"))
     for limit, minimum in MIN_CLUSTER_LIMITS.items():
@@ -314,7 +320,7 @@ def move_login_to_file(url: str, cookie: Path | str | None, file: Path) -> tuple
     if not cookie:
         raise InvalidInput(
             f"node {address}: got no cookie",
-            hint=f"give DATADIR/regtest/.cookie or DATADIR/signet/.cookie, or {LOGIN_FILE_HINT}",
+            hint=f"pass DATADIR/regtest/.cookie or DATADIR/signet/.cookie, or {LOGIN_FILE_HINT}",
         )
     return address, Path(cookie).expanduser().absolute()
 

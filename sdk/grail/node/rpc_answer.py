@@ -49,11 +49,11 @@ def read_uint(what: str, value: object) -> builtins.int:
 def read_bytes(what: str, value: object) -> builtins.bytes:
     """Read hexadecimal text as bytes. Raises `DecodeError`."""
     if not isinstance(value, str):
-        raise DecodeError(f"{what}: got {type(value).__name__}, expected hexadecimal text")
+        raise DecodeError(f"{what}: got {type(value).__name__}, expected a hexadecimal string")
     try:
         return bytes.fromhex(value)
     except ValueError as exc:
-        raise DecodeError(f"{what}: got {value[:40]!r}, expected hexadecimal text") from exc
+        raise DecodeError(f"{what}: got {value[:40]!r}, expected a hexadecimal string") from exc
 
 
 def _read_reversed_hash(label: str, value: object, kind: type[F]) -> F:
@@ -128,7 +128,7 @@ class Fields:
         """An integer."""
         value = self.get(key)
         if isinstance(value, bool) or not isinstance(value, int):
-            raise DecodeError(f"{self._label}: {key!r} is not a whole number")
+            raise DecodeError(f"{self._label}: {key!r} is not an integer")
         return value
 
     def uint(self, key: str) -> builtins.int:

@@ -116,7 +116,7 @@ class CoinLocks:
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as exc:
             raise DecodeError(
                 f"{self._store.shown(CLAIMS)}: the file is not a valid list of locked coins",
-                hint="end your programs that use this network, then delete the file",
+                hint="stop your programs that use this network, then delete the file",
             ) from exc
 
     def _write_locks(self, locks: dict[str, str]) -> None:

@@ -56,7 +56,7 @@ SPEND_GUARDED_OUTPUT_HINT = (
 
 LINKED_COINS_WARNING = (
     "{txid} is a private call, but its output is too small for this fee, so the raise also spends "
-    "an earlier coin of this wallet. Everybody can see that both have one owner: ask for a lower "
+    "an earlier coin of this wallet. Everybody can see that both have one owner: use a lower "
     "rate, or wait. Next time, give the call itself a fee_rate="
 )
 
@@ -157,7 +157,7 @@ class _FeeBump:
         if status.state == DROPPED:
             return cls._from_dropped_tx(session, account, txid, rate)
         if status.state != WAITING:
-            reasons = dict.fromkeys((CONFLICTED, REPLACED), f"{status.by} took its place")
+            reasons = dict.fromkeys((CONFLICTED, REPLACED), f"it was replaced by {status.by}")
             reason = reasons.get(status.state, "it is in a block already")
             raise InvalidInput(f"the fee of {txid} cannot be raised: {reason}", hint=status.why)
         own_outputs = [
@@ -217,7 +217,7 @@ class _FeeBump:
             raise InvalidInput(
                 f"the fee of {txid} cannot be raised: another dropped transaction spends its "
                 "change",
-                hint="wait: both transactions are sent again when the mempool has room",
+                hint="wait: both transactions are sent again when the mempool has space",
             )
         size = record.tx.vsize
         fee = Sats(record.fee)
@@ -278,7 +278,7 @@ class _FeeBump:
             raise InvalidInput(
                 f"{self.tx.txid} already pays {current_rate:.1f} sat/vB with its unconfirmed "
                 f"parents and children, and you asked for {self.rate}",
-                hint="ask for a higher rate",
+                hint="use a higher fee rate",
             )
         # Add only confirmed coins, because another unconfirmed parent would need a fee of its own.
         spare_coins = self._list_spare_coins()
@@ -297,7 +297,7 @@ class _FeeBump:
             f"the wallet's {len(spare_coins)} confirmed coins without tokens and its output of "
             f"{amount(parent_output.sats)} do not pay {self.rate} sat/vB for "
             f"{self.entry.ancestor_vsize} vB and for the child transaction",
-            hint="add sats to the wallet, or ask for a lower rate",
+            hint="add sats to the wallet, or use a lower fee rate",
         )
 
     def _find_private_ancestor(self) -> Txid | None:
@@ -362,7 +362,9 @@ class _FeeBump:
     async def send_replacement(self) -> Receipt:
         """Replace the transaction by the same one with less change, and sign it again."""
         if isinstance(self.account, WatchOnlyAccount):
-            self.account.reject("a replacement", 'raise the fee by a child: by="child"')
+            self.account.reject(
+                "a replacement", 'raise the fee with a child transaction: by="child"'
+            )
         session = self.session
         old_tx = self.tx
         children = set(session.ledger.children(old_tx.txid)) | session.outbox.children(old_tx.txid)
@@ -370,14 +372,14 @@ class _FeeBump:
             raise InvalidInput(
                 f"{len(children)} transactions spend outputs of {old_tx.txid}: a replacement would "
                 "undo them",
-                hint="raise the fee by a child transaction instead",
+                hint="raise the fee with a child transaction (CPFP) instead",
             )
         prevouts = await self._fetch_prevouts()
         fee = self.rate * self.entry.vsize
         if fee <= self.entry.fee:
             raise InvalidInput(
                 f"{old_tx.txid} pays {amount(self.entry.fee)} for {self.entry.vsize} vB already",
-                hint="ask for a higher rate",
+                hint="use a higher fee rate",
             )
         fee = max(fee, self.entry.fee + INCREMENT * self.entry.vsize)
         change_indexes = _find_change_indexes(old_tx, self.account.script)
@@ -394,7 +396,7 @@ class _FeeBump:
             raise InsufficientFunds(
                 f"the change of {amount(old_tx.outputs[index].sats)} does not pay "
                 f"{fee - self.entry.fee:,} more sats of fee",
-                hint="raise the fee by a child transaction instead",
+                hint="raise the fee with a child transaction (CPFP) instead",
             )
         self._check_fee(fee, self.entry.vsize)
         outputs = list(old_tx.outputs)
@@ -464,7 +466,8 @@ class _FeeBump:
         if record is None or not record.request:
             raise InvalidInput(
                 f"the signing request of {self.tx.txid} is not stored here",
-                hint="raise the fee by a child, or on the machine that made the transaction",
+                hint="raise the fee with a child transaction, "
+                "or on the machine that made this transaction",
             )
         old_request = SigningRequest.parse(record.request)
         unsigned_tx = replace(
@@ -490,7 +493,7 @@ class _FeeBump:
                     f"{self.account.name!r}",
                     hint=SPEND_GUARDED_OUTPUT_HINT
                     if quorum_inputs and not self.own_outputs
-                    else "raise the fee by a child transaction instead",
+                    else "raise the fee with a child transaction (CPFP) instead",
                 )
         return tuple(prevouts)
 
@@ -503,9 +506,9 @@ class _FeeBump:
         if not change_indexes:
             raise InvalidInput(
                 f"{self.tx.txid} has no change of wallet {self.account.name!r} to take a fee from",
-                hint="raise the fee by a child transaction instead"
+                hint="raise the fee with a child transaction (CPFP) instead"
                 if self.own_outputs
-                else "ask the receiver to raise the fee by a child transaction",
+                else "ask the receiver to raise the fee with a child transaction (CPFP)",
             )
         return change_indexes[-1]
 

@@ -101,7 +101,7 @@ def read_signed_psbt(answer: object) -> Psbt:
         answer = answer.encode(errors="replace").lstrip()
     if isinstance(answer, bytes) and answer.lstrip().startswith(_JSON_STARTS):
         answer = decode_json_file(answer)
-    hint = "give the signed PSBT in base64, hexadecimal or bytes; for a file, its content"
+    hint = "pass the signed PSBT in base64, hexadecimal or bytes; for a file, its content"
     if isinstance(answer, Mapping) and "psbt" not in answer:
         answer = answer.get("result") or answer  # JSON-RPC's envelope
     if isinstance(answer, Mapping):

@@ -30,7 +30,7 @@ from grail.payments.session import Session
 from grail.types import Txid
 from grail.wallet.account import Account
 
-RELOAD_HINT = "nothing was sent now. Look at the wallet's pending calls again"
+RELOAD_HINT = "nothing was sent now. Check the wallet's pending calls again"
 
 
 class PendingChanged(GrailError):

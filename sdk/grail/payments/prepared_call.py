@@ -72,8 +72,8 @@ class SignatureNeeded(InvalidInput):
         """Return the error for a call of the wallet with this name."""
         error = cls(
             f"{wallet} is a watch-only wallet, and its PSBT is not signed: nothing was sent",
-            hint="sign the PSBT of wallet.prepare, and pass it to wallet.submit; or give "
-            "net.import_wallet a signer",
+            hint="sign the PSBT of wallet.prepare, and pass it to wallet.submit; or pass "
+            "a signer to net.import_wallet",
         )
         error.wallet, error.prepared = wallet, prepared
         return error
@@ -89,6 +89,6 @@ def make_has_key_error(wallet: str) -> InvalidInput:
     """Return the error for `prepare` or `submit` of a wallet that is not watch-only."""
     return InvalidInput(
         f"{wallet} has its key here, and needs no PSBT: nothing was sent",
-        hint="make the call directly, or make a watch-only wallet by net.import_wallet(name, "
+        hint="make the call directly, or create a watch-only wallet with net.import_wallet(name, "
         "descriptor), or `grail wallet import`",
     )

@@ -137,7 +137,7 @@ class Uploader:
             if file not in contents:  # all hosts share one copy
                 contents[file] = self._read(file)
             if (raw := contents[file]) is None or app.bundle is None:
-                return "so does this machine"
+                return "this machine does not have it either"
             results.has_uploaded = True
             if file.room == KEYS:
                 await files.upload_proving_key(app.vk, raw, hosts, host, lambda _: None)
@@ -159,7 +159,7 @@ class Uploader:
                             break  # hosts take this child when it is created
                         error = f"the upload failed: {str(exc) or 'no answer in time'}"
                     if error:
-                        results.errors.setdefault(host, f"it lacks {name}, and {error}")
+                        results.errors.setdefault(host, f"it is missing {name}, and {error}")
                         if file.room == BUNDLES:
                             break
                     elif file in missing and self._read(

@@ -154,7 +154,7 @@ class Operators:
             patient=patient,
         )
         for operator in sorted(pending - self.report.latest.keys()):
-            self.report.add(stage, operator, LATE, "the others were enough", 0.0)
+            self.report.add(stage, operator, LATE, "not needed: enough others responded", 0.0)
 
     def _classify_answer(
         self, stage: str, frame: Frame, on_reply: Heard, operator: int, reply: Reply | GrailError

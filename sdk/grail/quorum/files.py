@@ -79,7 +79,9 @@ async def download_file(
                     download, digest, hosts, max_bytes=most, progress=progress
                 )
             except TimeoutError:
-                errors[download.host] = f"no piece within {PIECE_TIMEOUTS[download.timeouts]:g} s"
+                errors[download.host] = (
+                    f"no data received within {PIECE_TIMEOUTS[download.timeouts]:g} s"
+                )
                 download.timeouts += 1
                 if download.timeouts == len(PIECE_TIMEOUTS):
                     downloads.remove(download)
@@ -129,7 +131,7 @@ async def _download_next_piece(
     if len(data) < piece.size:
         return None
     if hashlib.sha256(data).digest() != digest:
-        raise Incorrect("it sends a file with another hash")
+        raise Incorrect("the file's hash does not match")
     return bytes(data)
 
 

@@ -223,9 +223,11 @@ def _check_offer(
     if claimed != (operator, decision.round, proposal.family, proposal.outpoints):
         raise SignatureInvalid("commit: it is from another operator, or for another ballot")
     if offer.group.key != scope.internal_key or len(commit.nonces) != len(job.roots):
-        raise SignatureInvalid("commit: it is for another group key, or lacks nonces for an input")
+        raise SignatureInvalid(
+            "commit: it is for another group key, or is missing nonces for an input"
+        )
     if commit.dealing != dealing_digest(offer.group):
-        raise SignatureInvalid("commit: it is for another dealing than the offer's group key")
+        raise SignatureInvalid("commit: its dealing does not match the offer's group key")
     if not all(map(frost.are_commitments, commit.nonces)):
         raise SignatureInvalid("commit: a nonce commitment is not two points of the curve")
 

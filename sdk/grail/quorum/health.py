@@ -145,7 +145,7 @@ def judge_health(
 ) -> Health:
     """Return the verdict on a network whose node has answered with `chain`."""
     if answers.unreadable:
-        reason = "some enclaves are of another release, so it is unknown whether they can sign"
+        reason = "some enclaves run a different release, so it is unknown whether they can sign"
         hint = f"run {format_devnet_command(file.folder, 'upgrade')}" if file.is_devnet else ""
         return Health("degraded", (Problem(reason, hint),))
     newest = select_newest(answers.reports.values()) if answers.reports else None

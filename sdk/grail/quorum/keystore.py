@@ -163,13 +163,13 @@ class DecryptionRequest:
         scope = self.operators.scope
         sealed = read(Sealed, reply.body, "parts")
         if sealed.sender != scope.keys[operator]:
-            raise Incorrect("the answer is from another sender than this operator")
+            raise Incorrect("the response was not sent by this operator")
         purpose = Purpose("parts", scope.network, self.keys[operator])
         parts = read_parts(self.reply.open(sealed, purpose))
         for dealing, part in parts:
             if (dealing.key, dealing.quorum) != (self.group, scope.quorum):
                 raise Incorrect(
-                    "the operator's part is for another key than the network's group key"
+                    "the operator's share is for another key than the network's group key"
                 )
             frost.check_part(dealing, operator + 1, owner, scope.network, part)
         return list(parts)

@@ -111,7 +111,7 @@ class Survey:
             return self.state
         if not self.has_notices:
             raise Unavailable(
-                "no host of this network answers with a notice",
+                "no host of this network responds with an operator's notice",
                 hint="check your connection, or ask an operator for a newer invite",
             )
         tally = f"{self.attested_count} of {len(self.members)} operators are attested"
@@ -132,7 +132,7 @@ class Survey:
         if not any(member.card for member in self.members):
             raise FoundingInvalid(
                 "CharterDiffers",
-                "the hosts' notices are not those of the operators that the chain names",
+                "the hosts' notices do not match the operators recorded on the chain",
                 hint="get a newer invite if the operators have changed. "
                 f"Otherwise {FALSE_INVITE_HINT}",
             )
@@ -170,7 +170,7 @@ def verify_attested_build(
         raise FoundingInvalid("BuildWrong", message, got=exc.got, expected=exc.expected) from exc
     if attestation.pcrs.get(pcr.CONFIGURATION) != pcr.measured(charter.policy.to_json().encode()):
         raise FoundingInvalid(
-            "ConfigurationWrong", "the enclave has measured another configuration"
+            "ConfigurationWrong", "the enclave attests to a different configuration"
         )
     return tuple(attestation.pcrs[index] for index in MEASURED)
 
@@ -199,11 +199,14 @@ class _Findings:
         try:
             notice.check(notice.charter, self._charter.policy.network.id)
         except GrailError:
-            message = f"{url} gave a card for this seat that the seat's enclave has not signed"
+            message = f"{url} sent a card for this seat that the seat's enclave has not signed"
             self._false_notices.setdefault(key, ("CardSwapped", message))
             return
         if notice.charter != self._charter.digest:
-            self._false_notices[key] = "CharterDiffers", "the enclave vouches for another charter"
+            self._false_notices[key] = (
+                "CharterDiffers",
+                "the enclave attests to a different charter",
+            )
         elif key not in self.newest_notices or self.newest_notices[key].serial < notice.serial:
             self.newest_notices[key] = notice
 
@@ -248,20 +251,24 @@ class _Findings:
         owners = {} if self.state is None else {seat.key: seat.owner for seat in self.state.seats}
         if key not in self.newest_notices:
             verdict_and_detail = self._false_notices.get(
-                key, (SILENT, "no host gave a notice of this seat")
+                key, (SILENT, "no host sent a notice for this operator")
             )
             return Member(key, owners.get(key, str(key)[:12]), None, *verdict_and_detail)
         card = self.newest_notices[key].card
         name = owners.get(key, card.name)
         answer = self._answers.get((key, card))
         if name != card.name:
-            return Member(key, name, None, "CardSwapped", f"the seat has the card of {card.name}")
+            return Member(
+                key, name, None, "CardSwapped", f"this operator presents {card.name}'s card"
+            )
         if isinstance(answer, tuple):
             return Member(key, name, card, ATTESTED, build=answer)
         if isinstance(answer, RuleBroken):
             return Member(key, name, card, answer.rule, one_line(answer.detail[:200]))
         if (key, card) in self._documents:
-            return Member(key, name, card, SILENT, "no host showed the text of the chain's roster")
+            return Member(
+                key, name, card, SILENT, "no host provided the text of the chain's roster"
+            )
         reason = str(answer or "no answer in time").removeprefix(f"host {card.url}: ")
         return Member(key, name, card, SILENT, one_line(reason[:200]))
 

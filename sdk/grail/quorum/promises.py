@@ -54,7 +54,7 @@ class Promises:
             raise SignatureInvalid("promise: the promise is for other outpoints")
         if len(told.decisions) != len({entry.lock for entry in told.promise.told} - {None}):
             raise SignatureInvalid(
-                "promise: the attached decisions are not those that the promise names"
+                "promise: the attached decisions do not match those listed in the promise"
             )
         decisions = self._verify_decisions(told)
         check_locks(self.scope, told.promise, decisions)

@@ -128,7 +128,7 @@ class HttpTransport:
         host = self.hosts[operator]
         response = await self._send_post(host, frame.kind, frame.raw, CBOR)
         if response.headers.get("content-type", "").partition(";")[0] != CBOR:
-            raise DecodeError(f"host {host.url}: the answer is not CBOR")
+            raise DecodeError(f"host {host.url}: the response is not CBOR")
         return Reply.parse(response.body, frame.kind)
 
     async def tell(
@@ -140,9 +140,9 @@ class HttpTransport:
         try:
             answer = json.loads(raw[:MAX_PROBLEM])
         except (ValueError, RecursionError) as exc:
-            raise DecodeError(f"host {host.url}: the answer is not JSON") from exc
+            raise DecodeError(f"host {host.url}: the response is not JSON") from exc
         if not isinstance(answer, dict):
-            raise DecodeError(f"host {host.url}: the answer is not a JSON object")
+            raise DecodeError(f"host {host.url}: the response is not a JSON object")
         return answer
 
     async def post(self, operator: int, path: str, body: bytes) -> bytes:

@@ -56,7 +56,7 @@ def _find_ended_devnet(file: NetworkFile) -> Problem | None:
         hint = "connect again, and open your wallets there"
         return Problem(f"a new devnet has replaced {name!r}", hint)
     if not current_file.running:
-        hint = f"continue it with `{network_file.format_start_command(folder)}`, and try again"
+        hint = f"resume it with `{network_file.format_start_command(folder)}`, and try again"
         return Problem(f"devnet {name!r} is not running", hint)
     if current_file.node_url != file.node_url:
         reason = f"the node of devnet {name!r} is at {current_file.node_url}"

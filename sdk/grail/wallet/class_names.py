@@ -54,7 +54,7 @@ class ClassNames:
         ) as e:
             raise DecodeError(f"{FILE}: not a list of names", hint="delete this file") from e
         if not all(map(NAME.fullmatch, [*wallets, *tokens])):
-            raise DecodeError(f"{FILE}: a name has not the form NAME@STUDENT", hint="delete it")
+            raise DecodeError(f"{FILE}: a name is not of the form NAME@STUDENT", hint="delete it")
         return cls(wallets, tokens)
 
 

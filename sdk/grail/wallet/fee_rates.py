@@ -54,8 +54,8 @@ def check_fee_rate(rate: int, minimum: int, maximum: int, default: int) -> None:
     if not minimum <= rate <= maximum:
         raise InvalidInput(
             f"fee rate of {rate:,} sat/vB, "
-            f"expected {minimum:,} (the least that is accepted now) to {maximum:,}",
-            hint="the rate is in sats per vbyte. Leave out fee_rate= or --fee-rate to pay the "
+            f"expected {minimum:,} (the current minimum) to {maximum:,}",
+            hint="the rate is in sats per vbyte. Omit fee_rate= or --fee-rate to pay the "
             f"usual {default:,} sat/vB",
         )
 

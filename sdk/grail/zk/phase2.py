@@ -54,7 +54,7 @@ class PowersOfTau:
         self.hash = hashlib.blake2b(ptau).digest()
         self.hermez = self.hash.hex() in hermez.HASHES.values()
         self._hint = (
-            f"take {hermez.get_ptau_file_name(power)} of the Hermez ceremony "
+            f"use {hermez.get_ptau_file_name(power)} of the Hermez ceremony "
             "(docs/how-to/trusted-setup.md)"
         )
         try:
@@ -68,7 +68,7 @@ class PowersOfTau:
         if not is_prepared:
             raise CeremonyInvalid(
                 "PtauNotPrepared",
-                "the file lacks the points for phase 2",
+                "the file is missing the points for phase 2",
                 hint=f"run `snarkjs powersoftau prepare phase2` on it, or {self._hint}",
             )
 
@@ -126,7 +126,7 @@ def check_contributor_name(name: str) -> None:
             return
     raise InvalidInput(
         f"name: got {name!r:.80}, expected one line of 1 to {MAX_NAME} bytes",
-        hint="give the name by which the other contributors know you",
+        hint="use the name by which the other contributors know you",
     )
 
 

@@ -36,8 +36,8 @@ async def check_cluster_room(
     else:
         hint += "; if one of them is yours, wallet.raise_fee() makes it confirm sooner"
     raise ChainFull(
-        f"{_describe_cluster(cluster)}, and the last place in their cluster is for a fee bump: "
-        f"got a fee of {amount(assembled.fee)}, expected at least {amount(min_fee)}",
+        f"{_describe_cluster(cluster)}, and the last place in their cluster is kept for a fee "
+        f"bump: got a fee of {amount(assembled.fee)}, expected at least {amount(min_fee)}",
         hint=hint,
     )
 

@@ -123,7 +123,7 @@ async def ensure_apps_stored(session: SendContext, contracts: Iterable[Contract]
     # the next steps report silent operators
     if len(answers.succeeded) < min_copies and answers.errors:
         raise Unavailable(
-            f"nothing was paid, since you might not get it out again from another machine: "
+            f"nothing was paid, since you might be unable to withdraw it from another machine: "
             f"{_format_shortfall(apps[0].name, hosts, answers, min_copies)}",
             hint=_PAY_ANYWAY_HINT,
         )
@@ -135,7 +135,7 @@ def _format_shortfall(
     causes = (
         files.format_host_errors(hosts, answers.errors)
         if answers.errors
-        else "the others do not answer"
+        else "the others do not respond"
     )
     return f"{len(answers.succeeded)} hosts store all of {name}, expected {min_copies}: {causes}"
 

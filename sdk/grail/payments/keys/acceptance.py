@@ -107,8 +107,8 @@ def _make_keys_error(rule: str, name: str) -> KeysRefused:
     if rule == PUBLIC_SEED:
         return KeysRefused(
             rule,
-            f"{name} claims keys from a ceremony, but has the public seed's, so anybody can forge "
-            "its proofs and take its coins: nothing was paid",
+            f"{name} claims keys from a ceremony, but uses the public seed's keys, so anybody "
+            "can forge its proofs and take its coins: nothing was paid",
             hint="do not use this app, and take back the escrows that you have placed for it",
         )
     return KeysRefused(

@@ -22,7 +22,7 @@ MAX_CONTRIBUTIONS_BYTES = 10_000_000
 DROPPED_HINT = (
     "if hosts are down, try again later. If they have dropped the key, anybody who has it can send "
     "it again: app.send_keys(), or `grail app keys APP --send`. The keys of zkBTC, tokens and "
-    "pools are the operators' to serve"
+    "pools are served by the operators"
 )
 
 
