@@ -178,7 +178,7 @@ def measure_costs(
     include_children: bool = True,
 ) -> Costs:
     """Compute `costs`. 0.4.0 assumed `one_token_output`, and 0.6.0 did not count children."""
-    description = describe(app)
+    description = describe(app, progress=progress)
     tracer = PathTracer(app, description)
     circuits = description.compiled.circuits
     methods = {name: method for name, method in description.methods.items() if method.is_action}
