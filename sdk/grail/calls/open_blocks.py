@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from threading import get_ident
 from typing import Any, Protocol, TypeVar
@@ -41,6 +41,8 @@ UNWATCHED: Watch = nullcontext(lambda result: result)
 
 class Block(Protocol):
     """A transaction of several steps."""
+
+    _receipt: Any
 
     def _has_open_limit(self) -> bool:
         """Return whether it has a limit of the user's, and still takes steps."""
@@ -79,6 +81,9 @@ class OpenBlocks(dict[Block, _Entry]):
         except BaseException as end_error:
             _add_sent_calls(end_error, sent_calls)
             raise
+        if entry and _has_paid(block._receipt):  # noqa: SLF001
+            for outer in self._find_watching(entry.caller).values():
+                outer.sent_calls["together"] += 1
         if isinstance(error, BaseException):
             _add_sent_calls(error, sent_calls)
         elif sent_calls and not block._has_steps():  # noqa: SLF001 -- users see public names
@@ -90,12 +95,7 @@ class OpenBlocks(dict[Block, _Entry]):
         self, name: str, args: Sequence[Any] = (), owner: object = None
     ) -> Iterator[Recorder]:
         """Surround a call. Raises `InvalidInput` for a trade that would escape a block's limit."""
-        caller = _identify_caller(owner)
-        entries = {
-            block: entry
-            for block, entry in self.copy().items()
-            if entry.caller == caller and not entry.is_in_call
-        }
+        entries = self._find_watching(_identify_caller(owner))
         if name in TRADING_CALLS and any(block._has_open_limit() for block in entries):  # noqa: SLF001
             for call in (each for each in args if hasattr(type(each), "_mark_as_used")):
                 call._mark_as_used()  # noqa: SLF001 -- or it would also warn that it was never sent
@@ -117,6 +117,13 @@ class OpenBlocks(dict[Block, _Entry]):
         finally:
             for entry in entries.values():
                 entry.is_in_call = False
+
+    def _find_watching(self, caller: object) -> dict[Block, _Entry]:
+        return {
+            block: entry
+            for block, entry in self.copy().items()
+            if entry.caller == caller and not entry.is_in_call
+        }
 
 
 class BlockOwner:
@@ -146,7 +153,7 @@ def _identify_caller(owner: object) -> object:
 def _has_paid(result: Any) -> bool:
     if isinstance(result, list):
         return any(map(_has_paid, result))
-    return not (hasattr(type(result), "earlier") and result.earlier)
+    return result is not None and not (hasattr(type(result), "earlier") and result.earlier)
 
 
 def _add_sent_calls(error: BaseException, sent_calls: str) -> None:
@@ -156,4 +163,5 @@ def _add_sent_calls(error: BaseException, sent_calls: str) -> None:
     if isinstance(error, GrailError):
         error.args = (f"{error.args[0]}\n{note}", *error.args[1:])
     else:
-        error.add_note(note)
+        with suppress(AttributeError):  # a frozen dataclass takes no note
+            error.add_note(note)

@@ -170,6 +170,16 @@ def test_orders_at_earlier_desks_stay_listed_and_can_be_canceled(scene):
     assert bob.balance(scene.x) == RESERVE - 5_000
 
 
+def test_an_order_that_the_new_desk_lists_is_taken_back_at_its_own_desk(scene):
+    scene.place(delay=144)
+    with pytest.warns(UserWarning, match="open orders"):
+        desk = grail.OrderDesk.deploy(scene.net, scene.dora, scene.pool)
+    scene.net.travel(144)
+    [order] = desk.orders(scene.bob)
+    scene.bob.take_back(desk.app, order)
+    assert scene.bob.balance(scene.x) == RESERVE
+
+
 def test_a_desk_in_a_fork_tells_its_orders_from_those_of_the_forked_desk(chain):
     app = grail.Pool(asset_a=chain.x, asset_b=chain.y, fee=30)
     pool = chain.alice.deploy(app, a=RESERVE, b=RESERVE, name="EX")

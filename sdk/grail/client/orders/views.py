@@ -301,6 +301,9 @@ class OrderCancellation(Renderable):
         self._is_noticed = True
         return self._order
 
+    def _mark_as_used(self) -> None:
+        self._is_noticed = True
+
     def _title(self) -> str:
         self._is_noticed = True
         return "a cancel does nothing until a wallet sends it: alice.use(desk.cancel(order))"

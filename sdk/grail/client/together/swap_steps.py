@@ -11,7 +11,7 @@ from grail.client.exchanges.market import Market, get_pair_sales
 from grail.client.exchanges.paths import build_hops, quote_path
 from grail.client.together.checks import reject_options_of_the_whole
 from grail.client.together.linked import Linked, Source, get_formula
-from grail.client.together.receipts import BY_APP, flow_told
+from grail.client.together.receipts import BY_APP, Gain, flow_told
 from grail.client.together.routes import Order
 from grail.client.together.steps import MinimumOutput, TotalLimits
 from grail.contract.compiled.description import Description
@@ -94,7 +94,12 @@ class SwapSteps:
         self._names = [self._labels.show(token) for token in (order.give, *(h.take for h in hops))]
         units = order.size
         if order.buying:
-            payment = _QuotedPayment(quote_path(hops, order.size, buying=True).fills[0].offered)
+            try:
+                payment = _QuotedPayment(quote_path(hops, order.size, buying=True).fills[0].offered)
+            except InvalidInput:  # as after a first run; `check_quote` raises it for a new call
+                if order.bound is None:
+                    raise
+                payment = _QuotedPayment(order.bound)
             payment.output = order.size
             units = Linked(payment, payment, self._block)
         elif get_formula(self._written_amount, self._block) is not None:
@@ -110,18 +115,27 @@ class SwapSteps:
             yield sale.method.name, arguments
             units = self.previews[-1].gets.get(output, 0)
 
-    def check_quote(self, markets: Sequence[Market], height: int, limits: TotalLimits) -> None:
-        """Raise and warn as `wallet.swap` does. A block that asks for a gain accepts any price."""
+    def check_quote(
+        self, markets: Sequence[Market], height: int, limits: TotalLimits, gains: Sequence[Gain]
+    ) -> None:
+        """Raise and warn as `wallet.swap` does. `gains` are those of the block's steps so far.
+
+        A block that must get back a token that it pays accepts any price.
+        """
         order = self._order
-        if limits.wants_gain:
+        kept = [token for token, minimum in limits.at_least.items() if minimum >= 0]
+        if any(gets.get(token, 0) < 0 for gets, _ in gains for token in kept):
             hops = build_hops(markets, order.give, order.gets)
             order.check_quote(quote_path(hops, order.size, buying=order.buying))
         else:
             order.quote(markets, height)
 
-    def add_minimum(self, limits: TotalLimits, last_step: int) -> TotalLimits:
-        """Add what the last step must still give if the transaction is built again."""
+    def add_limits(self, limits: TotalLimits, last_step: int) -> TotalLimits:
+        """Add the swap's limits, for each build. Steps that seem a repeat get no `check_quote`."""
         order = self._order
+        if order.buying and order.bound is not None:
+            payment = MinimumOutput(last_step + 1 - len(order.pools), self._names[0], -order.bound)
+            limits = replace(limits, outputs=(*limits.outputs, payment))
         minimum = order.size if order.buying else order.bound
         if minimum is None and order.shown is not None:
             minimum = order.shown.min_out
