@@ -22,6 +22,7 @@ from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.maps import Content
 from grail.contract.execution.plain.numbers import NO, YES, Unsigned
 from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.language.liquidity_actions import LiquidityActions
 from grail.contract.language.trades import RESERVES_HINT, Trades
 from grail.errors import InvalidInput
 
@@ -82,7 +83,9 @@ def find_fee_declaration(app: type) -> Trades | None:
             is_void = trades.fee not in overridden and not overridden.isdisjoint(trades.actions)
         else:
             replaced_members = (
-                name for name in overridden - {"start", "_grail_kind"} if hasattr(base, name)
+                name
+                for name in overridden - {"start", "_grail_kind"}
+                if hasattr(base, name) and not isinstance(getattr(base, name), LiquidityActions)
             )
             is_void = any(replaced_members)
         return None if trades.fee is None or is_void else trades

@@ -62,7 +62,7 @@ class Amounts(NamedTuple):
 def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
     """Read one or two amounts, of which each may be "max". Raises `InvalidInput`."""
     market = provider.market
-    example = f'"1.5 {market.denomination(0).symbol}"'
+    example = f'"2 {provider.direction.scale.base.symbol}"'
     if all(value is None for value in values):
         raise WrongArguments("add_liquidity: the amount is missing", hint=f"pass one, as {example}")
     typed: list[int | None] = [None, None]
@@ -139,7 +139,7 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
         position = position.id
     if position is not None and (isinstance(position, bool) or not isinstance(position, Integral)):
         raise InvalidInput(f"position: got {as_given(position)}, expected a position", hint=hint)
-    stakes = [stake for stake in provider.iter_stakes() if position in (None, stake.id)]
+    stakes = [stake for stake in provider.list_stakes() if position in (None, stake.id)]
     if len(stakes) > 1:
         ids = [str(stake.id) for stake in stakes[:MAX_LISTED_IDS]]
         ids += ["..."] if len(stakes) > MAX_LISTED_IDS else []

@@ -18,9 +18,9 @@ from grail.client.exchanges.on_chain import build_market_at, snapshot_chain
 from grail.client.liquidity.declarations import PoolRules, read_pool_rules
 from grail.client.liquidity.provider import Deploy, Provider
 from grail.client.liquidity.runners import CircuitRunner, ClassRunner, Runner, index_coins
-from grail.client.metrics.chain_source import ChainSource
 from grail.client.metrics.chain_state import count_shares, find_program
-from grail.contract.execution.debug.chain_context import read_main_utxo
+from grail.contract.execution.debug.chain_context import read_main_utxo, to_plain_coin
+from grail.contract.execution.plain.coins import Coin as PlainCoin
 from grail.contract.language.liquidity_actions import LiquidityActions
 from grail.draft.app_call import AppOnChain
 from grail.errors import InvalidInput
@@ -70,7 +70,7 @@ def read_provider(
         program = find_program(app)
         assert market.source is not None
         assert program is not None
-        coins = ChainSource(app).list_coins() if len(app.description.coins) > 1 else []
+        coins = _list_coins(app, chain, plain) if len(app.description.coins) > 1 else []
         runner = ClassRunner(program, market.source.read_state(), index_coins(coins))
     else:
         chain = snapshot_chain(chain)
@@ -88,6 +88,15 @@ def read_provider(
         count_spendable=count_spendable,
         find_deploy=lambda: None if plain is None else find_deploy(app, plain),
     )
+
+
+def _list_coins(app: AppReader, chain: AppOnChain, plain: PlainApp) -> list[PlainCoin]:
+    coins = (to_plain_coin(chain, utxo) for utxo in app.list_guarded_coins())
+    return [
+        coin._replace(fields=coin.fields[: len(plain.kinds[coin.kind].names)])
+        for coin in coins
+        if coin.kind
+    ]
 
 
 def find_deploy(app: AppReader, plain: PlainApp) -> Deploy:

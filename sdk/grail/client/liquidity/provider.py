@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -21,6 +21,7 @@ from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.stored import Stored
 from grail.contract.language.liquidity_actions import LiquidityActions
 from grail.display import amount
+from grail.display.amounts import Denomination
 from grail.errors import InvalidInput, Refused
 from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import make_price_scale
@@ -176,24 +177,18 @@ class Provider:
 
     # ---- positions and prices
 
-    def iter_stakes(self, *, of_all: bool = False) -> Iterator[Stake]:
-        """Yield the wallet's positions by their ids. With `of_all`, yield everybody's ranges."""
-        if self.declared.positions is None:
-            if self.shares:
-                yield Stake(None, (), self.shares)
-            return
-        assert isinstance(self.runner, ClassRunner)
-        wanted = None if of_all else self.sender
-        for key, view in self.runner.iter_positions(
-            self.description, self.declared.positions, wanted
-        ):
-            owner, lower, upper, size = (getattr(view, field) for field in self.declared.fields)
-            if size and (of_all or owner == self.sender):
-                yield Stake(key, (int(lower), int(upper)), int(size))
-
     def list_stakes(self, *, of_all: bool = False) -> list[Stake]:
-        """As `iter_stakes`, but return a list."""
-        return list(self.iter_stakes(of_all=of_all))
+        """Return the wallet's positions by their ids. With `of_all`, return everybody's ranges."""
+        declared = self.declared
+        if declared.positions is None:
+            return [Stake(None, (), self.shares)] if self.shares else []
+        assert isinstance(self.runner, ClassRunner)
+        rows = self.runner.iter_positions(self.description, declared.positions, declared.fields)
+        return sorted(
+            Stake(key, (lower, upper), size)
+            for key, owner, lower, upper, size in rows
+            if size > 0 and (of_all or owner == self.sender)
+        )
 
     def _call_declared(self, name: str, *arguments: object) -> Any:
         """Call one of the declaration's three functions. Raises `InvalidInput`."""
@@ -249,10 +244,15 @@ class Provider:
             math.inf if upper >= highest else float(self._call_declared("to_price", upper)),
         )
 
+    @cached_property
+    def tokens(self) -> tuple[Denomination, Denomination]:
+        """How displays show the pool's two tokens."""
+        market = self.market
+        return market.denominations.for_display(market.names).of_pair(*market.names)
+
     def format_pair(self, units: Sequence[int]) -> str:
         """Format an amount of each token, without signs."""
-        tokens = map(self.market.denomination, (0, 1))
-        return " and ".join(map(amount, map(abs, units), tokens))
+        return " and ".join(map(amount, map(abs, units), self.tokens))
 
     def describe_price(self) -> str:
         """Say which price the pool has, for an error."""

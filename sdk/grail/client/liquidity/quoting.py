@@ -175,8 +175,8 @@ def _check_deposited(provider: Provider, trial: Trial, old: Stake, size: int) ->
         raise _make_dishonest_error(provider, trial, "would give you nothing")
     if not provider.has_ranges:
         return Stake(None, (), size)
-    others = {*provider.iter_stakes()} - {old}
-    stakes = {*trial.after.iter_stakes()}
+    others = {*provider.list_stakes()} - {old}
+    stakes = {*trial.after.list_stakes()}
     match [*stakes - others]:
         case [new] if others < stakes and old.id in (None, new.id):
             if (new.bounds, new.size) == (old.bounds, old.size + size):
@@ -197,8 +197,8 @@ def _quote_removal(provider: Provider, terms: LiquidityTerms) -> Steps[Liquidity
         provider.collect(stake) if is_collection else provider.remove(stake, terms.size)
     )
     rest = stake._replace(size=stake.size - terms.size)
-    expected = {*provider.iter_stakes()} - {stake} | ({rest} if rest.size else set())
-    if min(trial.gets) < 0 or {*trial.after.iter_stakes()} != expected:
+    expected = {*provider.list_stakes()} - {stake} | ({rest} if rest.size else set())
+    if min(trial.gets) < 0 or {*trial.after.list_stakes()} != expected:
         raise _make_dishonest_error(provider, trial, "would take more than you ask to remove")
     if is_collection and not any(trial.gets):
         raise InvalidInput(f"position {stake.id} has no fees to collect", hint="wait for trades")
@@ -249,7 +249,7 @@ def _describe_stake(
         "size": stake.size,
         "share": None if stake.bounds else stake.size / max(all_shares, stake.size),
         "_pool_name": market.name,
-        "_tokens": (market.denomination(0), market.denomination(1)),
+        "_tokens": provider.tokens,
         "_direction": direction,
         "_rate": provider.price,
         "_rates": provider.to_rates(stake.bounds) if stake.bounds else None,

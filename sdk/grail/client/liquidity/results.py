@@ -241,7 +241,15 @@ class LiquidityQuote(_InPool):
             ("you pay" if units < 0 else "you get", amount(abs(units), token))
             for units, token in self._list_flows()
         ]
-        rows = [*flows, ("pool price", self._format_price()), *self._format_place().items()]
+        price = "pool price", self._format_price()
+        return [*flows, price, *self._format_place().items(), *self._format_notes()]
+
+    def _format_notes(self) -> list[tuple[str, str]]:
+        pairs = zip(self.gets.items(), self.terms.gets, strict=True)
+        fees = {name: units - cost for (name, units), cost in pairs}
+        rows = (
+            [("after collected fees of", self._format_amounts(fees))] if any(fees.values()) else []
+        )
         if self.returns is not None:
             rows.append(("leaving at once returns", self._format_amounts(self.returns)))
         return rows
@@ -254,8 +262,7 @@ class LiquidityQuote(_InPool):
             yield card.notice("", self.warning)
         yield render_trade(self._list_flows())
         yield self._render_place()
-        if self.returns is not None:
-            rows = [("leaving at once returns", self._format_amounts(self.returns))]
+        if rows := self._format_notes():
             yield card.pad(card.pairs(rows))
 
 

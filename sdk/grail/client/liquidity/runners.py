@@ -16,6 +16,7 @@ from grail.client.metrics.program import MetricProgram
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.compiled.description import Description, Method
 from grail.contract.datatypes.abi.composites import GuardedCoinsType
+from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
@@ -107,33 +108,36 @@ class ClassRunner:
         return ClassRunner(self.program, state, coins)
 
     @cached_property
-    def _moment(self) -> Moment:
-        state = self.state
-        return Moment(state.height, NOW, state.main_utxo, (), {}, state.maps, state.context)
-
-    @cached_property
     def view(self) -> Any:
         """The pool, as a metric gets it."""
-        return self.program.view_app(self._moment)
+        state = self.state
+        moment = Moment(state.height, NOW, state.main_utxo, (), {}, state.maps, state.context)
+        return self.program.view_app(moment)
 
     def iter_positions(
-        self, description: Description, name: str, owner: int | None
-    ) -> Iterator[tuple[int, Any]]:
-        """Yield the id and the view of each entry of a map, or each coin of a class, by id.
+        self, description: Description, name: str, fields: Sequence[str]
+    ) -> Iterator[tuple[int, ...]]:
+        """Yield the id and these fields of each entry of a map, or of each coin of a class.
 
-        With an `owner`, this skips those that mention the owner nowhere, which saves decoding them.
+        This reads the stored numbers, since views of all positions would take far longer.
         """
         map_names = [shape.name for shape in description.maps]
         if name in map_names:
-            entries = self.state.maps[map_names.index(name)]
-            views = getattr(self.view, name)
-            for (key,) in sorted(k for k, row in entries.items() if owner is None or owner in row):
-                yield key, views[key]
-            return
-        wanted_kind = [coin.name for coin in description.coins].index(name)
-        for (kind, serial), coin in sorted(self.coins.items()):
-            if kind == wanted_kind and (owner is None or owner in coin.fields):
-                yield serial, self.program.view_coin(self._moment, coin)
+            index = map_names.index(name)
+            columns = [(column.name, column.abi) for column in description.maps[index].values]
+            rows = ((key[0], row) for key, row in self.state.maps[index].items())
+        else:
+            index = [coin.name for coin in description.coins].index(name)
+            coin_class = description.coins[index]
+            columns = [*zip(dict(coin_class.fields), coin_class.types, strict=True)]
+            rows = ((key[1], coin.fields) for key, coin in self.coins.items() if key[0] == index)
+        places = {
+            column: (place, type_.range.start if isinstance(type_, Integer) else 0)
+            for place, (column, type_) in enumerate(columns)
+        }
+        selected = [places[field] for field in fields]
+        for key, row in rows:
+            yield key, *(row[place] + start for place, start in selected)
 
 
 def index_coins(coins: Sequence[Coin]) -> dict[tuple[int, int], Coin]:

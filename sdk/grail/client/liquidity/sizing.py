@@ -125,7 +125,7 @@ def _make_wrong_token_error(provider: Provider, trial: Trial, caps: Caps) -> Inv
         return InvalidInput(
             f"{provider.market.name} {trial.action} takes none of its tokens", hint=OWN_CALL_HINT
         )
-    symbol = provider.market.denomination(needed[0]).symbol
+    symbol = provider.tokens[needed[0]].symbol
     takes = "takes only" if 0 in trial.gets else "also takes"
     return InvalidInput(
         f"{provider.describe_price()}, where this deposit {takes} {symbol}",

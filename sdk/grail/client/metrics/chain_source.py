@@ -13,6 +13,8 @@ from grail.client.app_coins import CoinView, CoinViews
 from grail.client.app_history import iter_main_outpoints
 from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.liquidity.on_chain import read_provider
+from grail.client.liquidity.provider import Provider
 from grail.client.metrics.chain_state import (
     count_shares,
     find_metric_class,
@@ -33,6 +35,7 @@ from grail.errors import InvalidInput
 from grail.payments.block_state import charms_at
 from grail.payments.call_tags import get_lock_height
 from grail.protocol.charms import spell
+from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin as Utxo
 
@@ -104,6 +107,12 @@ class ChainSource(MetricSource):
     def count_shares(self, owner: int) -> int:
         """Return an owner's balance of the app's own token."""
         return count_shares(self._app, owner)
+
+    def read_provider(self, owner: int) -> Provider:
+        """Return an owner of shares as a liquidity provider."""
+        holders = self._app.session.ledger.holders(self._app.contract.token)
+        scripts = (coin.output.script for coin in holders)
+        return read_provider(self._app, next(each for each in scripts if script_fe(each) == owner))
 
     def iter_past_actions(self) -> Iterator[PastAction]:
         """Yield the app's transactions, the newest first."""

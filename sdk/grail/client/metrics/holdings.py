@@ -1,18 +1,22 @@
-"""The stored part of a wallet's position: its coins, and its entries in the app's maps."""
+"""The stored part of a wallet's position: its coins, map entries and shares of a pool."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import partial
 from typing import Any
 
 from grail.client.app_coins import CoinView, format_field_value, get_displayed_fields
+from grail.client.liquidity.provider import Provider
+from grail.client.liquidity.steps import run_now
 from grail.client.maps.views import Show, format_subscripts, shown_value
-from grail.client.metrics.units import NO_UNIT, MetricUnit, TokenUnits
+from grail.client.metrics.units import NO_UNIT, PERCENT, MetricUnit, TokenUnits
 from grail.client.metrics.values import MetricValue
 from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.abi.scalars import OWNER
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.execution.plain.stored import Content
+from grail.errors import GrailError, InvalidInput
 from grail.wallet.amount_formatter import AmountFormatter, FormattedAmount, FormattedPrice
 
 
@@ -53,6 +57,32 @@ def iter_own_entries(
         parts: Mapping[str, Any] = vars(value) if isinstance(value, Record) else {"": value}
         for part, cell in parts.items():
             yield _make_value(f"{name}.{part}" if part else name, cell, units)
+
+
+def list_share_values(provider: Provider, units: TokenUnits) -> list[MetricValue]:
+    """Return what a provider's shares are worth, and their part of the pool. Ranges have none."""
+    if provider.has_ranges:
+        return []
+    try:
+        worth = run_now(provider.remove(*provider.list_stakes(), provider.shares)).gets
+    except GrailError as error:
+        problem = f"leaving is rejected now: {error.args[0]}"
+        getters = [partial(_raise_unknown, problem)] * 2
+    else:
+        getters = [partial(int, amount) for amount in worth]
+    values = []
+    for token, get_value in zip(provider.market.pair, getters, strict=True):
+        denomination = units.get_denomination(token.fe)
+        scale = units.make_amount_unit(denomination)
+        values.append(
+            MetricValue("worth_of_shares", get_value, scale, denomination.name, is_personal=True)
+        )
+    share = provider.shares / max(provider.all_shares, provider.shares)
+    return [*values, MetricValue("share_of_pool", lambda: share, PERCENT, is_personal=True)]
+
+
+def _raise_unknown(problem: str) -> int:
+    raise InvalidInput(problem)
 
 
 def _make_value(name: str, value: Any, units: TokenUnits, coin: str = "") -> MetricValue:

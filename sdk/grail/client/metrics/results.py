@@ -116,6 +116,8 @@ class Metrics(Table, Mapping[str, Any]):
     def _explain_gaps(self) -> str:
         if self._note or self._values:
             return self._note
+        if self._owner:
+            return f"none here: {self._wallet} has no position, and the app has no @grail.metric"
         return "none here: declare one with @grail.metric, or give a wallet for its position"
 
     def _title(self) -> str:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import islice, pairwise
 from typing import Any, NamedTuple
 
 from grail.client.app_arguments import ArgumentReader, CoinHandle
 from grail.client.app_coins import CoinView
+from grail.client.liquidity.provider import Provider
 from grail.client.metrics.changes import MetricChange, iter_changes
 from grail.client.metrics.charts import MAX_CHART_STEPS, Steps
 from grail.client.metrics.evaluator import Evaluator
-from grail.client.metrics.holdings import iter_coin_holdings, iter_own_entries
+from grail.client.metrics.holdings import iter_coin_holdings, iter_own_entries, list_share_values
 from grail.client.metrics.moments import CoinKey, Moment, PastAction, get_coin_key, iter_with_prices
 from grail.client.metrics.specs import Subject, list_declared_metrics
 from grail.client.metrics.steps import Timeline, build_timeline
@@ -72,6 +74,10 @@ class MetricSource(ABC):
         """Return an owner's balance of the app's own token."""
 
     @abstractmethod
+    def read_provider(self, owner: int) -> Provider:
+        """Return an owner of shares as a liquidity provider. Raises `InvalidInput`."""
+
+    @abstractmethod
     def iter_past_actions(self) -> Iterator[PastAction]:
         """Yield the app's actions, the newest first."""
 
@@ -115,6 +121,9 @@ class MetricSource(ABC):
             if self.evaluator.find_owner(coin) == owner:
                 with_fields = coin.kind not in described_kinds
                 yield from iter_coin_holdings(self.view_coin(coin), units, with_fields=with_fields)
+        if self.evaluator.description.trades is not None and self.count_shares(owner):
+            with suppress(GrailError):  # the exchange does not declare how to leave it
+                yield from list_share_values(self.read_provider(owner), units)
         views = self.views
         for shape, entries in zip(self.evaluator.description.maps, moment.maps or (), strict=True):
             yield from iter_own_entries(
