@@ -8,7 +8,7 @@ from contextlib import suppress
 from fractions import Fraction
 from typing import Any
 
-from grail.client.liquidity.prices import Range
+from grail.client.liquidity.prices import FULL_RANGE, Range
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.steps import Steps
 from grail.client.liquidity.terms import ADD, Caps, LiquidityTerms
@@ -31,10 +31,16 @@ MIN_USED = Fraction(9, 10)
 """Two typed amounts confirm the pool's price, if a deposit uses this part of each."""
 
 DEPTH_PART = 0.1
-"""A deep pool trades this part of a deposit, in both directions, for at least half its price."""
+"""A deep pool trades this part of a deposit in both directions, near its price."""
+
+MIN_RETURN = 0.5
+"""The part of the price that those trades must get, for shares and for the full range."""
+
+MIN_RANGE_RETURN = 0.9
+"""The same for any other range. It trades all its tokens near the price, so it loses far more."""
 
 MIN_TRIAL_UNITS = 4
-"""A trial trade is worth at least this many units, so that rounding does not halve its result."""
+"""A trial trade is worth at least this many units, so that it shows a price."""
 
 NARROW_RANGE = 1.25
 """The largest ratio of a narrow range's ends. A false price in it costs up to about a tenth."""
@@ -48,6 +54,8 @@ _BOTH_OR_QUOTE_HINT = f"pass an amount of each token. Or {_QUOTE_HINT}"
 
 def compute_kept(price: float | None, paid: Sequence[int], returned: Sequence[int]) -> float:
     """Return the part of a payment's worth that comes back, from 0 to 1."""
+    if min(paid) < 0 or not any(paid):
+        return 1.0
     rate = Fraction(price) if price else Fraction(paid[1] or 1, paid[0] or 1)
     return min(max(float(_value(returned, rate) / _value(paid, rate)), 0.0), 1.0)
 
@@ -159,10 +167,11 @@ def check_unseen_deposit(provider: Provider, terms: LiquidityTerms, typed: Caps)
                 f"not sent: the other amount is worth over {MAX_FOLLOWING} times yours. {payment}",
                 hint=_BOTH_OR_QUOTE_HINT,
             )
-    if (yield from _is_deep(provider, terms.price, DEPTH_PART * max(worths))):
+    rates = provider.to_rates(terms.bounds) if terms.bounds else FULL_RANGE
+    min_return = MIN_RETURN if rates == FULL_RANGE else MIN_RANGE_RETURN
+    if (yield from _is_deep(provider, terms.price, DEPTH_PART * max(worths), min_return)):
         return ""
-    if terms.bounds and (deploy := provider.find_deploy()) is not None:
-        rates = provider.to_rates(terms.bounds)
+    if rates[1] <= NARROW_RANGE * rates[0] and (deploy := provider.find_deploy()) is not None:
         with suppress(InvalidInput):  # the price may depend on more than the main UTXO
             if _is_confirmed_by_deploy(rates, terms.price, provider.read_price_at(deploy)):
                 if provider.sender in deploy.payers or 0 in paid:
@@ -172,7 +181,7 @@ def check_unseen_deposit(provider: Provider, terms: LiquidityTerms, typed: Caps)
     raise Refused("PriceUnfair", message, hint=_BOTH_OR_QUOTE_HINT)
 
 
-def _is_deep(provider: Provider, price: float, worth: float) -> Steps[bool]:
+def _is_deep(provider: Provider, price: float, worth: float, min_return: float) -> Steps[bool]:
     """Whether the pool trades this worth, in units of its second token, in both directions.
 
     One would not do: it costs nothing to bid for a token at a price that is far too low.
@@ -181,17 +190,15 @@ def _is_deep(provider: Provider, price: float, worth: float) -> Steps[bool]:
         yield
         offer = math.ceil(max(units, MIN_TRIAL_UNITS / rate))
         fill = provider.market.tried(side, offer)
-        if fill is None or 2 * fill.taken < offer * rate:
+        if fill is None or fill.taken + 1 < min_return * offer * rate:
             return False
     return True
 
 
 def _is_confirmed_by_deploy(rates: Range, price: float, first_price: float) -> bool:
-    """Whether a range is narrow, and the price is in it, below it or above it as at the deploy.
+    """Whether the price is in a narrow range, below it or above it, as it was at the deploy.
 
     Being narrow is not enough. A range far above the market should take only the first token. If
     the price is moved into it, it also takes the second, and buys the first far too dearly.
     """
-    low, high = rates
-    is_in_same_place = all((price < end) == (first_price < end) for end in rates)
-    return high <= NARROW_RANGE * low and is_in_same_place
+    return all((price < end) == (first_price < end) for end in rates)

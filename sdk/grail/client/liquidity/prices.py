@@ -16,6 +16,8 @@ SMALL_PRICE = 0.1
 Range = tuple[float, float]
 """The lower and the upper price. An open end is 0 or infinity."""
 
+FULL_RANGE = 0.0, math.inf
+
 
 @dataclass(frozen=True)
 class PriceDirection:

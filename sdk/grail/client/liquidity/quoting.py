@@ -206,7 +206,16 @@ def _quote_removal(provider: Provider, terms: LiquidityTerms) -> Steps[Liquidity
     if not any(trial.gets) and (rest.size or stake.id is None):
         raise InvalidInput(f"{name} would pay nothing for this part", hint="remove a larger part")
     terms = structs.replace(terms, gets=trial.gets, price=provider.price)
-    return _make_quote(provider, terms, trial, provider.direction)
+    quote = _make_quote(provider, terms, trial, provider.direction)
+    if stake.id is None and rest.size:
+        with suppress(Unsatisfied, Refused):
+            whole = (yield from provider.remove(stake, stake.size)).gets
+            due = [units * terms.size for units in whole]
+            kept = guards.compute_kept(provider.price, due, [n * stake.size for n in trial.gets])
+            if kept < guards.FAIR_KEPT:
+                loss = f"this part pays {1 - kept:.1%} less per share than removing all shares"
+                return replace(quote, warning=loss)
+    return quote
 
 
 def _find_quoted_stake(provider: Provider, terms: LiquidityTerms) -> Stake:

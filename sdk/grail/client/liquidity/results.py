@@ -192,7 +192,7 @@ class LiquidityQuote(_InPool):
     - `gets`: units by token; negative for what the wallet pays.
     - `returns`: what leaving right after a deposit would pay. None if the pool rejects that.
     - `size`, `share`: the shares and their part of the pool, or a range's liquidity and None.
-    - `warning`: says so if leaving at once would cost over 1 %, or is not possible; else "".
+    - `warning`: says so if rounding or leaving at once costs over 1 %, or leaving is locked.
     - `action`, `arguments`: the pool's own call. The wallet computes it again when it sends.
     - `terms`: what the call is held to.
     """

@@ -1,0 +1,229 @@
+"""Liquidity calls on a chain: without the class, interrupted, front-run, watch-only and forked."""
+
+import asyncio
+from contextlib import contextmanager
+
+import pytest
+import uniswap_v2
+import uniswap_v3
+from drivers.outside_wallet import OutsideWallet
+from sample_apps.liquidity_apps import BTC, HONEST, USD, Shop, count_moved
+
+import grail
+from grail.client.liquidity import runners
+from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Refused, Unavailable
+from grail.payments import steps
+
+pytestmark = pytest.mark.devnet
+
+RANGE = "60_000 USD", "70_000 USD"
+RESERVES = {"amount0": "1 BTC", "amount1": "65_000 USD"}
+
+
+def set_up(net):
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    bob.issue(10**14, "USD", decimals=6)
+    bob.transfer("USD", "100_000 USD", alice)
+    net.mint(net.zkbtc, "1 BTC", alice)
+    net.mint(net.zkbtc, "14 BTC", bob)
+    bob.create_pool("zkBTC", "1 BTC", "USD", "65_000 USD", name="POOL")
+    bob.deploy(uniswap_v2.Pair(token0="zkBTC", token1="USD", keeper=bob), **RESERVES, name="V2")
+
+
+def deploy_v3(net):
+    root = uniswap_v3.price_to_root(65_000, (8, 6))
+    app = uniswap_v3.PoolV3(token0="zkBTC", token1="USD", root=root, fee=3_000, spacing=60)
+    return net.wallet("bob").deploy(app, name="V3")
+
+
+@pytest.fixture(scope="module")
+def chain():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        set_up(net)
+        yield net
+
+
+@pytest.fixture
+def net(chain):
+    with chain.undo():
+        yield chain
+
+
+@pytest.fixture
+def alice(net):
+    return net.wallet("alice")
+
+
+@pytest.fixture
+def bob(net):
+    return net.wallet("bob")
+
+
+@contextmanager
+def interrupted(step):
+    def fail(*_, **__):
+        raise Unavailable("no answer")
+
+    with pytest.MonkeyPatch.context() as patch, pytest.raises(Unavailable):  # noqa: PT012
+        patch.setattr(steps, step, fail)
+        yield
+
+
+def provide_shares(net, pool):
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    quote = alice.quote_add_liquidity(pool, "0.1 BTC")
+    bob.swap(pool, "USD", "50 USD")
+    receipts = [alice.add_liquidity(quote), alice.remove_liquidity(pool, "50%")]
+    shown = [str(quote), str(alice.liquidity(pool)), dict(net.app(pool).metrics(alice))]
+    receipts += [alice.add_liquidity(pool, "max"), alice.remove_liquidity(pool, "max")]
+    return shown, [(receipt.what, receipt.gets) for receipt in receipts]
+
+
+@pytest.mark.parametrize(("pool", "has_class"), [("POOL", False), ("V2", True), ("V2", False)])
+def test_shares_give_the_same_as_in_a_simulation(net, pool, has_class):
+    sim = grail.simulate()
+    set_up(sim)
+    with net.connect() as other:
+        if has_class:
+            other.app(pool, uniswap_v2.Pair)
+        assert (net.contract(pool) in other.session.known_apps.exchange_classes) == has_class
+        assert provide_shares(other, pool) == provide_shares(sim, pool)
+
+
+def provide_range(net):
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    receipts = [bob.add_liquidity("V3", "1 BTC", prices=RANGE)]
+    quote = alice.quote_add_liquidity("V3", "0.1 BTC", prices=RANGE)
+    bob.swap("V3", "USD", "1 USD")
+    receipts.append(alice.add_liquidity(quote))
+    bob.swap("V3", "USD", "5_000 USD")
+    [position] = alice.liquidity("V3")
+    receipts.append(alice.collect_fees("V3", position=position))
+    receipts.append(alice.add_liquidity("V3", "0.1 BTC", position=position))
+    receipts += [alice.remove_liquidity("V3", part) for part in ("50%", "max")]
+    return str(position), [(receipt.what, receipt.gets) for receipt in receipts]
+
+
+def test_a_range_gives_the_same_on_a_fork_and_needs_the_class(net):
+    deploy_v3(net)
+    fork = grail.simulate(fork=net)
+    with pytest.raises(InvalidInput):
+        net.wallet("bob").add_liquidity(
+            fork.wallet("bob").quote_add_liquidity("V3", "1 BTC", prices=RANGE)
+        )
+    assert provide_range(net) == provide_range(fork)
+    with net.connect() as other, pytest.raises(InvalidInput) as caught:
+        other.wallet("bob").liquidity("V3")
+    assert "net.app('V3', PoolV3)" in caught.value.hint
+
+
+def test_a_wrong_declaration_fails_the_deploy_before_anything_is_paid(bob):
+    class Wrong(Shop):
+        liquidity_actions = grail.LiquidityActions(remove="join")
+
+    before = bob.balance()
+    with pytest.raises(InvalidInput, match="join"):
+        bob.deploy(Wrong(gold="zkBTC", cash="USD", other="USD", trick=HONEST))
+    assert bob.balance() == before
+
+
+@pytest.mark.parametrize("step", ["sign_transaction", "mark_broadcast"])
+@pytest.mark.parametrize("once", [None, "leave"])
+@pytest.mark.parametrize(("part", "left"), [("50%", 2), ("max", 10**30)])
+def test_L31_a_retry_removes_its_part_once(bob, step, once, part, left):
+    shares = bob.balance("V2")
+    with interrupted(step):
+        bob.remove_liquidity("V2", part, once=once)
+    assert bob.remove_liquidity("V2", part, once=once).earlier
+    assert bob.balance("V2") == pytest.approx(shares // left, abs=1)
+
+
+def test_L31_a_repeat_keeps_the_first_limits(net, alice, bob):
+    with interrupted("sign_transaction"):
+        alice.add_liquidity("V2", "0.1 BTC")
+    bob.swap("V2", "USD", "2_000 USD")
+    with net.connect() as other, pytest.raises(LimitMissed):
+        other.wallet("alice").add_liquidity("V2", "0.1 BTC")
+    assert alice.liquidity("V2") == []
+    assert alice.add_liquidity("V2", "0.1 BTC").gets["USD"] < -6_800 * USD
+    assert not net.session.outbox.prepared.has_files(alice.script)
+
+
+def test_L31_a_new_psbt_keeps_the_limits_of_the_first(net, bob):
+    keys = OutsideWallet()
+    carol = net.import_wallet("carol", keys.descriptor, signer=keys.sign)
+    net.faucet(carol, 1_000_000)
+    bob.transfer("zkBTC", BTC // 5, carol)
+    bob.transfer("USD", "20_000 USD", carol)
+
+    def move_price_and_prepare():
+        bob.swap("V2", "USD", "200 USD")  # 0.6 %, which one slippage nearly absorbs
+        return carol.prepare.add_liquidity("V2", "0.1 BTC")
+
+    first = carol.prepare.add_liquidity("V2", "0.1 BTC")
+    assert 1_000 * move_price_and_prepare().gets["USD"] >= 1_005 * first.gets["USD"]
+    move_price_and_prepare()
+    with pytest.raises(LimitMissed):
+        move_price_and_prepare()
+    assert carol.add_liquidity("V2", "0.1 BTC").gets["USD"] < 1.015 * first.gets["USD"]
+    carol.remove_liquidity("V2", "max")
+    assert carol.liquidity("V2") == []
+
+
+def test_L35_a_call_without_a_quote_does_not_follow_an_unconfirmed_trade(
+    net, alice, bob, monkeypatch
+):
+    alice.add_liquidity("V2", "0.1 BTC")
+    monkeypatch.setattr(net.network.line, "automine", None)
+    monkeypatch.setattr(net.session, "automine", False)
+    bob.swap("V2", "USD", "15_000 USD", min_out="0.18 BTC")
+    for call, amount in (alice.add_liquidity, "0.1 BTC"), (alice.remove_liquidity, "50%"):
+        with pytest.raises(LimitMissed):
+            call("V2", amount)
+    net.mine()
+    alice.add_liquidity("V2", "0.1 BTC")
+
+
+def test_L34_the_circuit_must_pay_what_the_class_has_quoted(bob, monkeypatch):
+    run = runners.ClassRunner.run
+
+    def promise_more(self, method, inputs):
+        flows, advance = run(self, method, inputs)
+        tokens = {token: units + (units > 0) for token, units in flows.tokens.items()}
+        return flows._replace(tokens=tokens), advance
+
+    monkeypatch.setattr(runners.ClassRunner, "run", promise_more)
+    with pytest.raises(Refused) as caught:
+        bob.remove_liquidity("V2", "50%")
+    assert caught.value.rule == "PriceUnfair"
+
+
+def test_a_deposit_beyond_the_balance_pays_nothing(alice):
+    def add():
+        with pytest.raises(InsufficientFunds):
+            alice.add_liquidity("V2", "2 BTC")
+
+    assert count_moved(alice, add) == [0, 0]
+
+
+def test_other_tasks_run_while_an_async_wallet_quotes(net, alice, monkeypatch):
+    ticks, ticks_at_runs = [], []
+    run = runners.CircuitRunner.run
+    monkeypatch.setattr(
+        runners.CircuitRunner, "run", lambda *a: ticks_at_runs.append(len(ticks)) or run(*a)
+    )
+
+    async def tick():
+        while True:
+            ticks.append(1)
+            await asyncio.sleep(0)
+
+    async def quote():
+        ticker = asyncio.create_task(tick())
+        try:
+            return await alice.inner.quote_add_liquidity("POOL", "0.1 BTC")
+        finally:
+            ticker.cancel()
+
+    assert net.portal.call(quote).gets["zkBTC"] == -BTC // 10
+    assert len(set(ticks_at_runs)) == len(ticks_at_runs) > 2
