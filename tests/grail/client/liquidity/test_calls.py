@@ -8,6 +8,7 @@ import uniswap_v2
 import uniswap_v3
 from drivers.outside_wallet import OutsideWallet
 from sample_apps.liquidity_apps import BTC, HONEST, USD, Shop, count_moved
+from sample_apps.map_apps import elsewhere
 
 import grail
 from grail.client.liquidity import runners
@@ -163,6 +164,7 @@ def test_L31_a_new_psbt_keeps_the_limits_of_the_first(net, bob):
     first = carol.prepare.add_liquidity("V2", "0.1 BTC")
     assert 1_000 * move_price_and_prepare().gets["USD"] >= 1_005 * first.gets["USD"]
     move_price_and_prepare()
+    bob.swap("V2", "USD", "200 USD")
     with pytest.raises(LimitMissed):
         move_price_and_prepare()
     assert carol.add_liquidity("V2", "0.1 BTC").gets["USD"] < 1.015 * first.gets["USD"]
@@ -174,9 +176,14 @@ def test_L35_a_call_without_a_quote_does_not_follow_an_unconfirmed_trade(
     net, alice, bob, monkeypatch
 ):
     alice.add_liquidity("V2", "0.1 BTC")
-    monkeypatch.setattr(net.network.line, "automine", None)
-    monkeypatch.setattr(net.session, "automine", False)
-    bob.swap("V2", "USD", "15_000 USD", min_out="0.18 BTC")
+    with elsewhere(net) as other:
+        mallory = other.wallet("mallory")
+        bob.pay(10**6, mallory.address)
+        bob.transfer("USD", "15_000 USD", mallory.address)
+        monkeypatch.setattr(net.network.line, "automine", None)
+        for each in net, other:
+            monkeypatch.setattr(each.session, "automine", False)
+        mallory.swap(net.contract("V2"), net.token("USD"), 15_000 * USD, min_out=18 * 10**6)
     for call, amount in (alice.add_liquidity, "0.1 BTC"), (alice.remove_liquidity, "50%"):
         with pytest.raises(LimitMissed):
             call("V2", amount)
