@@ -34,7 +34,7 @@ def read_provider(
         market=market,
         description=app.outline,
         rules=rules,
-        runner=ClassRunner(app.metric_program, exchange_state, coins),
+        runner=ClassRunner(app.plain, app.metric_program.view_app, exchange_state, coins),
         labels=world.labels,
         sender=sender,
         shares=holdings.get(state.tokens[0], 0),

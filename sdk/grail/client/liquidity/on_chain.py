@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
-from dataclasses import replace
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from grail.apps.pool.rules import Pool
@@ -14,15 +15,21 @@ from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.class_trades import can_quote_by_class
 from grail.client.exchanges.known_classes import attach_known_class
-from grail.client.exchanges.on_chain import build_market_at, snapshot_chain
+from grail.client.exchanges.on_chain import (
+    apply_outcome,
+    build_market_at,
+    draft_on_credit,
+    snapshot_chain,
+)
 from grail.client.liquidity.declarations import PoolRules, read_pool_rules
 from grail.client.liquidity.provider import Deploy, Provider
-from grail.client.liquidity.runners import CircuitRunner, ClassRunner, Runner, index_coins
+from grail.client.liquidity.runners import ClassRunner, Flows, Runner, index_coins
 from grail.client.metrics.chain_state import count_shares, find_program
+from grail.contract.compiled.description import Method
 from grail.contract.execution.debug.chain_context import read_main_utxo, to_plain_coin
 from grail.contract.execution.plain.coins import Coin as PlainCoin
 from grail.contract.language.liquidity_actions import LiquidityActions
-from grail.draft.app_call import AppOnChain
+from grail.draft.app_call import AppOnChain, Asked, Planned
 from grail.errors import InvalidInput
 from grail.payments.block_state import charms_at
 from grail.protocol.charms.app import App, script_fe
@@ -30,6 +37,24 @@ from grail.wallet.coins import Coin
 
 if TYPE_CHECKING:
     from grail.contract.execution.plain.app import PlainApp
+
+
+@dataclass(frozen=True)
+class CircuitRunner:
+    """Runs the description of a pool with shares."""
+
+    chain: AppOnChain
+    sender: bytes
+
+    def run(self, method: Method, inputs: Mapping[str, int]) -> tuple[Flows, Callable[[], Runner]]:
+        """See `Runner`."""
+        planned = draft_on_credit(self.chain, Asked(method, private=inputs), self.sender)
+        return Flows.from_plan(planned), partial(self._advance, planned)
+
+    def _advance(self, planned: Planned) -> Runner:
+        chain, outcome = self.chain, planned.outcome
+        holdings = chain.units(outcome, outcome.way.main_utxo_after.units, chain.pool_fields)
+        return replace(self, chain=apply_outcome(chain, outcome, holdings))
 
 
 def find_liquidity_actions(app: AsyncDeployedApp) -> LiquidityActions | None:
@@ -71,7 +96,8 @@ def read_provider(
         assert market.source is not None
         assert program is not None
         coins = _list_coins(app, chain, plain) if len(app.description.coins) > 1 else []
-        runner = ClassRunner(program, market.source.read_state(), index_coins(coins))
+        state = market.source.read_state()
+        runner = ClassRunner(plain, program.view_app, state, index_coins(coins))
     else:
         chain = snapshot_chain(chain)
         market = build_market_at(app, chain, script)

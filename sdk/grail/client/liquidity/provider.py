@@ -218,7 +218,7 @@ class Provider:
         first_state = state._replace(
             main_utxo=deploy.main_utxo, maps=[Stored() for _ in state.maps]
         )
-        first = replace(self, runner=ClassRunner(self.runner.program, first_state, {}))
+        first = replace(self, runner=replace(self.runner, state=first_state, coins={}))
         return float(first._call_declared("price"))  # noqa: SLF001 -- the same class
 
     @cached_property

@@ -1,4 +1,4 @@
-"""Runs a pool's action without sending it: by the pool's class, or by its circuits."""
+"""Runs a pool's action by its class, without sending it. `on_chain` can also run its circuits."""
 
 from __future__ import annotations
 
@@ -10,9 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from grail.client.exchanges.class_trades import snapshot_map
 from grail.client.exchanges.declarations import ExchangeState
-from grail.client.exchanges.on_chain import apply_outcome, draft_on_credit
 from grail.client.metrics.moments import NOW, Moment
-from grail.client.metrics.program import MetricProgram
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.compiled.description import Description, Method
 from grail.contract.datatypes.abi.composites import GuardedCoinsType
@@ -20,9 +18,10 @@ from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
-from grail.draft.app_call import AppOnChain, Asked, Planned
+from grail.draft.app_call import Planned
 
 if TYPE_CHECKING:
+    from grail.contract.execution.plain.app import PlainApp
     from grail.contract.execution.plain.call import PlainCall
 
 
@@ -50,28 +49,11 @@ class Runner(Protocol):
 
 
 @dataclass(frozen=True)
-class CircuitRunner:
-    """Runs the description of a pool with shares."""
-
-    chain: AppOnChain
-    sender: bytes
-
-    def run(self, method: Method, inputs: Mapping[str, int]) -> tuple[Flows, Callable[[], Runner]]:
-        """See `Runner`."""
-        planned = draft_on_credit(self.chain, Asked(method, private=inputs), self.sender)
-        return Flows.from_plan(planned), partial(self._advance, planned)
-
-    def _advance(self, planned: Planned) -> Runner:
-        chain, outcome = self.chain, planned.outcome
-        holdings = chain.units(outcome, outcome.way.main_utxo_after.units, chain.pool_fields)
-        return replace(self, chain=apply_outcome(chain, outcome, holdings))
-
-
-@dataclass(frozen=True)
 class ClassRunner:
     """Runs a pool's class as plain Python. `coins` has its guarded coins, by kind and serial."""
 
-    program: MetricProgram
+    plain: PlainApp
+    view_app: Callable[[Moment], Any]
     state: ExchangeState
     coins: Mapping[tuple[int, int], Coin]
 
@@ -84,7 +66,7 @@ class ClassRunner:
             for name, type_ in method.types.items()
         ]
         try:
-            tx = self.state.run(self.program.plain, method.name, arguments)
+            tx = self.state.run(self.plain, method.name, arguments)
         except Refusal as rejection:
             raise rejection.error() from None
         gets = Counter(dict(zip((tx.own[0], *tx.tokens()), tx.gets(), strict=True)))
@@ -105,14 +87,14 @@ class ClassRunner:
             spent = index_coins(tx.before[1:])
             coins = {key: coin for key, coin in coins.items() if key not in spent}
             coins |= index_coins(tx.after[1:])
-        return ClassRunner(self.program, state, coins)
+        return replace(self, state=state, coins=coins)
 
     @cached_property
     def view(self) -> Any:
         """The pool, as a metric gets it."""
         state = self.state
         moment = Moment(state.height, NOW, state.main_utxo, (), {}, state.maps, state.context)
-        return self.program.view_app(moment)
+        return self.view_app(moment)
 
     def iter_positions(
         self, description: Description, name: str, fields: Sequence[str]

@@ -11,7 +11,7 @@ from sample_apps.liquidity_apps import BTC, HONEST, USD, Shop, count_moved
 from sample_apps.map_apps import elsewhere
 
 import grail
-from grail.client.liquidity import runners
+from grail.client.liquidity import on_chain, runners
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Refused, Unavailable
 from grail.payments import steps
 
@@ -215,9 +215,9 @@ def test_a_deposit_beyond_the_balance_pays_nothing(alice):
 
 def test_other_tasks_run_while_an_async_wallet_quotes(net, alice, monkeypatch):
     ticks, ticks_at_runs = [], []
-    run = runners.CircuitRunner.run
+    run = on_chain.CircuitRunner.run
     monkeypatch.setattr(
-        runners.CircuitRunner, "run", lambda *a: ticks_at_runs.append(len(ticks)) or run(*a)
+        on_chain.CircuitRunner, "run", lambda *a: ticks_at_runs.append(len(ticks)) or run(*a)
     )
 
     async def tick():
