@@ -63,8 +63,9 @@ def list_share_values(provider: Provider, units: TokenUnits) -> list[MetricValue
     """Return what a provider's shares are worth, and their part of the pool. Ranges have none."""
     if provider.has_ranges:
         return []
+    [stake] = provider.list_stakes()
     try:
-        worth = run_now(provider.remove(*provider.list_stakes(), provider.shares)).gets
+        worth = run_now(provider.remove(stake, stake.size)).gets
     except GrailError as error:
         problem = f"leaving is rejected now: {error.args[0]}"
         getters = [partial(_raise_unknown, problem)] * 2

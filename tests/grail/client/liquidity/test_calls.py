@@ -6,6 +6,7 @@ from contextlib import contextmanager
 import pytest
 import uniswap_v2
 import uniswap_v3
+from concentrated_liquidity import RangePool
 from drivers.outside_wallet import OutsideWallet
 from sample_apps.liquidity_apps import BTC, HONEST, USD, Shop, count_moved
 from sample_apps.map_apps import elsewhere
@@ -116,6 +117,23 @@ def test_a_range_gives_the_same_on_a_fork_and_needs_the_class(net):
     with net.connect() as other, pytest.raises(InvalidInput) as caught:
         other.wallet("bob").liquidity("V3")
     assert "net.app('V3', PoolV3)" in caught.value.hint
+
+
+def provide_in_coins(net):
+    bob = net.wallet("bob")
+    receipts = [bob.add_liquidity("RANGES", "1 BTC", prices=RANGE) for _ in range(2)]
+    bob.swap("RANGES", "USD", "5_000 USD")
+    positions = bob.liquidity("RANGES")
+    receipts.append(bob.remove_liquidity("RANGES", "max", position=positions[0]))
+    assert [position.id for position in bob.liquidity("RANGES")] == [positions[1].id]
+    return str(positions), [receipt.gets for receipt in receipts]
+
+
+def test_ranges_in_guarded_coins_give_the_same_on_a_fork(net, bob):
+    root = uniswap_v3.price_to_root(65_000, (8, 6))
+    bob.deploy(RangePool(token0="zkBTC", token1="USD", root=root), name="RANGES")
+    fork = grail.simulate(fork=net)
+    assert provide_in_coins(net) == provide_in_coins(fork)
 
 
 def test_a_wrong_declaration_fails_the_deploy_before_anything_is_paid(bob):
