@@ -42,7 +42,7 @@ def add_options(group: pytest.OptionGroup) -> None:
         "--grail-coverage-fail-under",
         metavar="PERCENT",
         type=_parse_percent,
-        help="fail if less is covered",
+        help="fail if the coverage is below this percentage",
     )
     group.addoption(
         "--grail-coverage-source",

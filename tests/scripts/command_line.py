@@ -65,8 +65,8 @@ SHARED_OPTIONS = {
         "The app's arguments: numbers, amounts such as '1.5 USD', strings, yes or no, names of "
         "tokens and wallets, serial numbers of coins (1,2), ids of orders (TXID:0,TXID:0), notes "
         "of wallets (alice:0), signed messages, or @FILE: JSON such as a signed price, and JSON or "
-        "CSV for a map (@FILE:USD if it counts whole USD). Give a string with an equals sign by "
-        "name: note=a=b."
+        "CSV for a map (@FILE:USD if it counts whole USD). Pass a string that contains an equals "
+        "sign by name: note=a=b."
     ),
 }
 LINES_IN_HEAD = (

@@ -186,7 +186,7 @@ class KmsKey:
         self, fields: Mapping[str, Any], recipient_key: RSAPublicKey | None
     ) -> dict[str, Any]:
         if fields.get("KeySpec") != "AES_256":
-            raise KmsError("ValidationException", "KeySpec: only AES_256 is known here")
+            raise KmsError("ValidationException", "KeySpec: only AES_256 is supported")
         data_key = secrets.token_bytes(32)
         nonce = secrets.token_bytes(NONCE_BYTES)
         ciphertext = AESGCM(bytes.fromhex(self.material)).encrypt(

@@ -153,7 +153,9 @@ class _Handler(BaseHTTPRequestHandler):
         size = self.headers.get("Content-Length", "")
         if not size.isdecimal() or int(size) > MAX_REQUEST_BYTES:
             self.close_connection = True
-            raise KmsError("ValidationException", f"a call has at most {MAX_REQUEST_BYTES} bytes")
+            raise KmsError(
+                "ValidationException", f"a request may have at most {MAX_REQUEST_BYTES} bytes"
+            )
         raw = self.rfile.read(int(size))
         try:
             fields = dict(json.loads(raw))
@@ -169,7 +171,7 @@ class _Handler(BaseHTTPRequestHandler):
         auth_header = self.headers.get("Authorization", "")
         match = AUTHORIZATION_PATTERN.fullmatch(auth_header)
         if match is None or match[1] != key.identity:
-            raise KmsError("AccessDeniedException", "the key is another account's")
+            raise KmsError("AccessDeniedException", "the key belongs to another account")
         headers = {name: self.headers.get(name, "") for name in match[2].split(";")}
         try:
             datetime.strptime(headers.get("x-amz-date", ""), "%Y%m%dT%H%M%SZ")  # noqa: DTZ007
@@ -177,7 +179,7 @@ class _Handler(BaseHTTPRequestHandler):
             raise KmsError("IncompleteSignatureException", "x-amz-date is not signed") from exc
         expected = authorization(key.identity, key.secret, REGION, headers, body)
         if not hmac.compare_digest(expected.encode(), auth_header.encode()):
-            raise KmsError("InvalidSignatureException", "the signature is not this account's")
+            raise KmsError("InvalidSignatureException", "the signature does not match this account")
 
     def log_message(self, format: str, *args: Any) -> None:  # noqa: A002 -- the library's name
         """Log no calls."""

@@ -45,7 +45,7 @@ def connect_to_engine() -> Any:
         client = docker.from_env(timeout=ENGINE_SECONDS)
         client.ping()
     except (docker.errors.DockerException, OSError) as exc:
-        docker_host = os.environ.get("DOCKER_HOST", "its usual socket")
+        docker_host = os.environ.get("DOCKER_HOST", "the default socket")
         if isinstance(_find_first_error(exc), PermissionError):
             raise Unavailable(
                 f"permission denied for the container engine at {docker_host}",
@@ -110,9 +110,9 @@ def check_engine_info(info: Mapping[str, Any], own_kernel: str) -> None:
     elif kernel != own_kernel:
         reason = f"runs on another machine: its kernel is {kernel}, and this one's is {own_kernel}"
     elif "name=rootless" in options:
-        reason = "is rootless, so its containers have other user ids"
+        reason = "is rootless, so its containers have different user ids"
     elif "name=userns" in options:
-        reason = "has userns-remap, so its containers have other user ids"
+        reason = "has userns-remap, so its containers have different user ids"
     else:
         return
     raise Unavailable(f"the container engine {reason}", hint=UNSUITABLE_HINT)

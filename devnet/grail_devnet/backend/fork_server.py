@@ -96,7 +96,7 @@ class ForkServer:
             try:
                 self._channel.send(request)
             except OSError as exc:
-                raise Unavailable(f"the hosts' fork server is gone: {exc.strerror}") from exc
+                raise Unavailable(f"the hosts' fork server is unreachable: {exc.strerror}") from exc
             while (seconds_left := deadline - time.monotonic()) > 0:
                 message = self._receive_message(seconds_left)
                 if message is not None and "started" in message:

@@ -169,5 +169,5 @@ def _wait_until_confined(channel: socket.socket) -> int:
         _MAX_MESSAGE_BYTES, socket.CMSG_SPACE(_CREDENTIALS.size)
     )
     if message != CONFINED:
-        raise ChildProcessError("an enclave ended before it was in its own sandbox")
+        raise ChildProcessError("an enclave exited before it entered its sandbox")
     return int(_CREDENTIALS.unpack(ancillary_data[0][2])[0])

@@ -376,7 +376,7 @@ class ProcessBackend:
         """
         if name not in self._commands:
             raise InvalidInput(
-                f"{name[:60]} was not started here", hint="name the process as NODE/PROCESS"
+                f"{name[:60]} was not started here", hint="specify the process as NODE/PROCESS"
             )
         command = self._commands[name]
         if isinstance(command, Hosted):
@@ -517,7 +517,9 @@ class ProcessBackend:
         matches = [p for p in self.processes() if name in (p.name, p.node)]
         if not matches:
             nodes = ", ".join(dict.fromkeys(p.node for p in self.processes()))
-            error = InvalidInput(f"no node is called {name[:60]!r}", hint=f"available: {nodes}")
+            error = InvalidInput(
+                f"unknown node: no node is called {name[:60]!r}", hint=f"available: {nodes}"
+            )
             error.missing_operator = name
             raise error
         return matches
@@ -571,7 +573,7 @@ class ProcessBackend:
             self.processes()
             survivors = [process for process in survivors if process.alive]
         if survivors and must_exit:
-            raise Unavailable(f"could not end {', '.join(process.name for process in survivors)}")
+            raise Unavailable(f"could not stop {', '.join(process.name for process in survivors)}")
         return survivors
 
     def pause(self, name: str) -> None:

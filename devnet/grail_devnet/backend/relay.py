@@ -191,11 +191,13 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--seed", type=Path, nargs=2, metavar=("FOLDER", "COPY"))
     parser.add_argument("--volume", type=Path, help="a folder whose content is made private")
     parser.add_argument("--log", type=Path, help="the file for the command's output")
-    parser.add_argument("--while-open", action="store_true", help="end when standard input ends")
+    parser.add_argument(
+        "--while-open", action="store_true", help="exit when standard input is closed"
+    )
     parser.add_argument("command", nargs="*")
     options = parser.parse_args(arguments)
     if not options.command:
-        parser.error("name a command, after --")
+        parser.error("specify a command after --")
     os.umask(0o077)
     if options.seed is not None:
         copy_seed_once(*options.seed)

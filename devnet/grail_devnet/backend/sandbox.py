@@ -127,14 +127,14 @@ def find() -> Sandbox:
     try:
         bpf_program = seccomp_filter.program()
     except Unavailable as exc:
-        missing.append(f"no filter of system calls: {exc} ({exc.hint})")
+        missing.append(f"no filter for system calls (seccomp): {exc} ({exc.hint})")
     bwrap = shutil.which("bwrap")
     if bwrap is None:
         missing.append("no bubblewrap (install Debian's package bubblewrap)")
         return Sandbox(None, None, tuple(missing))
     failure = _probe_bubblewrap(bwrap)
     if failure is not None:
-        missing.append(f"bubblewrap is refused: {failure} (it needs user namespaces)")
+        missing.append(f"bubblewrap was denied: {failure} (it needs user namespaces)")
         return Sandbox(None, None, tuple(missing))
     return Sandbox(bwrap, bpf_program, tuple(missing))
 

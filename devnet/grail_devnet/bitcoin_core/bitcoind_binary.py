@@ -144,7 +144,7 @@ def alone(path: Path, what: str, progress: Progress) -> Iterator[None]:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            progress(f"waiting for another process that makes {what}")
+            progress(f"waiting for another process that is preparing {what}")
             fcntl.flock(file, fcntl.LOCK_EX)
         yield
 

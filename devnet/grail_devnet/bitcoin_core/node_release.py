@@ -93,7 +93,7 @@ def _download_archive(url: str, timeout: float, progress: Callable[[str], None])
         reason = str(exc) or type(exc).__name__  # a timeout may have no text
         raise Unavailable(f"Bitcoin Core {VERSION}: {reason}") from exc
     except ValueError as exc:
-        raise Unavailable(f"Bitcoin Core {VERSION}: the server's answer is malformed") from exc
+        raise Unavailable(f"Bitcoin Core {VERSION}: the server's response is malformed") from exc
     return bytes(raw)
 
 

@@ -67,4 +67,4 @@ def _ask_for_name(names: list[str]) -> str:
 
 def _format_naming_hint(names: list[str]) -> str:
     commands = " or ".join(f"`grail devnet down --name {name}`" for name in names)
-    return f"name one of them: {commands}"
+    return f"specify one of them: {commands}"

@@ -43,7 +43,7 @@ def kill_zone(
 
 @commands.command(epilog=format_epilog("devnet restart bitcoind", READ_EXITS))
 def restart(node: NodeArgument, *, name: NameOption = None, as_json: Json = False) -> None:
-    """Start a killed operator, zone, bitcoind or nsm (security modules) again, with its data."""
+    """Restart a killed operator, zone, bitcoind or nsm (security modules), with its data."""
     with attach_devnet(name) as devnet:
         devnet.restart(node)
     emit({"restarted": node}, as_json=as_json, text=f"restarted {node}")
@@ -87,7 +87,7 @@ def partition(
 ) -> None:
     """Split the operators into groups that cannot reach each other.
 
-    The operators that you do not name form one more group. Clients still reach all operators.
+    The operators that you do not list form one more group. Clients still reach all operators.
     """
     partitions = [group.split(",") for group in groups]
     with attach_devnet(name) as devnet:
@@ -112,7 +112,7 @@ def impostor(
     name: NameOption = None,
     as_json: Json = False,
 ) -> None:
-    """Let an enclave with one added line of code try to join, and show how it is refused."""
+    """Try to join with a modified enclave, and show how it is rejected."""
     with attach_devnet(name) as devnet:
         rejection = devnet.impostor(operator)
     emit(rejection.as_dict(), as_json=as_json, text=str(rejection))
@@ -121,7 +121,8 @@ def impostor(
 @commands.command(epilog=format_epilog("devnet equivocate operator-04", SIGNING_EXITS))
 def equivocate(
     operator: Annotated[
-        str, typer.Argument(metavar="OPERATOR", help="The operator that `up --rogue` named.")
+        str,
+        typer.Argument(metavar="OPERATOR", help="The operator that was passed to `up --rogue`."),
     ],
     *,
     name: NameOption = None,

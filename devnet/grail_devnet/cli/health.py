@@ -30,9 +30,9 @@ def health(
     name: NameOption = None,
     as_json: Json = False,
 ) -> None:
-    """Exit with 0 if the node answers and a quorum can sign, and otherwise with 1.
+    """Exit with 0 if the node responds and a quorum can sign, and otherwise with 1.
 
-    The verdict is healthy, degraded or unhealthy. A degraded network lacks an operator or a
+    The verdict is healthy, degraded or unhealthy. A degraded network is missing an operator or a
     process, but still signs. With --wait, the network need not exist yet. With --env, the verdict
     goes to stderr, and the output is for a shell's `eval`.
     """

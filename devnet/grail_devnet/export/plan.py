@@ -155,7 +155,7 @@ def prepare_export(folder: StateFolder, out_dir: Path) -> ExportPlan:
             hint="start a network with `grail devnet up --replicas 1`",
         )
     if out_dir.exists():
-        raise InvalidInput(f"{out_dir} exists already", hint="name a new folder")
+        raise InvalidInput(f"{out_dir} exists already", hint="specify a new folder")
     partial_dir = private_folder(out_dir.absolute().with_name(f".{out_dir.name}.part"))
     try:
         plan = _write_build_context(folder, load(folder.path), partial_dir)

@@ -105,7 +105,7 @@ def _compile_in_parallel(folder: Path, names: list[str], cache: Cache | None) ->
     _compile_batch(folder, names[::2], cache, "0")
     _pid, status = os.waitpid(child_pid, 0)
     if status != 0:
-        raise ChildProcessError("image: bytecode could not be made")
+        raise ChildProcessError("image: bytecode could not be compiled")
 
 
 def _compile_batch(folder: Path, names: list[str], cache: Cache | None, cache_key: str) -> None:
@@ -163,4 +163,4 @@ def _write_new_file(target: Path, data: bytes, mode: int = FILE_MODE) -> None:
 def _prepare_new_path(target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     if target.exists():
-        raise FileExistsError(f"image: two files are called {target.name}")
+        raise FileExistsError(f"image: two files are named {target.name}")

@@ -86,7 +86,7 @@ def _explain_failure(description: str, output: str) -> Unavailable:
         return Unavailable(f"{description}:\n{output}")
     if APPARMOR_SETTING.exists() and APPARMOR_SETTING.read_text().strip() == "1":
         return Unavailable(
-            f"{description}: AppArmor refuses bubblewrap's namespaces:\n{output}",
+            f"{description}: AppArmor blocks bubblewrap's namespaces:\n{output}",
             hint=f"allow them for the build with `sudo sysctl kernel.{APPARMOR_SETTING.name}=0`, "
             "and set it to 1 again afterwards. A container also needs --privileged",
         )

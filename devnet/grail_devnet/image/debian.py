@@ -133,7 +133,7 @@ def _download_with_apt(package: Package, folder: Path) -> bytes:
         run_command(command, "no download", "", Path(download_dir))
         for download in Path(download_dir).iterdir():
             return download.read_bytes()
-    raise Unavailable("no download: apt-get wrote no file")
+    raise Unavailable("download failed: apt-get wrote no file")
 
 
 def unpack_packages(
@@ -187,7 +187,7 @@ def update_locked_versions(text: str) -> str:
             order = ("Package", "Version", "SHA256", "Filename")
             latest_lines[fields["Package"]] = " ".join(fields[field] for field in order)
     if unknown_names := [name for name in names if name not in latest_lines]:
-        raise Unavailable(f"apt knows no package {unknown_names[0]}", hint="apt-get update")
+        raise Unavailable(f"apt cannot find the package {unknown_names[0]}", hint="apt-get update")
     return "".join(f"{latest_lines.get(line, line)}\n" for (line,) in lines)
 
 

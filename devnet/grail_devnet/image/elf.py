@@ -36,7 +36,7 @@ def soname(raw: bytes) -> str | None:
 def _parse_soname(raw: bytes) -> str | None:
     magic, elf_class, byte_order, table_offset, entry_size, count = _HEADER.unpack_from(raw)
     if (magic, elf_class, byte_order) != (b"\x7fELF", 2, 1):
-        raise DecodeError("shared library: expected ELF of 64 bits, little-endian")
+        raise DecodeError("shared library: expected a 64-bit little-endian ELF file")
     segments = [
         _SEGMENT.unpack_from(raw, table_offset + entry_size * index) for index in range(count)
     ]
@@ -57,4 +57,4 @@ def _parse_soname(raw: bytes) -> str | None:
         if kind == _PT_LOAD and vaddr <= address < vaddr + file_size:
             name_offset = address - vaddr + start + values[_DT_SONAME]
             return raw[name_offset : raw.index(b"\0", name_offset)].decode("ascii")
-    raise DecodeError("shared library: its string table lies in no segment")
+    raise DecodeError("shared library: its string table is not in any segment")

@@ -207,7 +207,7 @@ def main() -> int:
     parser.add_argument(
         "--apt-only",
         action="store_true",
-        help="fail if apt lacks a locked package, and do not ask Debian's snapshot service",
+        help="fail if apt cannot find a locked package, and do not ask Debian's snapshot service",
     )
     options = parser.parse_args()
     try:

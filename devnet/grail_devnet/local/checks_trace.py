@@ -49,7 +49,7 @@ class RequestTrace(Trace):
 
     def _title(self) -> str:
         rejection_count = len(self.refusals)
-        outcome = f"refused by {rejection_count} operators" if rejection_count else "all passed"
+        outcome = f"rejected by {rejection_count} operators" if rejection_count else "all passed"
         return f"operators' checks of {self.txid} (times in ms): {outcome}"
 
     def _head(self) -> Sequence[str]:

@@ -70,4 +70,4 @@ def _wait_until_ready(manager: subprocess.Popen[str], progress: Callable[[str], 
                 message["message"], hint=message["hint"]
             )
     last_line = plain_lines[-1] if plain_lines else "it printed no message"
-    raise Unavailable(f"the devnet's manager ended: {last_line}")
+    raise Unavailable(f"the devnet's manager exited: {last_line}")

@@ -102,7 +102,7 @@ async def equivocate(operator: Operator) -> Equivocated:
     sockets = clusters.sockets([operator])
     roster_view = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
     if roster_view.state is None:
-        raise Unavailable(f"{name} knows no roster yet")
+        raise Unavailable(f"{name} has no roster yet")
     conflict = _make_conflicting_roster(roster_view.state, operator.key)
     try:
         (await sockets.ask(0, Frame(ROSTER_SAY, conflict.serialize()))).unwrap()

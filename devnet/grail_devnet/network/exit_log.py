@@ -19,8 +19,8 @@ def describe_exit(name: str, exit_code: int | None) -> str:
     if number == signal.SIGKILL:
         return f"{name} was killed by SIGKILL: by a person, a program, or for lack of memory"
     if number in set(signal.Signals):
-        return f"{name} was ended by {signal.Signals(number).name}"
-    return f"{name} has ended with exit code {exit_code}"
+        return f"{name} was terminated by {signal.Signals(number).name}"
+    return f"{name} stopped with exit code {exit_code}"
 
 
 class ExitWatcher:

@@ -55,8 +55,8 @@ async def dial_as_impostor(
     except Refused as exc:
         return TurnedAway(operator, changed, pcr0, exc.rule, exc.detail)
     raise Incorrect(
-        f"an impostor was let in by {operator}",
-        hint="report this as a bug: an operator must refuse an image with a changed line",
+        f"an impostor was accepted by {operator}",
+        hint="report this as a bug: an operator must reject a modified image",
     )
 
 

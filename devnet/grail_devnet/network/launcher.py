@@ -105,8 +105,8 @@ class Launcher:
             image = images_by_pcr0.get(EmulatedModule.load(folder.module(name)).pcrs[0])
             if image is None:
                 raise InvalidInput(
-                    f"the build that {name} ran is gone, or was changed",
-                    hint="replace the operator: a changed build cannot open the operator's key",
+                    f"the build that {name} ran is missing, or was changed",
+                    hint="replace the operator: a changed build cannot unseal the operator's key",
                 )
             node_images[name] = image
         return cls(

@@ -69,7 +69,9 @@ def _select_logs(folder: Path, logs: dict[str, str], name: str) -> dict[str, str
     }
     if not selected:
         nodes = ", ".join(dict.fromkeys(map(_get_node, logs)))
-        raise InvalidInput(f"no node is called {name[:60]!r}", hint=f"available: {nodes}")
+        raise InvalidInput(
+            f"unknown node: no node is called {name[:60]!r}", hint=f"available: {nodes}"
+        )
     return selected
 
 

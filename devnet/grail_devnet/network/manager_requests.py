@@ -32,8 +32,8 @@ def ask_manager(folder: StateFolder, what: str, about: object, seconds: float = 
     manager = folder.manager()
     if manager is None or not manager.daemon:
         raise Unavailable(
-            "only the program that runs this network can start and end its processes",
-            hint="in that program: devnet.restart(), devnet.change_roster() or devnet.retire()",
+            "only the program that runs this network can start and stop its processes",
+            hint="call devnet.restart(), devnet.change_roster() or devnet.retire() there",
         )
     name = f"{what}.{os.getpid()}.{secrets.token_hex(4)}"
     request = private_folder(folder.requests) / name

@@ -17,7 +17,7 @@ def partition_operators(file: NetworkFile, groups: Iterable[Iterable[str]]) -> N
     for name in sorted(set().union(*named_groups)):
         file.operator(name)
     if len(set().union(*named_groups)) < sum(map(len, named_groups)):
-        raise InvalidInput("an operator is in two groups", hint="name each operator at most once")
+        raise InvalidInput("an operator is in two groups", hint="list each operator at most once")
     urls = {operator.name: operator.url for operator in file.operators}
     default_group = set(urls) - set().union(*named_groups)
     for group in (*named_groups, default_group):

@@ -35,7 +35,7 @@ def claim_peer_port(folder: Path, port: int) -> None:
     if is_taken(port):
         raise Unavailable(
             f"peer port {port} of 127.0.0.1 is in use",
-            hint="choose another --peer-port, or end the program that uses it",
+            hint="choose another --peer-port, or stop the program that uses it",
         )
     write_private(folder / PEER_PORT_FILE, str(port).encode())
 

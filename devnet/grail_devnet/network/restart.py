@@ -142,13 +142,13 @@ async def _wait_for_enclave_key(
         except Unavailable as exc:
             if time.monotonic() > deadline:
                 raise Unavailable(
-                    f"{name}: its enclave did not answer in {ENCLAVE_SECONDS:.0f} s: {exc}"
+                    f"{name}: its enclave did not respond in {ENCLAVE_SECONDS:.0f} s: {exc}"
                 ) from exc
             await anyio.sleep(0.02)
             continue
         if status.key != operator.key:
             raise Unavailable(
-                f"{name} restarted with a new key, because its old key never had a seat",
+                f"{name} restarted with a new key, because its old key was never in the roster",
                 hint=f"replace the operator: `grail devnet change-roster --remove {name} --add 1 "
                 f"--name {backend.folder.name}`",
             )
@@ -210,7 +210,7 @@ async def _check_chain_intact(file: NetworkFile, node: Node) -> None:
         raise Unavailable(
             f"devnet {file.name} has lost its chain: got {height} blocks, expected at least "
             f"{min_height}",
-            hint=f"bring back {StateFolder(file.folder).node} from a copy",
+            hint=f"restore {StateFolder(file.folder).node} from a copy",
         )
 
 
@@ -261,7 +261,7 @@ async def resume(
             zip(taken_urls, (f"http://127.0.0.1:{port}" for port in ports), strict=True)
         )
         for url, new_url in new_urls.items():
-            progress(StepUpdate(f"{url} is taken: using {new_url} instead"))
+            progress(StepUpdate(f"{url} is in use: using {new_url} instead"))
         operators = tuple(replace(o, url=new_urls.get(o.url, o.url)) for o in old.operators)
         node_url = new_urls.get(old.node_url, old.node_url)
         file = replace(old, node_url=node_url, operators=operators, manager=manager)

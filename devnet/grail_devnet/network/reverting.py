@@ -34,12 +34,12 @@ def pause_and_save(network: Path, name: str, own_backend: ProcessBackend | None)
 
 def check_revertible(folder: StateFolder) -> None:
     """Raise `NotOnThisNetwork` unless this process or a daemon runs the devnet and its node."""
-    users_node.reject_if_users_node(folder.path, "returning to a state")
+    users_node.reject_if_users_node(folder.path, "reverting to a saved state")
     manager = folder.manager()
     if manager is not None and not manager.daemon and not folder.is_ours:
         raise NotOnThisNetwork(
-            f"another program runs this devnet (process {manager.pid}), and only it can undo",
-            hint="undo in that program, or start the devnet with `grail devnet up`",
+            f"another program runs this devnet (process {manager.pid}), and only it can revert",
+            hint="revert in that program, or start the devnet with `grail devnet up`",
         )
 
 
@@ -53,7 +53,7 @@ def revert_to_state(
     if network_file.load(saved_states.check(state_name)).token != current.token:
         raise InvalidInput(
             f"got a state of another network, expected one of devnet {current.name}",
-            hint=f"start it as a network of its own: grail devnet load {state_name} --name another",
+            hint=f"start it as a separate network: grail devnet load {state_name} --name another",
         )
 
     def start_at_same_addresses() -> None:

@@ -121,7 +121,7 @@ def _tally_roster_views(
     """
     states = Counter(view.state for view in views.values() if view.state)
     if not states:
-        raise Unavailable("no operator shows a roster")
+        raise Unavailable("no operator reports a roster")
     ((majority_state, _),) = states.most_common(1)
     equivocators: set[XOnlyKey] = set()
     for view in views.values():
@@ -150,7 +150,7 @@ class RosterChange:
         leavers = [self.file.operator(name) for name in sorted(set(remove))]
         if non_members := [operator.name for operator in leavers if operator.key not in state.keys]:
             raise InvalidInput(
-                f"{non_members[0]} is no longer in the roster", hint="end it with `retire`"
+                f"{non_members[0]} is no longer in the roster", hint="stop it with `retire`"
             )
         check_provable(len(state.keys) + add - len(leavers), quorum or state.quorum)
         next_roster.check_churn_and_quorum(
@@ -425,7 +425,7 @@ class RosterChange:
             has_heartbeats = genesis.all_alive(view, min(len(members), roster.quorum))
             return state is not None and state.roster == roster and has_heartbeats
 
-        description = f"in step with the roster of epoch {roster.epoch}"
+        description = f"in sync with the roster of epoch {roster.epoch}"
         await self._poll_until_ready(members, [roster], is_in_sync, description)
 
     def without(self, names: Collection[str]) -> NetworkFile:
@@ -483,7 +483,7 @@ class RosterChange:
             self.progress("connecting to the new operators")
         if not rejections:
             await self._poll_until_ready(
-                old_members, [old_state], request_agreement, "linked with the newcomers"
+                old_members, [old_state], request_agreement, "connected to the new operators"
             )
         if shortfall := next_roster.find_proposal_blocker(old_state, state, statements.values()):
             raise Unavailable(min(rejections, default=str(shortfall)))
@@ -560,7 +560,7 @@ class RosterChange:
             enclave_epoch = (await _make_enclave_client(operator).status()).epoch
             return enclave_epoch is not None and enclave_epoch >= epoch
 
-        description = f"shown the roster of epoch {epoch}"
+        description = f"updated to the roster of epoch {epoch}"
         await self._poll_until_ready(operators, rosters, has_reached_epoch, description)
 
     async def run(

@@ -122,7 +122,7 @@ class RosterControls(DevnetHandle):
         """
         if measure(self.folder.builds[-1]).pcrs[0].hex().startswith(build.lower()):
             raise InvalidInput(
-                "the newest build stays accepted, because new operators run it",
+                "the latest build cannot be dropped, because new operators run it",
                 hint="accept another build first",
             )
         change = self._make_roster_change()
@@ -146,7 +146,7 @@ class RosterControls(DevnetHandle):
         """
         if not self._is_manager:
             raise Unavailable(
-                "only the program that runs this network can move its operators",
+                "only the program that runs this network can upgrade its operators",
                 hint="call devnet.upgrade() in that program, "
                 f"or run `grail devnet upgrade --name {self.file.name}`",
             )

@@ -87,7 +87,7 @@ class Plan:
             raise InvalidInput(f"node port: got {self.node_port}, expected 1 to 65535")
         if self.rogue is not None and self.rogue not in self.names:
             raise InvalidInput(
-                f"no operator will be called {self.rogue[:60]!r}",
+                f"the network will have no operator named {self.rogue[:60]!r}",
                 hint=f"choose one of {self.names[0]} to {self.names[-1]}",
             )
 
@@ -354,7 +354,7 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
             backend.check_runs(f"{launcher.modules_node}/{NSM}")
             backend.check_runs(f"{NSM}/{NSM}")  # joiners need its key service too
             if time.monotonic() > deadline:
-                raise Unavailable(f"{len(missing_sockets)} security modules do not listen")
+                raise Unavailable(f"{len(missing_sockets)} security modules are not listening")
             await anyio.sleep(0.01)
 
 

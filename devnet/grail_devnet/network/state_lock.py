@@ -62,7 +62,7 @@ def _wait_for_lock(path: Path, devnet_name: str) -> int:
         if time.monotonic() >= deadline:
             raise Unavailable(
                 f"{busy_message}, and has not finished in {WAIT_SECONDS:.0f} seconds",
-                hint="resume or end that program, and try again",
+                hint="resume or stop that program, and try again",
             )
         time.sleep(0.05)
     return fd

@@ -172,7 +172,7 @@ class Status(Table):
                 for rogue in self.rogues
             ),
             *(
-                f"security modules ended, so enclaves cannot make new links; run: "
+                f"security modules exited, so enclaves cannot open new links; run: "
                 f"grail devnet restart {module} --name {self.name}"
                 for module in self.modules_down
             ),

@@ -40,9 +40,9 @@ MIN_SATS, LOW_FUNDS_SATS = 1_000_000, 1_000_000_000
 """Sats that the faucet needs to found a network, and sats below which the user gets a note."""
 
 SIGNET_HINTS = {
-    "--keys": "keys from the public seed count on regtest only: hold a ceremony with `grail keys`, "
-    "and add --keys FOLDER",
-    "--wallet": "a devnet cannot mine there: add --wallet FILE, and `up` names an address to pay",
+    "--keys": "keys from the public seed are valid on regtest only: "
+    "run a ceremony with `grail keys`, and add --keys FOLDER",
+    "--wallet": "a devnet cannot mine there: add --wallet FILE, and `up` prints an address to pay",
 }
 
 
@@ -74,11 +74,11 @@ class UsersNode:
         if conflicts := [name.replace("_", "-") for name, value in node_options.items() if value]:
             raise InvalidInput(
                 f"{conflicts[0]}: this option needs a node that the devnet starts",
-                hint="leave out either this option or --node",
+                hint="omit either this option or --node",
             )
         if block_time is not None and self.wallet is not None:
             raise InvalidInput(
-                "block time: a devnet with --wallet mines no blocks", hint="leave out one of them"
+                "block time: a devnet with --wallet mines no blocks", hint="omit one of them"
             )
         return self
 
@@ -123,7 +123,7 @@ def check_outside_folder(folder: Path, label: str, file: Path | str | None) -> N
     if file and Path(file).expanduser().resolve().is_relative_to(folder.resolve()):
         raise InvalidInput(
             f"the {label} is in {folder}, which a new devnet empties",
-            hint="give the devnet another name or folder",
+            hint="use another name or folder for the devnet",
         )
 
 
@@ -143,7 +143,7 @@ async def _check_wallet_balance(node: Node, account: Account) -> None:
     sats = sum(coin.sats for coin in await Faucet(node, account).scan_mature_coins())
     if sats < MIN_SATS:
         raise InvalidInput(
-            f"wallet {account.name} has {amount(sats)} in blocks, and a devnet needs {MIN_SATS:,}",
+            f"wallet {account.name} has {amount(sats)} confirmed, and a devnet needs {MIN_SATS:,}",
             hint=f"pay it, and try again after a block: bitcoin-cli -{account.chain.name} "
             f"sendtoaddress {account.address} {10 if account.chain == REGTEST else 0.05}",
         )

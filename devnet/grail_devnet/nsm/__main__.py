@@ -99,7 +99,7 @@ def main(arguments: list[str] | None = None) -> int:
     if len(options.socket) != len(options.module):
         parser.error("each --socket needs its --module")
     if not options.socket and options.kms is None:
-        parser.error("nothing to serve: name a --socket and its --module, or --kms")
+        parser.error("nothing to serve: specify a --socket and its --module, or --kms")
     os.umask(0o077)
     signal.signal(signal.SIGTERM, _raise_interrupt)
     try:

@@ -66,7 +66,7 @@ def parse_method_arguments(
             name = next(positional_names, "")
             text = word
         elif name in keywords:
-            raise InvalidInput(f"{method.name}: {name} is given twice", hint="give it once")
+            raise InvalidInput(f"{method.name}: {name} is given twice", hint="pass it once")
         type_ = method.types.get(name)  # the app's own reader reports an unknown parameter
         with mask_errors(method, name), prefix_errors(method.name, name):
             is_passthrough = is_max(type_, text) or (
@@ -137,13 +137,13 @@ def is_file_reference(text: str) -> bool:
 
 
 def _read_text_file(path: Path) -> str:
-    raw = read_file(path, MAX_FILE, "give the path of a file with a signed message after the @")
+    raw = read_file(path, MAX_FILE, "pass the path of a file with a signed message after the @")
     is_utf16 = raw.startswith((b"\xff\xfe", b"\xfe\xff"))  # as PowerShell's `>` writes
     return raw.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
 
 
 def _read_json_object(path: Path) -> object:
-    raw = read_file(path, MAX_FILE, "give the path of a JSON file after the @")
+    raw = read_file(path, MAX_FILE, "pass the path of a JSON file after the @")
     with prefix_errors_with_path(path):
         content = decode_json_file(raw)
         if not isinstance(content, dict):

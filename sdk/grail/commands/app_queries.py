@@ -22,18 +22,20 @@ if TYPE_CHECKING:
     from grail.client.deployed_app import DeployedApp
     from grail.contract.compiled.description import Method
 
-Limit = Annotated[int | None, typer.Option(min=1, metavar="N", help="Only the newest N.")]
+Limit = Annotated[
+    int | None, typer.Option(min=1, metavar="N", help="Show only the latest N entries.")
+]
 Since = Annotated[
-    int | None, typer.Option(min=0, metavar="HEIGHT", help="Only those after this block.")
+    int | None, typer.Option(min=0, metavar="HEIGHT", help="Only entries after this block.")
 ]
 Confirmations = Annotated[
-    int, typer.Option(min=0, metavar="N", help="Only those with at least N confirmations.")
+    int, typer.Option(min=0, metavar="N", help="Only entries with at least N confirmations.")
 ]
 
 
 @app_commands.command("list", epilog=format_epilog("app list --json", READ_EXITS))
 def list_apps(*, network: Network = None, as_json: Json = False) -> None:
-    """List the network's apps and pools, without plain tokens.
+    """List the network's apps and pools, excluding simple tokens.
 
     An app that somebody else deployed may have no name on this machine: use its id.
     """
@@ -99,14 +101,18 @@ def list_history(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """List who called an app and what changed, the oldest first.
+    """List who called an app and what changed, oldest first.
 
     A long table shows only its first and last rows; --json has all of them.
     """
     with open_network(network) as net:
         calls = _fetch_history(open_app(net, which), limit, since, confirmations)
     rows = [{**call.as_dict(), "sender gets": dict(call.gets)} for call in calls]
-    text = str(calls).replace("to_frame() has all", "--json has all", 1) if calls else "no calls"
+    text = (
+        str(calls).replace("to_frame() has all", "use --json for all rows", 1)
+        if calls
+        else "no calls"
+    )
     emit({"history": rows}, as_json=as_json, text=text)
 
 
@@ -123,7 +129,7 @@ def list_events(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """List the events that an app has emitted, the oldest first."""
+    """List the events that an app has emitted, oldest first."""
     from grail.client.app_events import check_event_name
 
     with open_network(network) as net:

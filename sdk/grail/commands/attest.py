@@ -26,7 +26,9 @@ HEX_COSE_PREFIX = re.compile("(0x)?(d2)?84", re.IGNORECASE)
 """The same first bytes in hexadecimal."""
 
 verbs = typer.Typer(
-    name="attest", help="Attestation documents of enclaves, and their builds.", no_args_is_help=True
+    name="attest",
+    help="Fetch and verify attestations, and measure enclave builds.",
+    no_args_is_help=True,
 )
 
 
@@ -34,7 +36,9 @@ verbs = typer.Typer(
     epilog=format_epilog("attest fetch operator-01 --out doc.b64 --root-out root.pem", READ_EXITS)
 )
 def fetch(
-    operator: Annotated[str, typer.Argument(metavar="OPERATOR", help="A name in `grail roster`.")],
+    operator: Annotated[
+        str, typer.Argument(metavar="OPERATOR", help="An operator from `grail roster`.")
+    ],
     *,
     out: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Write the document here, in base64.")
@@ -147,6 +151,6 @@ def _decode_attestation_file(raw: bytes) -> bytes:
     if not raw.startswith(COSE_PREFIXES):
         raise InvalidInput(
             "this is not an attestation document",
-            hint="give the security module's answer as it is, or in base64 or hexadecimal",
+            hint="pass the security module's response as binary, base64 or hexadecimal",
         )
     return raw

@@ -16,11 +16,11 @@ from grail.commands.terminal import LOCAL_EXITS, Json
 from grail.display.progress import is_interactive
 from grail.errors import InvalidInput
 
-Seed = Annotated[int, typer.Option("--seed", min=0, help="Another seed tries other transactions.")]
+Seed = Annotated[int, typer.Option("--seed", min=0, help="The seed for the random transactions.")]
 
 Effort = Annotated[
     int,
-    typer.Option("--effort", min=1, help="Search this many times as long."),
+    typer.Option("--effort", min=1, help="Multiply the search time by this factor."),
 ]
 
 Quick = Annotated[bool, typer.Option("--quick", help="Skip the slow test of each rule.")]

@@ -36,14 +36,16 @@ def balance(
     ] = None,
     token: Annotated[
         str | None,
-        typer.Option("--token", metavar="TOKEN", help="Only this token, or sats, of one owner."),
+        typer.Option(
+            "--token", metavar="TOKEN", help="Show only this token, or sats. Needs an owner."
+        ),
     ] = None,
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Show sats and tokens, of a wallet or an address, or of all wallets."""
+    """Show the sats and tokens of a wallet, an address, or all wallets."""
     if owner is not None and wallet is not None:
-        raise InvalidInput("got OWNER and --wallet, expected one of them", hint="leave one out")
+        raise InvalidInput("got OWNER and --wallet, expected one of them", hint="omit one of them")
     owner = wallet if owner is None else owner
     if owner is None and token is not None:
         raise InvalidInput("got --token without an owner", hint="add --wallet NAME, or an address")
@@ -118,7 +120,7 @@ def _serialize_coin(net: Connection, coin: Coin) -> dict[str, Any]:
 def history(
     *, wallet: WalletName, limit: Limit = None, network: Network = None, as_json: Json = False
 ) -> None:
-    """List a wallet's transactions, the oldest first."""
+    """List a wallet's transactions, oldest first."""
     with open_network(network) as net:
         print_result(net.existing(wallet).history(limit), as_json=as_json)
 
@@ -133,7 +135,7 @@ def mempool(*, network: Network = None, as_json: Json = False) -> None:
 @verbs.command(epilog=format_epilog("block 130 --json", READ_EXITS))
 def block(
     height: Annotated[
-        int | None, typer.Argument(min=0, metavar="[HEIGHT]", help="By default the newest block.")
+        int | None, typer.Argument(min=0, metavar="[HEIGHT]", help="By default the latest block.")
     ] = None,
     *,
     network: Network = None,

@@ -34,7 +34,7 @@ def load_app_class(spec: str) -> type[PooledApp]:
     if not colon or not location:
         raise InvalidInput(
             f"got {spec[:80]!r}, expected FILE:CLASS",
-            hint="give a file and a class, such as jar.py:Jar",
+            hint="pass a file and a class, such as jar.py:Jar",
         )
     module = import_user_module(location)
     app_class = getattr(module, name, None)
@@ -85,7 +85,7 @@ def import_user_module(location: str) -> ModuleType:
 
 def _import_from_file(path: Path) -> ModuleType:
     if not path.is_file():
-        raise InvalidInput(f"{path}: no such file", hint="give the path of a Python file")
+        raise InvalidInput(f"{path}: no such file", hint="pass the path of a Python file")
     with path.open("rb") as file:
         if file.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
             raise InvalidInput(

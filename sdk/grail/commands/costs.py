@@ -27,7 +27,7 @@ MAX_FILE = 10_000_000
 Save = Annotated[bool, typer.Option("--save", help="Write constraints and vbytes to the file.")]
 Check = Annotated[bool, typer.Option("--check", help="Compare them with the file.")]
 File = Annotated[
-    Path, typer.Option("--file", metavar="FILE", help="The file of costs; it may have many apps.")
+    Path, typer.Option("--file", metavar="FILE", help="The costs file; it can hold several apps.")
 ]
 Tolerance = Annotated[
     float, typer.Option(min=0, metavar="PERCENT", help="The difference that --check allows.")
@@ -55,7 +55,7 @@ def costs(
 
     if save and check:
         raise InvalidInput(
-            "got --save and --check, expected one", hint="first --save, then --check"
+            "got --save and --check, expected one", hint="run with --save first, then with --check"
         )
     if not math.isfinite(tolerance):
         raise InvalidInput(f"--tolerance: got {tolerance}, expected a number", hint="1 is 1 %")
@@ -85,13 +85,13 @@ def costs(
                 legacy_report = measure_costs(app, timed=False, one_token_output=True)
             if not saved_costs.describe_cost_changes(saved, legacy_report, key, tolerance):
                 changes = []
-                lines.append("it is from 0.4.0, which counted fewer vbytes: --save renews it")
+                lines.append("saved by 0.4.0, which counted fewer vbytes: update it with --save")
         if changes and saved_costs.lacks_children(saved, report, key):
             with redirect_prints_to_stderr():
                 legacy_report = measure_costs(app, timed=False, include_children=False)
             if not saved_costs.describe_cost_changes(saved, legacy_report, key, tolerance):
                 changes = []
-                lines.append("it is from 0.6.0, which did not count children: --save renews it")
+                lines.append("saved by 0.6.0, which did not count children: update it with --save")
         if changes:
             lines = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
             lines.append("if this is intended, run the command with --save, and commit the file")

@@ -33,7 +33,7 @@ Page = Annotated[
     str | None,
     typer.Argument(
         metavar="[PAGE]",
-        help="A page's path, as a hint or the index spells it, or only its name.",
+        help="A page's path, as shown in a hint or the index, or only its name.",
         show_default=False,
     ),
 ]

@@ -20,7 +20,7 @@ def esplora(
     port: Annotated[
         int,
         typer.Option(
-            "--port", min=0, max=65_535, metavar="PORT", help="The API's port; 0 takes a free one."
+            "--port", min=0, max=65_535, metavar="PORT", help="The API's port; 0 picks a free one."
         ),
     ] = 0,
     network: Network = None,

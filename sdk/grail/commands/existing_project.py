@@ -72,9 +72,9 @@ def adapt_to_folder(
     class_name = to_class_name(name)
     advice = {
         ".gitignore": f"it should list {', '.join(project['.gitignore'].split())}",
-        "AGENTS.md": "add to it that `grail docs` prints Grail Pro's manual",
+        "AGENTS.md": "add a note that `grail docs` prints Grail Pro's manual",
         "costs.json": f"to add the app, run: grail app costs {name}.py:{class_name} --save",
-        EXTRA_REQUIREMENTS: "it must name Grail Pro",
+        EXTRA_REQUIREMENTS: "it must list Grail Pro",
     }
     for path, text in advice.items():
         if path in files and os.path.lexists(folder / path):

@@ -43,7 +43,7 @@ verbs = typer.Typer()
 
 @verbs.command(epilog=format_epilog("init jar", LOCAL_EXITS))
 def init(name: Target, *, app: AppName = None, as_json: Json = False) -> None:
-    """Write a new project: an app, its tests, a notebook, a CI file.
+    """Create a project: an app, its tests, a notebook, a CI file.
 
     The project runs as it is. When you change the app, the tests and the audit show what breaks.
     `grail init .` adds it to the current folder, such as a repository, and overwrites nothing.
@@ -81,7 +81,7 @@ def init(name: Target, *, app: AppName = None, as_json: Json = False) -> None:
     lines.append(f"next: {next_step}")
     if not _is_importable("pytest"):
         lines.append(
-            "pytest is not installed: pip install pytest. Grail Pro's extra `test` brings it"
+            "pytest is not installed: pip install pytest. Grail Pro's extra `test` includes it"
         )
     result = {
         "folder": name,
@@ -106,7 +106,7 @@ def _choose_app_name(folder: Path, name: str | None) -> str:
     if conflicts:
         raise InvalidInput(
             f"this folder already has {', '.join(conflicts)}; nothing was written",
-            hint=f"give the new app another name: grail init . --app {_add_app_suffix(name)}",
+            hint=f"choose another name for the new app: grail init . --app {_add_app_suffix(name)}",
         )
     return name
 
@@ -116,13 +116,13 @@ def check_project_name(name: str, command: str = "grail init") -> None:
     is_well_formed = re.fullmatch(r"[a-z][a-z0-9_]*", name) and len(name) <= MAX_NAME_LENGTH
     if not is_well_formed:
         message = (
-            f"got {name!r:.60}, expected small letters a to z, digits and _, "
+            f"got {name!r:.60}, expected lowercase letters a to z, digits and _, "
             f"at most {MAX_NAME_LENGTH}"
         )
     elif keyword.iskeyword(name) or keyword.issoftkeyword(name):
-        message = f"{name!r} is a keyword of Python"
+        message = f"{name!r} is a Python keyword"
     elif _is_importable(name):
-        message = f"Python has a module {name!r}, which the app's module would hide"
+        message = f"Python has a module {name!r}, which the app's module would shadow"
     else:
         system.check_name(Path(name))
         return

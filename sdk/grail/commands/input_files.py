@@ -13,7 +13,7 @@ CHUNK_BYTES = 1 << 20
 TRUNCATED_HINT = "the file is truncated: download or generate it again"
 
 
-def read_file(path: Path, max_bytes: int, hint: str = "give the path of a file") -> bytes:
+def read_file(path: Path, max_bytes: int, hint: str = "pass the path of a file") -> bytes:
     """Read a whole file. Raises `TooLarge` if it has more than `max_bytes` bytes.
 
     Devices without an end, such as /dev/zero, are read only up to this limit. Raises

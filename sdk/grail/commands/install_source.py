@@ -119,7 +119,7 @@ def _explain_unusable_url(url: str) -> str | None:
     elif parts.scheme == "ssh":
         source = "an SSH URL, for which CI has no key"
     elif "@" in parts.netloc or parts.query:
-        source = "a URL with credentials or a query, which were left out and which CI may need"
+        source = "a URL with credentials or a query, which were removed and which CI may need"
     elif parts.path.endswith(".whl") and not re.search(r"manylinux\w*_x86_64", parts.path):
         source = "a wheel for another platform than CI's"
     elif _is_private_host(parts.hostname or ""):

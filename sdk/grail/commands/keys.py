@@ -62,7 +62,7 @@ def _handle_keyboard_interrupt() -> Iterator[None]:
     try:
         yield
     except KeyboardInterrupt:
-        print_note("grail: stopped\n  hint: no key is half written; run the same command again")
+        print_note("grail: stopped\n  hint: no key was left incomplete; run the same command again")
         sys.exit(EXIT_INTERRUPTED)
 
 
@@ -75,7 +75,7 @@ def _format_keys_command(command: str, folder: Path, classes: Sequence[str] | No
     epilog=format_epilog("keys new --ptau powersOfTau28_hez_final_14.ptau keys", READ_EXITS)
 )
 def new(folder: Folder, *, ptau: Ptau, classes: Classes = None, as_json: Json = False) -> None:
-    """Make a folder with the first key of each action.
+    """Create a folder with the initial key of each action.
 
     The keys can be used once somebody has contributed. No network is needed.
     """
@@ -117,7 +117,7 @@ def contribute(
 def verify(folder: Folder, *, classes: Classes = None, as_json: Json = False) -> None:
     """Verify every contribution, and show the contributors.
 
-    Exit code 1: a key is invalid, has no contribution, or lacks the one that you made.
+    Exit code 1: a key is invalid, has no contribution, or is missing your contribution.
     """
     from grail.contract.circuits.ceremony import folder as ceremony
 

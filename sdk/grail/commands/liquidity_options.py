@@ -23,10 +23,10 @@ PoolClass = Annotated[
 Prices = Annotated[
     tuple[str, str] | None,
     typer.Option(
-        metavar="LOW HIGH", help='A range, such as "60000 USD" "70000 USD"; none is an open end.'
+        metavar="LOW HIGH", help='A range, such as "60000 USD" "70000 USD"; use none for no bound.'
     ),
 ]
-FullRange = Annotated[bool, typer.Option("--full-range", help="The range of all prices.")]
+FullRange = Annotated[bool, typer.Option("--full-range", help="Use the full price range.")]
 Position = Annotated[
     int | None, typer.Option(min=0, metavar="ID", help="A position from `grail pool liquidity`.")
 ]

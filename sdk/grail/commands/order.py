@@ -40,7 +40,7 @@ ExchangeClass = Annotated[
 ]
 
 verbs = typer.Typer(
-    name="order", help="Place market and limit orders, and run their desk.", no_args_is_help=True
+    name="order", help="Place market and limit orders, and run an order desk.", no_args_is_help=True
 )
 
 
@@ -65,15 +65,22 @@ def place(
     ] = None,
     slippage: Annotated[
         int | None,
-        typer.Option(metavar="BP", help="Without a limit: basis points below the quote; 50."),
+        typer.Option(
+            metavar="BP", help="A market order's tolerance in basis points; 50 by default."
+        ),
     ] = None,
     blocks: Annotated[
         int | None,
-        typer.Option(metavar="N", help="Blocks until it expires; 144, or 1,008 with a limit."),
+        typer.Option(
+            metavar="N", help="Blocks until it expires; by default 144, or 1,008 for a limit order."
+        ),
     ] = None,
-    tip: Annotated[int | None, typer.Option(metavar="SATS", help="For the keeper; 1,500.")] = None,
+    tip: Annotated[
+        int | None, typer.Option(metavar="SATS", help="The keeper's tip; by default 1,500.")
+    ] = None,
     delay: Annotated[
-        int | None, typer.Option(metavar="N", help="Blocks until a cancel needs no operators.")
+        int | None,
+        typer.Option(metavar="N", help="Blocks until you can cancel without the operators."),
     ] = None,
     fee_rate: FeeRate = None,
     fee_limit: FeeLimit = None,
@@ -81,7 +88,7 @@ def place(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Sell a token by an order, which a keeper fills later."""
+    """Place an order to sell a token, which a keeper fills later."""
     with open_network(network) as net:
         desk = grail.OrderDesk(net, pool)
         bought = (other for other in desk.pair if other != net.token(token))
@@ -108,13 +115,14 @@ def list_orders(
     pool: PoolName,
     *,
     wallet: Annotated[
-        str | None, typer.Option("--wallet", "-w", metavar="NAME", help="Only this owner's.")
+        str | None,
+        typer.Option("--wallet", "-w", metavar="NAME", help="Only this wallet's orders."),
     ] = None,
-    with_finished: Annotated[bool, typer.Option("--all", help="Finished orders too.")] = False,
+    with_finished: Annotated[bool, typer.Option("--all", help="Include finished orders.")] = False,
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """List the open orders with their ids, the oldest first."""
+    """List the open orders with their ids, oldest first."""
     with open_network(network) as net:
         desk = grail.OrderDesk(net, pool)
         orders = desk.history(wallet) if with_finished else desk.orders(wallet)
@@ -134,7 +142,7 @@ def cancel(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Get an order's tokens and tip back. This needs no keeper."""
+    """Cancel an order, and get its tokens and tip back. No keeper is needed."""
     order_id = str(outpoint(order))
     with open_network(network) as net:
         user = net.existing(wallet)
@@ -150,7 +158,8 @@ def deploy(
     wallet: WalletName,
     class_spec: ExchangeClass = None,
     name: Annotated[
-        str | None, typer.Option(metavar="DESK", help="Its name; POOL.orders if that fits.")
+        str | None,
+        typer.Option(metavar="DESK", help="The desk's name; by default POOL.orders, if that fits."),
     ] = None,
     keys: KeysFolder = None,
     fee_rate: FeeRate = None,
@@ -159,7 +168,7 @@ def deploy(
     network: Network = None,
     as_json: Json = False,
 ) -> None:
-    """Deploy an exchange's desk. Only the built-in pool needs no --class."""
+    """Deploy an order desk for an exchange. Custom exchanges need --class."""
     exchange_class = load_app_class(class_spec) if class_spec else None
     options: dict[str, Any] = {"fee_rate": fee_rate, "fee_limit": fee_limit, "once": once}
     options |= {} if keys is None else {"keys": keys}
@@ -203,7 +212,8 @@ def keep(
         int | None, typer.Option(min=0, metavar="SATS", help="Ignore orders with a smaller tip.")
     ] = None,
     reserve: Annotated[
-        int | None, typer.Option(min=0, metavar="SATS", help="Make no losses below this balance.")
+        int | None,
+        typer.Option(min=0, metavar="SATS", help="Below this balance, send nothing at a loss."),
     ] = None,
     network: Network = None,
     as_json: Json = False,

@@ -21,7 +21,7 @@ def check_distinct_files(inputs: Sequence[Path], outputs: Sequence[Path]) -> Non
         if other is not path:
             raise InvalidInput(
                 f"got {path} for two files, so one would overwrite the other",
-                hint="give each file a name of its own; nothing was written",
+                hint="use a separate path for each file; nothing was written",
             )
 
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 MAX_FILE = 8_000_000
 """Maximum number of bytes in a file. The largest possible transaction fits in hexadecimal."""
 
-TX_INPUT_HINT = "give a txid of 64 hexadecimal digits, or a file with a whole transaction in hex"
+TX_INPUT_HINT = "pass a txid of 64 hexadecimal digits, or a file with a whole transaction in hex"
 
 verbs = typer.Typer(
     name="spell", help="Show and verify transactions' spells.", no_args_is_help=True
@@ -46,7 +46,7 @@ Height = Annotated[
         min=0,
         metavar="N",
         help="The height of the transaction's block, or of the next block if it is unconfirmed. "
-        "Refuses a version of Charms that is too old at this height.",
+        "Rejects a version of Charms that is too old at this height.",
     ),
 ]
 
@@ -95,9 +95,9 @@ def verify(
 ) -> None:
     """Verify the proof of a Charms spell.
 
-    The exit code is 0 if the proof is valid, 1 if not, 2 if FILE is not a transaction of Charms,
+    The exit code is 0 if the proof is valid, 1 if not, 2 if FILE is not a Charms transaction,
     and 4 if the proof's key is not on this machine. FILE may also have the JSON that Charms writes.
-    In a list, all spells must be valid, and transactions without a spell are left out.
+    In a list, all spells must be valid, and transactions without a spell are skipped.
     """
     from grail.views.charms_view import is_of_charms
     from grail.views.views import read_spell

@@ -96,7 +96,7 @@ def make_output_error(error: OSError) -> Unavailable:
     txids = ", ".join(paid_txids)
     return Unavailable(
         f"done, txid {txids}; but {message}",
-        hint=f"it is paid. {open_payments.SAFE_TO_REPEAT_HINT}. To see its state, run: "
+        hint=f"the payment was sent. {open_payments.SAFE_TO_REPEAT_HINT}. To see its state, run: "
         f"grail tx-status {paid_txids[-1]}",
     )
 

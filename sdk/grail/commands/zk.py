@@ -30,7 +30,7 @@ CHECK_HINT = "to find the constraint that fails, run: grail zk check --r1cs R --
 T = TypeVar("T")
 
 verbs = typer.Typer(
-    name="zk", help="Circuits, keys and proofs of circom and snarkjs.", no_args_is_help=True
+    name="zk", help="Work with circom and snarkjs circuits, keys and proofs.", no_args_is_help=True
 )
 
 
@@ -56,7 +56,7 @@ def verify(key: Key, proof: Proof, public: Public, *, as_json: Json = False) -> 
     """Verify a proof.
 
     The exit code is 0 if the proof is valid, 1 if not, and 2 if a file has the wrong format. Points
-    with coordinates outside the curve's field are refused, although snarkjs accepts them.
+    with coordinates outside the curve's field are rejected, although snarkjs accepts them.
     """
     from grail.zk import groth16, snarkjs
 
@@ -83,7 +83,7 @@ def verify(key: Key, proof: Proof, public: Public, *, as_json: Json = False) -> 
 def prove(
     zkey: ZkeyFile, wtns: WtnsFile, out: ProofOut, public: PublicOut, *, as_json: Json = False
 ) -> None:
-    """Prove a witness with a proving key of snarkjs, as `snarkjs groth16 prove` does.
+    """Prove a witness with a snarkjs proving key, as `snarkjs groth16 prove` does.
 
     The proof is verified before it is written: exit code 1 if the witness breaks a constraint.
     """
@@ -120,7 +120,7 @@ def prove(
     epilog=format_epilog("zk check --r1cs circuit.r1cs --wtns witness.wtns", LOCAL_EXITS)
 )
 def check(r1cs: R1csFile, wtns: WtnsFile, *, as_json: Json = False) -> None:
-    """Check a witness against a circuit, and name the first constraint that fails."""
+    """Check a witness against a circuit, and show the first constraint that fails."""
     from grail import native
     from grail.errors import Unsatisfied
 
@@ -134,7 +134,7 @@ def check(r1cs: R1csFile, wtns: WtnsFile, *, as_json: Json = False) -> None:
         raise Unsatisfied(
             f"{wtns}: constraint {failed_constraint} of {r1cs} does not hold",
             values={"constraint": failed_constraint},
-            hint="compute the witness again with the program that was made with this circuit",
+            hint="compute the witness again with the program that was generated with this circuit",
         )
     emit(
         {"satisfied": True, "constraints": info.constraints},
@@ -172,9 +172,9 @@ def show_file(
     *,
     as_json: Json = False,
 ) -> None:
-    """Check a file of circom or snarkjs, and show its sizes.
+    """Check a circom or snarkjs file, and show its sizes.
 
-    FILE is a whole .r1cs, .wtns, .zkey or .ptau file. The values of a witness are not shown. For
+    FILE is a complete .r1cs, .wtns, .zkey or .ptau file. The values of a witness are not shown. For
     powers of tau, the command checks that all points come from the same secret.
     """
     description = _read_and_parse_file(file, MAX_FILE, _describe_zk_file)
@@ -243,7 +243,7 @@ def _describe_zk_file(raw: bytes) -> dict[str, Any]:
             }
     raise InvalidInput(
         f"got a file that begins with {raw[:4]!r}, expected r1cs, wtns, zkey or ptau",
-        hint="circom writes the first two, snarkjs the others",
+        hint="pass an .r1cs or .wtns file from circom, or a .zkey or .ptau file from snarkjs",
     )
 
 

@@ -30,7 +30,7 @@ depth = Exercise(
     _depths,
     (
         "A payment in the newest block is 1 deep, not 0.",
-        "With each new block, the payment lies one block deeper.",
+        "With each new block, the payment is one block deeper.",
     ),
     """
     def depth(block, newest):
@@ -45,7 +45,7 @@ def _vanished(net: LocalConnection, payment: Receipt) -> Iterator[Tried]:
         block for block in chain.known.values() if payment.txid in {tx.txid for tx in block.txs}
     ]
     if not blocks:
-        problem = "the payment was never in a block: make a block with net.mine()"
+        problem = "the payment was never in a block: mine a block with net.mine()"
         yield Tried("Bob has seen the payment in a block", problem)
         return
     yield Tried("Bob has seen the payment in a block")
@@ -58,7 +58,7 @@ def _vanished(net: LocalConnection, payment: Receipt) -> Iterator[Tried]:
 
 vanish = Exercise(
     "2b vanish",
-    "Make a payment vanish that Bob has seen.",
+    "Undo a payment that Bob has already seen.",
     _vanished,
     (
         "First the payment has to be in a block: net.mine().",

@@ -43,7 +43,7 @@ def _quotes(quote: Callable[[int, int, int], object]) -> Iterator[Tried]:
             for token_in, x, y in ((net.zkbtc, sats, units), (token, units, sats)):
                 expected = net.pool(pool).quote(token_in, amount_in).amount_out
                 answer = quote(x, y, amount_in)
-                label = f"{x:,} and {y:,} lie in the pool, {amount_in:,} are paid in"
+                label = f"{x:,} and {y:,} are in the pool, {amount_in:,} are paid in"
                 yield compare_answer(label, answer, expected)
 
 

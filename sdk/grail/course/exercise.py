@@ -153,7 +153,7 @@ class Exercise:
                 test_steps = self.test(*args, **kwargs)
                 steps.extend([Tried("the test passed")] if test_steps is None else test_steps)
         except GrailError as rejection:
-            steps.append(Tried("your code was refused", format_error_with_hint(rejection)))
+            steps.append(Tried("your code was rejected", format_error_with_hint(rejection)))
         except Exception as error:  # noqa: BLE001 -- report a student's mistake in one line
             steps.append(Tried("your code stopped with an error", _format_student_error(error)))
         result = Result(self.title, steps, self)

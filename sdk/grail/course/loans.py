@@ -53,7 +53,7 @@ def _falls(falls_at: Callable[[int, int], float]) -> Iterator[Tried]:
         problem = (
             "" if is_close else f"{describe_return_value(answer)}; the right answer is {expected:,}"
         )
-        yield Tried(f"{debt:,} dollars owed, {collateral:,} sats pledged", problem)
+        yield Tried(f"{debt:,} dollars owed, {collateral:,} sats of collateral", problem)
 
 
 falls_at = Exercise(
@@ -61,8 +61,8 @@ falls_at = Exercise(
     "At which price is the loan liquidated?",
     _falls,
     (
-        "What is the pledge worth at some price? price * pledged / 100_000_000 dollars.",
-        "The loan is liquidated when 80 % of that worth equals the debt. Solve for the price.",
+        "What is the collateral worth at a price? price * pledged / 100_000_000 dollars.",
+        "The loan is liquidated when 80 % of that value equals the debt. Solve for the price.",
     ),
     """
     def falls_at(owed, pledged):
@@ -78,7 +78,7 @@ def _safe(safe: Callable[[int, int], float]) -> Iterator[Tried]:
         price = oracles.sign(bank, PRICE)
         for collateral, fall in ((1_000_000, 20), (500_000, 40), (1_000_000, 2)):
             worth = collateral * PRICE // 100_000_000
-            label = f"a pledge worth {worth:,} dollars, and the price falls by {fall} %"
+            label = f"collateral worth {worth:,} dollars, and the price falls by {fall} %"
             answer = normalize_answer(safe(worth, fall))
             if not is_finite_number(answer):
                 yield Tried(label, f"{describe_return_value(answer)}, expected a number of dollars")
@@ -96,8 +96,8 @@ def _safe(safe: Callable[[int, int], float]) -> Iterator[Tried]:
                 liquidation_price = loan.fields["liquidated_at"]
                 if liquidation_price >= price_after_fall:
                     problem = (
-                        f"with interest, you lose the pledge at a price of {liquidation_price:,}, "
-                        f"and the price falls to {price_after_fall:,}"
+                        f"with interest, the loan is liquidated at a price of "
+                        f"{liquidation_price:,}, and the price falls to {price_after_fall:,}"
                     )
                 elif dollars * 1.02 < min(worth * 0.75, worth * (100 - fall) / 100 * 0.8):
                     problem = "more would be safe too"
@@ -109,9 +109,9 @@ safe = Exercise(
     "How much can Bob borrow and sleep well?",
     _safe,
     (
-        "What is the pledge worth after the fall? 80 % of that is the limit.",
-        "The bank also lends at most 75 % of what the pledge is worth now. Take the smaller limit.",
-        "Interest makes the debt grow. Compute with 79 % in place of 80 %.",
+        "What is the collateral worth after the fall? 80 % of that is the limit.",
+        "The bank also lends at most 75 % of the collateral's value now. Take the smaller limit.",
+        "Interest makes the debt grow. Compute with 79 % instead of 80 %.",
     ),
     """
     def safe(worth, fall):

@@ -132,7 +132,7 @@ witness = Exercise(
     "Which numbers open the locker?",
     partial(_opened, Locker(30)),
     (
-        "Begin with x. The lines 1 and 2 tell what a and b must be then.",
+        "Begin with x. Lines 1 and 2 then tell you what a and b must be.",
         "b is x * x * x. Try 2, then 3.",
     ),
     """

@@ -93,7 +93,7 @@ jar = Exercise(
     (
         "fill is one line: tx.pay_in(self.money, amount).",
         "smash needs two rules: tx.require(tx.sender == self.owner, 'not yours') is one.",
-        "self.holds(self.money) is how much lies in the jar.",
+        "self.holds(self.money) is how much is in the jar.",
     ),
     """
     class Jar(PooledApp):
@@ -144,7 +144,7 @@ stall = Exercise(
     "Write a stall that sells apples.",
     _stalls,
     (
-        "The keeper pays goods in; a buyer pays money in, and goods are paid out to him.",
+        "The keeper pays goods in; a buyer pays money in, and gets goods paid out.",
         "tx.pay_in(self.money, 5 * amount) takes 5 GOLD for each apple.",
         "collect is like smash: one rule, then pay out all the money.",
     ),

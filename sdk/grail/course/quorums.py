@@ -89,14 +89,14 @@ def _dark(net: LocalConnection) -> Iterator[Tried]:
     if can_sign:
         return
     yield Tried(
-        "no more are switched off than it takes",
+        "no more are switched off than needed",
         "fewer are enough" if len(stopped_names) > max_stopped + 1 else "",
     )
 
 
 dark = Exercise(
     "3b dark",
-    "Switch off as few operators as it takes to stop the network.",
+    "Switch off as few operators as possible to stop the network.",
     _dark,
     (
         'net.network.kill("operator-02/host") switches one off; restart switches it on again.',
@@ -140,7 +140,7 @@ def _beliefs(**beliefs: bool) -> Iterator[Tried]:
 
 trust = Exercise(
     "6a trust",
-    "Whom do you have to believe?",
+    "Whom do you have to trust?",
     _beliefs,
     (
         "12 of 16 must sign. Who can sign a theft?",

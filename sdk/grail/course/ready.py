@@ -25,16 +25,14 @@ def _run_readiness_checks() -> Iterator[Tried]:
     try:
         with grail.local() as net:
             alice, bob = net.wallet("alice"), net.wallet("bob")
-            yield Tried(
-                f"a network of its own started, after {time.monotonic() - started_at:.1f} s"
-            )
+            yield Tried(f"a local network started, after {time.monotonic() - started_at:.1f} s")
             alice.pay(1_000, bob)
             deposit = alice.deposit(100_000)
             net.mine(6)
             signers = alice.peg_in(deposit).signers
             yield Tried(f"a payment was made, and {signers} operators signed a peg-in")
     except GrailError as error:
-        yield Tried("a network of its own", f"{error}. {error.hint}")
+        yield Tried("a local network", f"{error}. {error.hint}")
     memory = _get_peak_memory_mb()
     if memory:
         yield Tried(f"{memory:,} MB of memory in use")

@@ -143,12 +143,12 @@ def hand_in(name: str) -> HandedIn:
     visible_name = student.replace("\u200c", "").replace("\u200d", "")
     if not visible_name or len(student) > MAX_NAME_LENGTH or not visible_name.isprintable():
         raise InvalidInput(
-            f"name: got {as_given(name)}, expected a text of 1 to {MAX_NAME_LENGTH} characters",
+            f"name: got {as_given(name)}, expected a string of 1 to {MAX_NAME_LENGTH} characters",
             hint='write course.hand_in("Ann Lee")',
         )
     if student.lower() == "your name":
         raise InvalidInput(
-            f"name: got {as_given(name)}, expected your own name in its place",
+            f"name: got {as_given(name)}, expected your own name instead",
             hint='write course.hand_in("Ann Lee")',
         )
     words = "".join(char if category(char)[0] in "LMN" else " " for char in visible_name).split()

@@ -36,7 +36,7 @@ def _format_scalar(number: object) -> str:
 
 join = Exercise(
     "12a join",
-    "Make one signature of the shares.",
+    "Combine the shares into one signature.",
     _joined,
     (
         "sum(shares) adds them up. Is the sum too large?",
@@ -82,8 +82,8 @@ liars = Exercise(
     "How many have to vote twice?",
     _lied,
     (
-        "Two rivals need 2 * quorum votes together. How many are there if everybody votes once?",
-        "Each liar adds one vote.",
+        "Both transactions need 2 * quorum votes in total. How many are there if all vote once?",
+        "Each operator that votes twice adds one vote.",
     ),
     """
     def liars(operators, quorum):

@@ -60,7 +60,7 @@ def _validate_rule_names(answer: Collection[str]) -> list[str]:
     for name in names:
         if name not in RULES:
             raise InvalidInput(
-                f"{name!r} is no rule of this lesson",
+                f"{name!r} is not a rule of this lesson",
                 hint=nearest(str(name), RULES) or f"choose from {', '.join(RULES)}",
             )
     return sorted(set(names))
@@ -75,7 +75,7 @@ def _locks(**locks: Collection[str]) -> Iterator[Tried]:
             disabled_rules, single_theft = answers.get(name, []), {name: thefts[name]}
             label = f"{name}, with {' and '.join(disabled_rules) or 'no rule'} switched off"
             if not _find_successful_thefts(net, single_theft, disabled_rules):
-                yield Tried(label, "it is refused")
+                yield Tried(label, "it is rejected")
                 continue
             needless = [
                 rule
@@ -91,7 +91,7 @@ locks = Exercise(
     "Which rules stand in the way of each theft?",
     _locks,
     (
-        "A failed theft names the rule that refused it. Switch that rule off, and try again.",
+        "A failed theft names the rule that rejected it. Switch that rule off, and try again.",
         "Two of the five thefts are each stopped by two rules.",
     ),
     """
@@ -110,7 +110,7 @@ def _fewest(rules: Collection[str]) -> Iterator[Tried]:
     rules = _validate_rule_names(rules)
     with start_theft_scenario() as (net, thefts):
         successes = _find_successful_thefts(net, thefts, set(RULES) - set(rules))
-    label = f"with {', '.join(rules) or 'no rule'} switched on, all five thefts are refused"
+    label = f"with {', '.join(rules) or 'no rule'} switched on, all five thefts are rejected"
     yield Tried(label, f"{', '.join(successes)}: succeeded" if successes else "")
     if not successes:
         yield Tried(
