@@ -24,14 +24,14 @@ def compile_app(
     if not (isinstance(app, type) and issubclass(app, ZkApp | PooledApp)):
         raise InvalidInput(
             f"got {as_given(app, 60)}, expected a class of an app",
-            hint="give a subclass of grail.PooledApp or of grail.ZkApp",
+            hint="pass a subclass of grail.PooledApp or of grail.ZkApp",
         )
     if issubclass(app, ZkApp):
         return compiler.compile_app(app, setup_seed=setup_seed, cache=cache)
     if setup_seed != DEVNET_SETUP or cache is not None:
         raise InvalidInput(
             f"{app.__name__} is a PooledApp, which has no setup_seed and no cache of its own",
-            hint="leave these arguments out",
+            hint="omit these arguments",
         )
     from grail.contract.pipeline.pooled_compiler import describe  # slow to import
 

@@ -81,7 +81,7 @@ def escrow_class(app: type[Pooled]) -> type[Escrow] | None:
         raise InvalidInput(
             f"{app.__name__} has {' and '.join(escrow.__name__ for escrow in classes)}, "
             "expected one class of Escrow",
-            hint="use one class of Escrow, with a field that tells the escrows apart",
+            hint="use one class of Escrow, with a field that distinguishes the escrows",
         )
     for escrow in classes:
         fields = fields_of(escrow)

@@ -223,7 +223,7 @@ def find_reserved_names(coin_class: type[Held]) -> Iterator[tuple[type, str, Inv
     for name in ("start", "before"):
         owner = next((base for base in coin_class.__mro__ if name in vars(base)), None)
         if owner and not callable(getattr(owner, name)) and name not in get_own_annotations(owner):
-            message = f"{owner.__name__}.{name}: got a constant, but every app has such a method"
+            message = f"{owner.__name__}.{name}: this constant would hide a built-in method"
             yield owner, name, InvalidInput(message, hint=hint)
     methods = (*actions_of(coin_class), *questions_of(coin_class))
     for name in sorted(TAKEN.intersection(methods)):

@@ -134,7 +134,7 @@ def list_parameter_names(method: Callable[..., object], app: type[Pooled]) -> Se
     if len(names) < implicit_count or types.get(names[implicit_count - 1]) in FIELD_TYPES:
         raise InvalidInput(
             f"{place(method)}: {method.__name__} has no parameter for its transaction",
-            hint=f"write def {method.__name__}(self, tx, ..)",
+            hint=f"write def {method.__name__}(self, tx, ...)",
         )
     return names[implicit_count:]
 
@@ -148,7 +148,7 @@ def find_private_parameters(method: Callable[..., object], app: type[Pooled]) ->
             if _is_coin_type(type_):
                 raise PrivacyError(
                     f"{place(method)}: {name} is private, but all coins and escrows are public",
-                    hint="leave out Private, or keep the hash of a note in a Set",
+                    hint="remove Private, or keep the hash of a note in a Set",
                 )
             names += type_.name_items(name) if isinstance(type_, ParameterGroup) else [name]
     return names
@@ -194,7 +194,7 @@ def resolve_parameter_type(method: Callable[..., object], app: type[Pooled], nam
     if method.__name__ == "start" and not find_app_field_for_coin(app, hint):
         raise InvalidInput(
             f"{place(method)}: start takes {name}, but a new app has no coins or orders yet",
-            hint="take them in an action; start makes a coin with tx.open",
+            hint="take them in an action; to create a coin in start, call tx.open",
         )
     _check_coin_parameter(f"{place(method)}: {method.__name__}: {name}", hint, app)
     return hint

@@ -55,7 +55,7 @@ class _Converter:
         if action not in actions_of(app):
             raise InvalidInput(
                 f"{app.__name__} has no action {action!r:.60}",
-                hint=f"it has: {', '.join(actions_of(app))}. Give deploy arguments with deploy=",
+                hint=f"it has: {', '.join(actions_of(app))}. Pass deploy arguments with deploy=",
             )
         types = {**self._chain.types_of(action), **self._chain.get_parameter_groups(action)}
         values = {}
@@ -75,12 +75,12 @@ class _Converter:
         if type_ in (Note, Secret) and not isinstance(value, type_):
             raise InvalidInput(
                 f"got a value of type {type(value).__name__}, expected a grail.{type_.__name__}",
-                hint="give one, or leave this argument out",
+                hint="pass one, or omit this argument",
             )
         if isinstance(type_, MessageType) or coins_of(type_) or escrows_of(type_):
             raise InvalidInput(
                 "the audit chooses its own coins, escrows and signed messages",
-                hint="leave this argument out",
+                hint="omit this argument",
             )
         converted = convert_value(self._chain, type_, value)
         if type_ in (Hash, Seal) and isinstance(converted, int):

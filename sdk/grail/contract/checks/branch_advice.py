@@ -81,7 +81,7 @@ def find_unguarded_wheres(tree: ast.AST) -> Iterator[tuple[int, str]]:
                 for side, holds in ((if_true, True), (if_false, False)):
                     if part := _find_failing_subexpression(side, left, op, right, holds=holds):
                         text = (
-                            f"`where` computes both sides, so `{part}` refuses the call even if "
+                            f"`where` computes both sides, so `{part}` rejects the call even if "
                             "the other side is chosen. "
                             f"Write `{format_safe_where(test, if_true, if_false)}`"
                         )

@@ -25,7 +25,7 @@ def find_rounded_up_constants(code: AppCode) -> Iterator[Finding]:
             text = (
                 f"this rounds the constant {ceiling - 1:,} up to {ceiling:,}, also for the rest of "
                 "your program, since it is the first use of a quotient. Hint: define it with "
-                "int(..) to round down, or with mul_div(.., round_up=True) to round up"
+                "int(...) to round down, or with mul_div(..., round_up=True) to round up"
             )
             yield line, text
 

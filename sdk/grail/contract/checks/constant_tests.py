@@ -105,7 +105,9 @@ class FunctionTests:
             case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
                 containers = self._list_values(right)
                 if self._is_never_filled(right):
-                    yield ConstantTest(test, outcome, "nothing adds to it. Hint: add each item")
+                    yield ConstantTest(
+                        test, outcome, "nothing is ever added to it. Hint: add each item"
+                    )
                 if all(type(each) in {tuple, list, set, frozenset, dict} for each in containers):
                     items = [item for container in containers for item in container]
                     if _have_other_types(self._list_values(left), items):
@@ -178,7 +180,7 @@ class FunctionTests:
         tests = {test for node in walk_source(self._function) for test in iter_tests(node)}
         for other in others:
             if other in tests and self._lacks_comparison(chain, first, other):
-                cause = "it lacks its comparison. Hint: write `x in (a, b)`"
+                cause = "a comparison is missing. Hint: write `x in (a, b)`"
                 yield ConstantTest(other, bool(self._index.look_up(self._function, other)), cause)
 
     def _lacks_comparison(self, chain: ast.BoolOp, first: ast.Compare, other: ast.expr) -> bool:
@@ -235,7 +237,9 @@ class FunctionTests:
         if isinstance(test, ast.List | ast.Tuple | ast.ListComp) or isinstance(value, Iterator):
             is_filtered = any(loop.ifs for loop in getattr(test, "generators", ()))
             is_unconditional = isinstance(value, Iterator) or (bool(value) and not is_filtered)
-            return "it is a collection. Hint: write all(..) or any(..)" if is_unconditional else ""
+            return (
+                "it is a collection. Hint: write all(...) or any(...)" if is_unconditional else ""
+            )
         if not _is_always_true(value):
             return ""
         own_name = value.name if isinstance(value, Enum) else ""

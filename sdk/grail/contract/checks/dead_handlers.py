@@ -33,7 +33,7 @@ _ARITHMETIC_WARNING = (
     "call. Hint: test the case first, as in `a // b if b else 0`"
 )
 _MAP_WARNING = (
-    "this handler does not run for a key that a map lacks, whose entry reads as 0. "
+    "this handler does not run for a missing map key, because a missing entry reads as 0. "
     "Hint: write `.get(key, default)`"
 )
 

@@ -43,7 +43,7 @@ def check_classes(app: type[Pooled]) -> None:
     if len(coins) >= MAX_KINDS:
         raise InvalidInput(
             f"{app.__name__} has {len(coins)} classes of coins, expected at most {MAX_KINDS - 1}",
-            hint="join similar classes, with a field that tells their coins apart",
+            hint="merge similar classes, with a field that distinguishes their coins",
         )
     for utxo_class in (app, *coins):
         check_fields(utxo_class)
@@ -71,8 +71,8 @@ def _check_field_count(utxo_class: type[Held]) -> None:
         raise InvalidInput(
             f"{utxo_class.__name__} has {count_text} fields, expected at most {MAX_FIELDS}: "
             + ", ".join([*parts, f"the SDK takes {sdk_field_count}"]),
-            hint="each item of a list is a field, a Bytes32 two, as are 32 bytes of a long "
-            "text; keep more data in guarded coins",
+            hint="move some data to guarded coins. Each list item counts as one field; a Bytes32 "
+            "counts as two, as does every 32 bytes of a long text",
         )
 
 
@@ -109,7 +109,7 @@ def check_identity_capacity(layout: Layout) -> None:
         raise InvalidInput(
             f"{layout.app.__name__} has {count} fields, expected at most {MAX_FIELDS}: "
             f"the SDK takes one for its {' and one for its '.join(layout.identity)}",
-            hint="keep more data in guarded coins",
+            hint="move some data to guarded coins",
         )
 
 
@@ -132,7 +132,7 @@ def check_execution_paths(
                     raise InvalidInput(
                         f"{place(actions[name])}: {name} has {count} {subject}, "
                         f"expected at most {limit}",
-                        hint="do the work in several calls",
+                        hint="split the work into several calls",
                     )
     path_count = sum(map(len, runs.values()))
     if path_count > MAX_ACTIONS:
@@ -161,8 +161,8 @@ def check_read_permissions(
             if not other.compiled.bundle.may_be_read:
                 raise InvalidInput(
                     f"{place(actions[name])}: {name} reads {field}, but {other.name} does not let "
-                    "apps read it. Each read takes one of its few places in a block, so strangers "
-                    "could keep its users waiting",
+                    "apps read it. Each read uses one of its few slots in a block, so third "
+                    "parties could delay its users",
                     hint=f"if that does no harm, write `apps_may_read = True` in {other.name}",
                 )
 

@@ -98,7 +98,7 @@ class UnderflowSearch:
             Doubt(
                 line,
                 "this difference is unsigned, so it rejects the call if it is below zero, although "
-                "Python would go on to a valid result",
+                "Python would compute a valid result",
                 "write `I64(a) - b` for `a - b`; or `U64(a - b)` if it must never be negative",
             )
             for index, line in enumerate(self._lines)

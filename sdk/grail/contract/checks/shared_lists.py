@@ -66,10 +66,10 @@ def _check_stored_lists(
             other = others[0] if others else "a list outside the app"
             line = max(alias.assigned_at for _, alias in aliases)
             raise InvalidInput(
-                f"{location.place(*line)}: {field} and {other} stay one list after this call, "
+                f"{location.place(*line)}: {field} and {other} are the same list after this call, "
                 f"and {mutating_actions[field]} changes its items, but the chain stores a copy "
                 "in each field",
-                hint="assign a copy: list(..)",
+                hint="assign a copy: list(...)",
             )
 
 

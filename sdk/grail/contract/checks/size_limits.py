@@ -141,7 +141,7 @@ class CircuitSizeLimiter:
 
     def _warn_too_many_values(self, reason: str) -> None:
         warnings.warn(
-            f"{self._app.__name__} is too large for wallets that lack its class. They open no "
+            f"{self._app.__name__} is too large for wallets without its class. They reject a "
             f"description of more than {codec.MAX_ITEMS:,} values: {reason}. Write fewer rules, "
             "shorter loops, or where(condition, a, b) in place of an `if`",
             stacklevel=1,

@@ -62,7 +62,7 @@ def _build_warning(source_line: tuple[str, int], sign_test: str, difference: ast
     difference_text = ast.unparse(difference)
     signed_text = format_signed_difference(difference.left, difference.right)
     suggestion = sign_test.replace(difference_text, signed_text, 1)
-    problem = f"`{difference_text}` is unsigned, so it refuses the call if it is below zero"
+    problem = f"`{difference_text}` is unsigned, so it rejects the call if it is below zero"
     return Doubt(source_line, problem, f"write `{suggestion}`")
 
 

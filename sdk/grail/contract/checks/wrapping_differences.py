@@ -118,7 +118,7 @@ class _WrappingCheck(FunctionValues):
         signed_text = format_signed_difference(difference.left, difference.right)
         if modulus is None:
             operation = "abs() gets it"
-            alternative = "leave out abs()"
+            alternative = "remove abs()"
         else:
             operation = "`%` can wrap it around"
             alternative = f"`U64({text})`"

@@ -139,7 +139,9 @@ def _iter_distinct_sums(raw: bytes, max_count: int) -> Iterator[bytes]:
     while offset < len(raw):
         end = offset + 4 + TERM_BYTES * int.from_bytes(raw[offset : offset + 4], "little")
         if end > len(raw) or (max_count := max_count - 1) < 0:
-            raise DecodeError("a circuit's sums are cut short, or not all used")
+            raise DecodeError(
+                "a circuit's data is corrupt: its sums are cut short, or not all used"
+            )
         yield raw[offset:end]
         offset = end
 
@@ -399,7 +401,7 @@ def _convert_registers(program: bytes, *, to_absolute: bool) -> bytes:
     [count] = struct.unpack_from("<I", program, start - 4)
     end = start + OPERATION.size * count
     if end + 4 > len(program):
-        raise DecodeError("a circuit's program is cut short")
+        raise DecodeError("truncated circuit: its witness program is cut short")
     converted = (_make_operands_absolute if to_absolute else _make_operands_relative)(
         memoryview(program)[start:end], first_result
     )

@@ -334,7 +334,7 @@ def _decode_description(value: Any, bundle: Bundle) -> Description:
         if not field
     )
     if len(children) != len(bundle.children):
-        raise DecodeError("got other children than in the bundle")
+        raise DecodeError("the number of child apps does not match the bundle")
     if version != 1:
         raise DecodeError(f"got version {version}, expected 1 to {_FOLDED_VERSION}")
     if len(coins) > MAX_KINDS:
@@ -358,9 +358,9 @@ def _decode_description(value: Any, bundle: Bundle) -> Description:
     reader = _MethodReader({entry[0]: entry[5] for entry in circuits}, journal, iter(accesses))
     classes = tuple(map(_read_coin_class, coins))
     if any(classes[number].fields != kind.fields for number, kind in bundle.kinds.items()):
-        raise DecodeError("a coin has other fields than in the bundle")
+        raise DecodeError("a coin's fields do not match the bundle")
     if any(dict(classes[0].fields)[field] != "id" for field, _, _ in apps):
-        raise DecodeError("a field that names an app is no id")
+        raise DecodeError("a field that refers to an app does not have the type id")
     methods_by_name = {method[0]: reader.method(method) for method in methods}
     class_shapes = {(kind, len(coin.fields)) for kind, coin in enumerate(classes)}
     all_paths = [path for method in methods_by_name.values() for path in method.ways]
@@ -369,7 +369,9 @@ def _decode_description(value: Any, bundle: Bundle) -> Description:
             continue
         output_shapes = [(coin.kind, len(coin.fields)) for coin in path.coins]
         if output_shapes[0][0] or not class_shapes.issuperset(output_shapes):
-            raise DecodeError("an execution path leaves no pool, or a coin that no class describes")
+            raise DecodeError(
+                "an execution path outputs no main UTXO, or a coin of an unknown class"
+            )
     return Description(
         class_name(name),
         classes,
@@ -569,7 +571,7 @@ class _MethodReader:
             return FailingPath(tuple(value[0]), str(value[1]), "", 0)
         action = value[1]
         if action and action not in self.unused:
-            raise DecodeError("an execution path has no circuit of its own")
+            raise DecodeError("an execution path's circuit is missing, or is already in use")
         return self.read_execution_path(value, *(self.unused.pop(action) if action else value[14]))
 
     def read_execution_path(self, value: Any, raw: CircuitBytes, wires: int) -> ExecutionPath:
@@ -650,7 +652,7 @@ def _read_result(value: Any) -> tuple[str, list[Any]]:
     if not isinstance(type_ := parse_result_type(text), Results):
         return _read_identifier(text), [rest]
     if not len(rest) == type_.count or len(list(iter_leaves(type_.parts))) > MAX_RESULTS:
-        raise DecodeError("a result has other values than its type")
+        raise DecodeError("a result's values do not match its type")
     return text, rest
 
 
@@ -671,13 +673,13 @@ def _read_coin_class(value: Any) -> CoinClass:
             if field != f"{_read_identifier(list_name)}_{lengths[list_name]}" or list_name in dict(
                 coin.fields
             ):
-                raise DecodeError(f"{field} is shown as an item of {list_name}, but is none")
+                raise DecodeError(f"{field} is shown as an item of {list_name}, but is not one")
             lengths[list_name] += 1
     high_piece_count = len(list_high_piece_fields(coin.means))
     positions = [position for position, meaning in enumerate(coin.means) if meaning == HIGH]
     are_adjacent = not positions or positions[-1] - positions[0] == len(positions) - 1
     if len(positions) != high_piece_count or not are_adjacent:
-        raise DecodeError(f"{coin.name} has other high pieces than its fields need")
+        raise DecodeError(f"{coin.name} has high-order words that do not match its fields")
     return coin
 
 

@@ -145,7 +145,7 @@ def _decompress_chunks(packed: bytes) -> Iterator[bytes]:
     except (lzma.LZMAError, zstd.ZstdError) as exc:
         raise DecodeError(f"an app's description: {exc}") from exc
     if reader.unused_data:
-        raise DecodeError("an app's description has bytes after its end")
+        raise DecodeError("an app's description has trailing bytes")
 
 
 def _make_decompressor(packed: bytes) -> lzma.LZMADecompressor | zstd.ZstdDecompressor:

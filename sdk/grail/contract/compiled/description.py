@@ -252,7 +252,7 @@ class Method:
         """
         candidates = [path for path in self.ways if path.answers[: len(decisions)] == decisions]
         if not candidates:
-            raise InvalidInput(f"{self.name}: the app's description lacks an execution path")
+            raise InvalidInput(f"{self.name}: the app's description is missing an execution path")
         return next((path for path in candidates if isinstance(path, ExecutionPath)), candidates[0])
 
 

@@ -732,8 +732,8 @@ def _explore_paths(
                 )
                 raise InvalidInput(
                     f"{position}: {type(exc).__name__}: {exc}, if {case}",
-                    hint="a method must work for each length: refuse this one before with "
-                    "tx.require(..), or state the lengths with grail.Length",
+                    hint="reject this length first with tx.require(...), or declare the lengths "
+                    "with grail.Length: a method must work for each length",
                 ) from exc
             raise make_explained_error(exc, position) from exc
         pending += [(*call.went[:index], False) for index in range(len(decisions), len(call.went))]

@@ -120,9 +120,9 @@ def _find_unverifiable_rule(function: FunctionType) -> InvalidInput | None:
     ):
         return None
     return InvalidInput(
-        f"{place(function)}: Python runs another {function.__code__.co_name} than this file has, "
+        f"{place(function)}: the running {function.__code__.co_name} differs from this file, "
         "and its rules cannot be checked without its source",
-        hint=f"{format_reload_hint(function.__module__)}. If this error stays, delete __pycache__",
+        hint=f"{format_reload_hint(function.__module__)}. If this persists, delete __pycache__",
     )
 
 
@@ -156,9 +156,7 @@ def _find_missing_source_risks(function: FunctionType) -> Iterator[Doubt]:
     position = (code.co_filename, code.co_firstlineno)
     prefix = f"{code.co_name} has no source"
     if printing.uses_debug_function(code) and printing.find_print_guard(code) is None:
-        message = (
-            f"{prefix}, so what its `print` computes is part of the app, which gets another id"
-        )
+        message = f"{prefix}, so what its `print` computes is part of the app, which changes its id"
         yield Doubt(position, message, "define it in a file or a cell")
     if any(
         callable(value) and source.get_stdlib_module(value) in NONDETERMINISTIC_MODULES
@@ -166,7 +164,7 @@ def _find_missing_source_risks(function: FunctionType) -> Iterator[Doubt]:
     ):
         yield Doubt(
             position,
-            f"{prefix}, and may read a clock or chance: {RUNS_ONLY_ONCE}",
+            f"{prefix}, and may use the time or randomness: {RUNS_ONLY_ONCE}",
             "take a parameter",
         )
 

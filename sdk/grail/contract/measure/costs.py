@@ -164,7 +164,7 @@ def costs(app: type[PooledApp], *, timed: bool = True, progress: bool = True) ->
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
             f"got {as_given(app, 60)}, expected a class of an app",
-            hint="give the class itself: grail.costs(Lending)",
+            hint="pass the class itself: grail.costs(Lending)",
         )
     return measure_costs(app, timed=timed, progress=progress)
 

@@ -113,7 +113,7 @@ def _get_app_class(app: object) -> type[PooledApp]:
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
             f"got {as_given(app, 60)}, expected a class of an app",
-            hint="give a class, or an app that was deployed from one: grail.disclosures(Poll)",
+            hint="pass a class, or an app that was deployed from one: grail.disclosures(Poll)",
         )
     return app
 

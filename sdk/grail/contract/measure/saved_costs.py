@@ -36,7 +36,8 @@ def parse_costs_file(raw: bytes) -> SavedCosts:
         return msgspec.convert(decode_json_file(raw), SavedCosts)
     except msgspec.ValidationError as exc:
         raise InvalidInput(
-            f"not a file of costs: {exc}", hint="delete it and use --save, or name another --file"
+            f"not a valid costs file: {exc}",
+            hint="delete it and use --save, or specify another --file",
         ) from exc
 
 

@@ -32,7 +32,7 @@ from grail.zk.location import centered
 
 SIZE_ASSUMPTIONS = (
     "vbytes are an upper bound, if the sender pays from one coin of sats and one\n"
-    "coin of each token that he pays, and these coins hold no other tokens"
+    "coin of each token that they pay, and these coins hold no other tokens"
 )
 
 PLACEHOLDER_SCRIPT = bytes(34)

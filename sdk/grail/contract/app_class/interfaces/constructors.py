@@ -59,4 +59,4 @@ def _warn_of_skipped_constructor(app: type[Pooled]) -> None:
         method = source.unwrap_function(source.get_static_attribute(app, name))
         if method and source.is_outside_sdk(method) and not source.is_generated(method):
             message = f"{app.__name__}.{name} does not run, because deploy got the class itself"
-            user_warnings.warn(UserWarning(f"{message}. Hint: write deploy({app.__name__}(..))"))
+            user_warnings.warn(UserWarning(f"{message}. Hint: write deploy({app.__name__}(...))"))

@@ -176,7 +176,7 @@ def _read_app_use(value: Sequence[Any], read_terms: Callable[[Any], Terms]) -> U
     route, method, arguments, coins, accesses = value
     sums = (terms for _, _, numbers in accesses for terms in numbers)
     if not route or len(accesses) > MAX_ACCESSES or any(len(terms) > MAX_TERMS for terms in sums):
-        raise DecodeError("got a use of no app, or too large a use of its maps")
+        raise DecodeError("a reference to another app is empty, or its map accesses are too large")
     return Use(
         tuple(map(int, route)),
         str(method),

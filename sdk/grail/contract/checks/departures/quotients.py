@@ -226,7 +226,7 @@ def _suggest_explicit_rounding(quotient: Operation) -> str:
     if isinstance(node, ast.Call):
         arguments = ", ".join(map(ast.unparse, node.args))
         if _is_from_divmod(quotient):
-            return f"put the amount in `{u64}(..)` for Python's result"
+            return f"wrap the amount in `{u64}(...)` for Python's result"
         ceiling = f"{ast.unparse(node.func)}({arguments}, round_up=True)"
     else:
         assert isinstance(node, ast.BinOp)

@@ -46,7 +46,7 @@ def _check_declarations(layout: Layout, calls: Sequence[TracedCall], names: Sequ
         raise PrivacyError(
             f"{position}: {names[0]} is private, but unknown apps call {action} through an "
             "interface, and may publish its arguments and its result",
-            hint="take the private value in an action that is part of no interface",
+            hint="take the private value in an action that is not part of an interface",
         )
     if action == DEPLOY and (fields := _find_given_fields(layout.app).intersection(names)):
         raise PrivacyError(
@@ -74,7 +74,7 @@ def _check_forks(flows: Sequence[Dataflow]) -> None:
     for fork in iter_forks(flows):
         if shown := list_shown_parameters(fork.sources):
             cause = fork.cause or "a branch of another app"
-            hint = "do the same in both cases, or publish the choice: `if grail.reveal(..):`"
+            hint = "do the same in both cases, or publish the choice: `if grail.reveal(...):`"
             position = location.place(*fork.line)
             if position == place(flows[0].call.method):  # it forks while it reads its arguments
                 cause = "whether a value is None"
@@ -90,12 +90,12 @@ def _check_outputs(layout: Layout, flow: Dataflow) -> None:
     for output, sources in flow.outputs:
         if not (shown := list_shown_parameters(sources)):
             continue
-        hint = "publish only a grail.hash(.., note) of it, or allow this with grail.reveal(..)"
+        hint = "publish only a grail.hash(..., note) of it, or allow this with grail.reveal(...)"
         position = place(flow.call.method)
         if branch := _find_branch(flow, output):
             position = location.place(*branch)
             hint = (
-                "do the same in both cases, or publish the choice with `if grail.reveal(..):`, "
+                "do the same in both cases, or publish the choice with `if grail.reveal(...):`, "
                 "or only its result with grail.reveal(result)"
             )
         lines = sorted(set(_iter_writing_lines(layout, flow, output)))

@@ -117,7 +117,7 @@ def _find_dropped_annotations(app: type[Pooled]) -> Iterator[Finding]:
                     text = (
                         f"{name} is Private in {overridden.__qualname__}, but not in this "
                         "override, so nothing checks it. Declare it as Private here too; to "
-                        "publish it, use grail.reveal(..)"
+                        "publish it, use grail.reveal(...)"
                     )
                     yield _get_first_line(method), text
 
@@ -156,7 +156,7 @@ def _find_revealing_forks(flows: Sequence[Dataflow]) -> Iterator[Finding]:
             text = (
                 f"{flow.call.method_name} does not publish {' or '.join(shown)}, but this line "
                 "branches on it, and the chain shows which circuit a call uses. To hide it, "
-                "declare its type as grail.Private[..]; to allow this, test grail.reveal(..)"
+                "declare its type as grail.Private[...]; to allow this, test grail.reveal(...)"
             )
             yield fork.line, text
 

@@ -157,7 +157,7 @@ def _check_contribution_included(verified: Keys, record: records.ContributionRec
                 "renamed",
                 file=str(key.path),
                 contributor=next((contribution.name for contribution in contributions), ""),
-                hint="ask for the folder that followed yours, or contribute again to this one",
+                hint="ask for the folder with your contribution, or contribute again to this one",
             )
 
 
@@ -168,14 +168,14 @@ def _verify_keys(
     for circuit in circuits:  # snarkjs reads these files
         if read_file(path := folder / circuit.file("r1cs")) != circuit.r1cs:
             raise layout.make_circuit_mismatch_error(
-                path, "it is not the circuit that was compiled here"
+                path, "it does not match the circuit that was compiled here"
             )
     step("powers of tau")
     raw = read_file(folder / PTAU)
     keys = []
     powers = _load_powers_of_tau(folder / PTAU, raw, circuits)
     if powers.hash.hex() != manifest.ptau:
-        message = "it is not the file that the manifest names"
+        message = "it does not match the manifest"
         raise CeremonyInvalid(
             "PtauChanged", message, file=str(folder / PTAU), hint=layout.RETRY_HINT
         )
@@ -265,7 +265,7 @@ def _stage_folder(folder: Path) -> Iterator[Path]:
         if exists and (not folder.is_dir() or any(folder.iterdir())):
             raise InvalidInput(
                 f"{folder}: it exists, expected a new or empty folder",
-                hint="choose another name; to go on with a ceremony, run `grail keys contribute`",
+                hint="choose another name; to continue a ceremony, run `grail keys contribute`",
             )
         # an existing folder stays, since it may be a mount point or the working directory
         draft = (folder if exists else folder.parent) / f".keys.{secrets.token_hex(4)}"

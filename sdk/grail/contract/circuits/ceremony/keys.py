@@ -33,7 +33,7 @@ class Key:
                 "Changed",
                 "the file has changed since it was verified",
                 file=str(self.path),
-                hint="wait until nothing writes to the folder, then do the same again",
+                hint="wait until nothing writes to the folder, then try again",
             )
         return raw
 
@@ -148,7 +148,7 @@ class Keys(Table):
             lines.append("The powers of tau are those of the Hermez ceremony.")
         else:
             lines.append(f"The powers of tau are unknown (BLAKE2b {self.ptau_hash.hex()[:32]}).")
-            lines.append("If one party made them, it can forge proofs whoever contributes here.")
+            lines.append("If one party created them, it can forge proofs whoever contributes here.")
         if not self.contributors:
             lines.append("Nobody has contributed yet, so the keys cannot be used.")
         elif self.mine:

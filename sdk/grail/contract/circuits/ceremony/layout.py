@@ -30,7 +30,7 @@ MAX_MANIFEST = 1 << 20
 MAX_FILE = 5 << 30
 """Maximum number of bytes in any other file. Powers of tau for the largest circuit fit."""
 
-RETRY_HINT = "ask the last contributor for the folder as they got it, and go on from that one"
+RETRY_HINT = "ask the last contributor for the folder as they received it, and continue from there"
 """The hint for a folder that does not verify."""
 
 
@@ -65,7 +65,8 @@ def list_circuits(apps: Sequence[CompiledApp]) -> list[ActionCircuit]:
     for file in (circuit.file("zkey") for circuit in circuits):
         if file.casefold() in used_names:  # some file systems ignore case
             raise InvalidInput(
-                f"got two actions for the file {file}", hint="rename one, or name each app once"
+                f"got two actions for the file {file}",
+                hint="rename one, or specify each app only once",
             )
         used_names.add(file.casefold())
     return circuits
@@ -120,7 +121,7 @@ def load_manifest(folder: Path, circuits: Sequence[ActionCircuit]) -> Manifest:
     if not os.path.lexists(folder / MANIFEST):
         raise InvalidInput(
             f"{folder}: not the folder of a ceremony, since it has no {MANIFEST}",
-            hint="give the folder that `grail keys new` made",
+            hint="specify the folder that `grail keys new` created",
         )
     with attribute_errors_to_file(folder / MANIFEST):
         manifest = Manifest.parse(read_file(folder / MANIFEST, MAX_MANIFEST))
@@ -129,21 +130,21 @@ def load_manifest(folder: Path, circuits: Sequence[ActionCircuit]) -> Manifest:
         manifest_apps = one_line(", ".join(sorted(manifest.apps)))[:200]
         raise InvalidInput(
             f"{folder}: got the keys of {manifest_apps}, expected those of {', '.join(names)}",
-            hint="name the same apps as for `grail keys new`: --app FILE:CLASS, or none",
+            hint="specify the same apps as for `grail keys new`: --app FILE:CLASS, or none",
         )
     manifest_actions = sorted(
         (app, action) for app, actions in manifest.apps.items() for action in actions
     )
     if manifest_actions != sorted((circuit.app, circuit.action) for circuit in circuits):
         raise make_circuit_mismatch_error(
-            folder / MANIFEST, "it lists other actions than the apps have here"
+            folder / MANIFEST, "its actions do not match those of the local apps"
         )
     expected = {folder / circuit.file("zkey") for circuit in circuits}
     for path in sorted({*folder.glob("*.zkey"), *folder.glob("*/*.zkey")} - expected):
         if not path.name.startswith("."):  # macOS keeps attributes in ._NAME
             raise CeremonyInvalid(
                 "ExtraFile",
-                "it is the key of no action",
+                "this key does not belong to any action",
                 file=str(path),
                 hint="if snarkjs wrote it, move it over the key that it was made from",
             )
@@ -181,7 +182,7 @@ def read_file(path: Path, max_bytes: int = MAX_FILE) -> bytes:
     try:
         info = path.stat()
         if not stat.S_ISREG(info.st_mode):  # a pipe would never end
-            raise InvalidInput(f"{path}: expected an ordinary file")
+            raise InvalidInput(f"{path}: expected a regular file")
         if info.st_size > max_bytes:
             raise TooLarge(f"{path}: got {info.st_size:,} bytes, expected at most {max_bytes:,}")
         return path.read_bytes()

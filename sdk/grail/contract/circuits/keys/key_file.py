@@ -74,8 +74,8 @@ class KeyFile:
         """Return the file's SHA-256. Raises `Incorrect` if the bundle names no file."""
         if self.digest is None:
             raise Incorrect(
-                f"{self.action}: the app's keys are not the public seed's, and its bundle does not "
-                "name one proving key for each action",
+                f"{self.action}: the app's keys are not derived from the public seed, and its "
+                "bundle does not list one proving key for each action",
                 hint=_NEW_KEYS_HINT,
             )
         return self.digest
@@ -88,7 +88,7 @@ class KeyFile:
         """Return the file. Raises `Unavailable` if this machine lacks it."""
         if (raw := self.find()) is None:
             raise Unavailable(
-                f"{self.action}: this machine lacks the proving key {self.named().hex()}",
+                f"{self.action}: the proving key {self.named().hex()} is not on this machine",
                 hint="a wallet fetches it from the hosts. If your program calls prove() itself, "
                 "first await grail.payments.keys.files.load(session, assembled.acts)",
             )
@@ -149,7 +149,7 @@ class ZkeyProver:
             return self._key.prove(wtns, seed=seed)
         except ProofInvalid as exc:
             raise Incorrect(
-                f"{self._action}: the proving key is damaged, or is for another circuit: its proof "
+                f"{self._action}: the proving key is corrupt, or is for another circuit: its proof "
                 "of a true statement does not verify",
                 hint=_NEW_KEYS_HINT,
             ) from exc

@@ -60,8 +60,8 @@ def with_bundle_keys(
     """
     if not is_same_app(app.bundle, bundle):
         raise Incorrect(
-            f"the bundle {bundle.vk.hex()} is not {app.name} with other keys: its actions, states "
-            "or description differ"
+            f"the bundle {bundle.vk.hex()} does not match {app.name}: its actions, states "
+            "or description differ, and not only its keys"
         )
     return replace(rekey_app(app, bundle, source), bundle=bundle)
 

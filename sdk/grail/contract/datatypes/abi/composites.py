@@ -198,7 +198,7 @@ class NamedPartsType(AbiType):
     name: str
     parts: tuple[str, ...] = ()
     file = "json"
-    pasted = "paste dict(oracle.sign(..))"
+    pasted = "paste dict(oracle.sign(...))"
     hint = "have an oracle sign the value: oracle.sign(app, value)"
 
     def from_text(self, text: str) -> object:
@@ -228,7 +228,7 @@ class SecretType(NamedPartsType):
     given_as = "the grail.Secret that was sealed"
     pasted = "paste dict(secret)"
     is_secret = True
-    hint = "give the grail.Secret(..) that was sealed"
+    hint = "pass the grail.Secret(...) that was sealed"
 
 
 class NoteType(NamedPartsType):
@@ -237,7 +237,7 @@ class NoteType(NamedPartsType):
     kind = "note"
     given_as = "a note, such as wallet.note(app, 0)"
     is_secret = True
-    hint = "give a grail.Note(), or wallet.note(app, 0) if the app is deployed"
+    hint = "pass a grail.Note(), or wallet.note(app, 0) if the app is deployed"
 
     def from_text(self, text: str) -> object:
         """Leave the text as it is."""

@@ -35,7 +35,7 @@ _INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
 _HEX = re.compile(r"(?:0x)?([0-9a-f]{64})", re.IGNORECASE)
 _SIZED_TEXT_NAME = re.compile(r"Text([1-9][0-9]{0,2})")
 _UNDECLARED_PRICE_HINT = (
-    "give this price as an integer, in the app's own scale; only a number that declares a PriceOf "
+    "pass this price as an integer, in the app's own scale; only a number that declares a PriceOf "
     "takes a written price, and not from a file"
 )
 _BOOLS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
@@ -105,7 +105,7 @@ def parse_json_parts(value: object) -> dict[str, int]:
         if isinstance(value, dict) and all(isinstance(text, str) for text in value.values()):
             return {part: parse_part_integer(part, text) for part, text in value.items()}
     raise InvalidInput(
-        "expected an object with a whole number for each part",
+        "expected an object with an integer for each part",
         hint="paste what Python prints for dict(secret), or for dict(oracle.sign(app, value)); "
         "in a shell, @FILE names a JSON file",
     )
@@ -136,7 +136,7 @@ class Integer(Scalar):
         try:
             number = whole(value, "units")
         except InvalidInput:
-            hint = 'give amounts in the smallest units, or with their token, as in "1.5 USD"'
+            hint = 'pass amounts in the smallest units, or with their token, as in "1.5 USD"'
             if isinstance(value, str) and is_huge_number(value):
                 hint = TOO_LARGE_HINT
             elif isinstance(value, str) and " per " in value:
@@ -168,7 +168,7 @@ class Integer(Scalar):
     def from_cell(self, cell: object) -> object:
         """Convert a table's cell. Rejects a float, which pandas may have rounded."""
         if isinstance(cell, float):
-            hint = "give integers, in the smallest units; in pandas, convert whole floats with "
+            hint = "pass integers, in the smallest units; in pandas, convert whole floats with "
             raise self._make_digits_error(cell, hint + ".astype(int)")
         return super().from_cell(cell)
 
@@ -336,11 +336,11 @@ class _Digits(_Id):
 class _Hash(_Digits):
     expected = "a hash"
     hint = web_wording.advice(
-        "give the result of grail.hash(..)",
-        web="paste the hash that grail.hash(..) returns in Python",
+        "pass the result of grail.hash(...)",
+        web="paste the hash that grail.hash(...) returns in Python",
     )
-    given_as = "the result of grail.hash(..)"
-    pasted = "paste grail.hash(..)"
+    given_as = "the result of grail.hash(...)"
+    pasted = "paste grail.hash(...)"
 
     def _is_valid(self, number: int) -> bool:
         return not number or super()._is_valid(number)  # 0 stands for no hash
@@ -352,7 +352,7 @@ class _Hash(_Digits):
 class _PublicKey(_Digits):
     expected = "a public key"
     hint = web_wording.advice(
-        "give wallet.public_key(app)",
+        "pass wallet.public_key(app)",
         web="paste the key that wallet.public_key(app) returns in Python",
     )
     given_as = "wallet.public_key(app)"
@@ -361,7 +361,7 @@ class _PublicKey(_Digits):
 
 class _OracleKey(_Digits):
     expected = "an oracle's key"
-    hint = web_wording.advice("give oracle.key", web="paste the oracle's public key")
+    hint = web_wording.advice("pass oracle.key", web="paste the oracle's public key")
     given_as = "an oracle"
     pasted = "paste oracle.key"
     least = 1
@@ -417,14 +417,14 @@ class _Bytes32(Scalar):
                 return number
             digits = joined(value).lower().removeprefix("0x")
             is_hex = re.fullmatch("[0-9a-f]*", digits)
-            actual = f"{len(digits)} digits" if is_hex else "a text that is not hexadecimal"
+            actual = f"{len(digits)} digits" if is_hex else "a string that is not hexadecimal"
         elif isinstance(value, bytes | bytearray):
             if len(value) == 32:
                 return int.from_bytes(value)
             actual = f"{len(value)} bytes"
         raise InvalidInput(
             f"got {actual}, expected 32 bytes",
-            hint="give 64 hexadecimal digits, or bytes such as hashlib.sha256(..).digest()",
+            hint="give 64 hexadecimal digits, or bytes such as hashlib.sha256(...).digest()",
         )
 
     def to_python(self, number: int, names: Names | None = None) -> HexBytes:

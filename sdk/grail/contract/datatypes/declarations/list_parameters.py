@@ -108,6 +108,7 @@ def read_length_range(label: str, lengths: Sequence[Length]) -> tuple[int, int]:
         raise InvalidInput(
             f"{label} has {maximum - minimum + 1} different lengths, "
             f"expected at most {MAX_LENGTHS}",
-            hint=f"each length is a circuit: allow fewer, or write Length({maximum}) for only one",
+            hint=f"allow fewer lengths, or write Length({maximum}) for only one; "
+            "each length needs a separate circuit",
         )
     return minimum, maximum

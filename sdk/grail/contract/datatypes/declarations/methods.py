@@ -63,7 +63,7 @@ def given_defaults(
         type_: object = (types or {}).get(name)
         if isinstance(type_, ListType):
             raise InvalidInput(
-                f"{place(method)}: {name} is a list with a default", hint="leave the default out"
+                f"{place(method)}: {name} is a list with a default", hint="remove the default"
             )
         number_class = type_ if isinstance(type_, type) and issubclass(type_, Number) else Number
         if isinstance(getattr(type_, "ABI", None), Defined):

@@ -324,6 +324,6 @@ def _get_tree_depth(label: str, default: object) -> int:
     if default is not ABSENT and (not isinstance(default, dict | set | tuple) or default):
         raise InvalidInput(
             f"{label}: got {default!r:.40}, but a map starts empty, or is given at the deployment",
-            hint="write `= {}` and fill it in `start`; or write no value, and give it to deploy",
+            hint="write `= {}` and fill it in `start`; or omit the value, and pass it to deploy",
         )
     return MAX_DEPTH

@@ -216,7 +216,9 @@ class Journal:
         shapes = self.shapes
         for number in kinds.to_bytes(MAX_ENTRIES, "little").rstrip(b"\0"):
             if not 0 < number <= len(shapes):
-                raise DecodeError("the app's journal names a map that its description lacks")
+                raise DecodeError(
+                    "the app's journal refers to a map that is not in its description"
+                )
             shape = shapes[number - 1]
             row = tuple(_read_column(column, rest) for column in shape.written)
             entries.append((shape, shape.decode_write(row) if isinstance(shape, MapShape) else row))

@@ -62,45 +62,53 @@ def read_journal(
     maps, events, words = value
     _require_valid(len(maps) + len(events) <= MAX_KINDS, "too many maps and events")
     _require_valid(
-        type(words) is int and 0 <= words < len(main_fields), "a journal beyond the pool's fields"
+        type(words) is int and 0 <= words < len(main_fields),
+        "the journal does not fit in the main UTXO's fields",
     )
 
     def read_columns(encoded: Any, minimum: int, maximum: int) -> tuple[Column, ...]:
         _require_valid(
-            minimum <= len(encoded) <= maximum, "a key, a value or an event of too many or no parts"
+            minimum <= len(encoded) <= maximum,
+            "a key, a value or an event has too many or too few parts",
         )
         for _, _, type_, zero in encoded:
             _require_valid(
-                type(zero) is int and 0 <= zero < 1 << BITS[type_], "a default beyond its type"
+                type(zero) is int and 0 <= zero < 1 << BITS[type_],
+                "a default is out of range for its type",
             )
         decoded = tuple(
             Column(read_name(n), read_name(type_name), t, zero) for n, type_name, t, zero in encoded
         )
         _require_valid(
-            count_elements(decoded) <= maximum, "a key, a value or an event of too many elements"
+            count_elements(decoded) <= maximum, "a key, a value or an event has too many elements"
         )
         return decoded
 
     shapes = []
     for name, keys, values, is_set, depth, initial_entries, *removes in maps:
-        _require_valid(removes in ([], [True]), "a map of an unknown kind")
-        _require_valid(type(depth) is int and 1 <= depth <= MAX_DEPTH, "a tree of another depth")
-        _require_valid(type(initial_entries) is bytes, "first entries that are no bytes")
+        _require_valid(removes in ([], [True]), "got a map of an unknown kind")
+        _require_valid(
+            type(depth) is int and 1 <= depth <= MAX_DEPTH, f"map depth must be 1 to {MAX_DEPTH}"
+        )
+        _require_valid(type(initial_entries) is bytes, "a map's initial entries must be bytes")
         parts = read_columns(keys, 1, MAX_PARTS), read_columns(values, 1, MAX_PARTS)
         shape_class = RemovingShape if removes else MapShape
         shape = shape_class(read_name(name), *parts, is_set is True, depth, initial_entries)
         _require_valid(
             {(shape.root_field, "id"), (shape.size_field, "u64")} <= {*main_fields},
-            "a map without root",
+            "a map's root or size field is missing",
         )
         _require_valid(
-            not shape.is_ordered or shape.keys[0].type == "u64", "ordered keys beyond 64 bits"
+            not shape.is_ordered or shape.keys[0].type == "u64",
+            "the keys of an ordered map must have 64 bits",
         )
         shapes.append(shape)
-    _require_valid(len({shape.name for shape in shapes}) == len(shapes), "two maps of one name")
+    _require_valid(
+        len({shape.name for shape in shapes}) == len(shapes), "two maps have the same name"
+    )
     _require_valid(
         sum(len(shape.first) for shape in shapes) <= MAX_INITIAL_ENTRY_BYTES,
-        "too many first entries",
+        "the maps' initial contents are too large: too many first entries",
     )
     event_shapes = tuple(
         EventShape(read_name(name), read_columns(parts, 0, words)) for name, parts in events
@@ -109,7 +117,7 @@ def read_journal(
     journal_fields = [(name, "u128") for name in journal.fields]
     _require_valid(
         list(main_fields[-1 - words :]) == journal_fields,
-        "a journal that is not the pool's last fields",
+        "the journal must be the last fields of the main UTXO",
     )
     return journal
 
@@ -129,13 +137,18 @@ def read_accesses(
     """Read a path's accesses. `read_terms` reads a sum of wires. Raises `DecodeError`."""
     _require_valid(len(value) <= MAX_ACCESSES, "too many reads and writes in one call")
     for number, is_write, numbers in value:
-        _require_valid(type(number) is int and 0 <= number < len(journal.maps), "an unknown map")
+        _require_valid(
+            type(number) is int and 0 <= number < len(journal.maps),
+            "an access refers to an unknown map",
+        )
         shape = journal.maps[number]
         parts = shape.written if is_write is True else shape.keys
         _require_valid(
-            len(numbers) - count_elements(parts) in {0, 1}, "a key or a value of another length"
+            len(numbers) - count_elements(parts) in {0, 1}, "a key or a value has the wrong length"
         )
-        _require_valid(all(len(terms) <= MAX_TERMS for terms in numbers), "a key of too many wires")
+        _require_valid(
+            all(len(terms) <= MAX_TERMS for terms in numbers), "got a key of too many wires"
+        )
     return tuple(
         Access(map_index, is_write is True, tuple(map(read_terms, numbers)))
         for map_index, is_write, numbers in value
@@ -144,4 +157,4 @@ def read_accesses(
 
 def _require_valid(condition: bool, problem: str) -> None:
     if not condition:
-        raise DecodeError(f"got {problem}")
+        raise DecodeError(problem)

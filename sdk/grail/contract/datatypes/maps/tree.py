@@ -76,7 +76,7 @@ class Tree:
         work.charge_cost(work.PER_MAP_BYTE * len(shape.first))
         for key, values in shape.iter_initial_entries():
             if key in self.entries:
-                raise DecodeError(f"{shape.name}: a first entry is given twice")
+                raise DecodeError(f"{shape.name}: the initial entries have a duplicate key")
             self.put(key, values)
         self._undo.clear()
 
@@ -262,7 +262,7 @@ class Tree:
         end = 32 + slots * length
         spans = list(pairwise(ends))
         if len(raw) != end + 32 * (sum(widths) + self.shape.removes):
-            raise DecodeError(f"{self.shape.name}: the saved tree has another size")
+            raise DecodeError(f"{self.shape.name}: the saved tree has the wrong size")
         numbers = [int.from_bytes(raw[offset : offset + 32]) for offset in range(end, len(raw), 32)]
         self.size = numbers[-1] if self.shape.removes else slots
         for slot, offset in enumerate(range(32, end, length), 1):

@@ -31,7 +31,7 @@ MAX_MESSAGE_LENGTH = 10_000
 _PAYLOAD_PATTERN = re.compile(r"[\w.-]+", re.ASCII)
 
 SIGN_HINT = advice(
-    "give the result of wallet.sign(app, message), or of `grail app sign`",
+    "pass the result of wallet.sign(app, message), or of `grail app sign`",
     web="paste the signed message, which its signer gets from Python or `grail app sign`",
 )
 
@@ -111,7 +111,7 @@ def parse_message(text: str) -> ParsedMessage:
         return _decode_and_verify(compact.removeprefix(PREFIX))
     except (ValueError, GrailError):
         raise InvalidInput(
-            "the signed message was cut off or changed", hint="copy the whole text again"
+            "the signed message was cut off or changed", hint="copy the whole signed message again"
         ) from None
 
 

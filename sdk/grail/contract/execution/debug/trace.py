@@ -261,8 +261,8 @@ def get_rejected_call(error: Unsatisfied) -> Recorded:
 def make_no_trace_error(subject: str) -> InvalidInput:
     """Return the error for something that has no trace."""
     return InvalidInput(
-        f"{subject} has no call of an app that this program could trace",
-        hint="give the receipt of an action, its preview, or the error that rejected it",
+        f"{subject} has no app call that can be traced",
+        hint="pass the receipt of an action, its preview, or the error that rejected it",
     )
 
 

@@ -143,7 +143,7 @@ def warn_if_summary_differs(saved: Rules, current: Rules, summary: ClassSummary)
     hint = "Hint: keep such a value in a field, or in a global int, str, list or dict"
     if changed := summary.list_changed_constants(saved.summary):
         message = (
-            f"{name} was deployed with another value of {', '.join(changed)}, which cannot be "
+            f"{name} was deployed with a different value of {', '.join(changed)}, which cannot be "
             f"restored: it runs here with the current value. {hint}"
         )
     elif is_code_comparable and saved.summary.code != summary.code:
@@ -151,7 +151,7 @@ def warn_if_summary_differs(saved: Rules, current: Rules, summary: ClassSummary)
     elif summary.unknown:
         message = (
             f"{name} reads {', '.join(summary.unknown)}, which cannot be compared with its value "
-            f"at the deploy: the app may have other rules here. {hint}"
+            f"at the deploy: the app may behave differently here. {hint}"
         )
     else:
         return

@@ -165,5 +165,5 @@ def _explain_missing(name: str, run: CellRun) -> StaleCells:
 def _explain_updates(read: Provenance, expected: Provenance) -> str:
     name = read[0].statement.name
     if lost := [write for write in expected if write not in read]:
-        return f"{name} lacks the change that {format_cell(lost[0].run)} makes"
+        return f"{name} is missing the change that {format_cell(lost[0].run)} makes"
     return f"{name} still has a change from an earlier run of a cell"
