@@ -81,7 +81,7 @@ class CircuitBytes(Immutable):
     def loaded_size(self) -> int:
         """About how many bytes `loaded` takes. The crate keeps a repeated sum only once."""
         r1cs, program = self.sizes
-        return r1cs // 2 + program * 5 // 4
+        return r1cs * 3 // 4 + program * 5 // 4
 
     @property
     def loaded(self) -> native.Circuit:
