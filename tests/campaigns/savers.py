@@ -31,6 +31,7 @@ def save(network):
     """An author deploys six kinds of app, and each gets an owner's sats."""
     try:  # these internals have moved since 0.6.0, which runs its own version of the helper
         from ceremony_keys import held
+
         from grail.contract.pooled_compiler import describe
     except ModuleNotFoundError:
         from sample_apps.ceremony_keys import held

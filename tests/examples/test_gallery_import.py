@@ -1,9 +1,9 @@
 """An app that is imported from the package means what a copy of its file means."""
 
 import treasury
-from grail.examples.apps import treasury as packaged
 
 from grail.contract.pipeline.pooled_compiler import describe
+from grail.examples.apps import treasury as packaged
 
 
 def test_an_imported_app_has_the_id_of_its_copy():
