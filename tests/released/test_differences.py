@@ -75,7 +75,7 @@ def test_a_reason_covers_exactly_its_differences(fees, passes, tmp_path, monkeyp
     monkeypatch.setattr(released_inputs, "REASONS", file)
     monkeypatch.setattr(released_inputs, "REPORTS", tmp_path)
     monkeypatch.setattr(released_inputs, "cached", lambda version, *_: answers[version])
-    options = Namespace(seed="0", new="today")
+    options = Namespace(seed="0", new="today", every=1)
     assert released_inputs.check("verbs", [{}] * 3, "old", options) == passes
 
 

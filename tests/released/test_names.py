@@ -7,7 +7,6 @@ import inspect
 import json
 import subprocess
 import sys
-from collections import Counter
 from collections.abc import Iterator
 
 import pytest
@@ -114,21 +113,14 @@ def test_the_surface_of_a_release(find_lost_names, release: str) -> None:
     assert find_lost_names(release) == []
 
 
-def count_offered_names(release):
-    """Count by source. An exported name counts once: after a move, it has no second entry."""
-    offered = read_offered(release)
-    return Counter(
-        entry["offered"]
-        for name, entry in offered.items()
-        if entry["offered"] == "exported" or f"grail:{name.partition(':')[2]}" not in offered
-    )
-
-
 def test_the_last_record_has_the_names_of_the_reference_and_the_manual() -> None:
     """A recorder that looks for pages in the wrong folder finds no names, and raises no error."""
-    last, previous = map(count_offered_names, RELEASES[:2])
+    last, previous = map(read_offered, RELEASES[:2])
     for source in ("exported", "imported", "reference"):
-        assert last[source] > 0.9 * previous[source], source
+        # A name may move to another source. After its export, it has no second entry.
+        names = [name for name, entry in previous.items() if entry["offered"] == source]
+        kept = [n for n in names if n in last or f"grail:{n.partition(':')[2]}" in last]
+        assert len(kept) > 0.9 * len(names), source
 
 
 def test_the_same_class_has_the_same_id() -> None:

@@ -169,6 +169,7 @@ ALLOWED = {
     "simulation/compiling.py": "does not add a hint to a warning twice",
     "contract/execution/tracer_checks/duck_typing.py": "Python's own TypeError has only a text",
     "contract/execution/tracer_checks/type_errors.py": "Python's own TypeError has only a text",
+    "esplora/server.py": "Esplora's clients expect the node's own message, without our prefix",
 }
 
 
