@@ -74,11 +74,15 @@ def read_prices(
     return tuple(None if text.lower() == "none" else text for text in texts)
 
 
-def open_pool(net: Connection, which: str, class_spec: str | None) -> Any:
+def load_pool_class(class_spec: str | None) -> Any:
+    """Load --class, if it is given. Call this first, so that a wrong file needs no network."""
+    return None if class_spec is None else load_app_class(class_spec)
+
+
+def open_pool(net: Connection, which: str, app_class: Any) -> Any:
     """Return a pool for a wallet's call: opened with its class, or else by its name."""
-    if class_spec is None:
+    if app_class is None:
         return which
-    app_class = load_app_class(class_spec)
     with redirect_prints_to_stderr():
         return net.app(which, app_class)
 
