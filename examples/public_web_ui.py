@@ -12,10 +12,9 @@ import contextlib
 import threading
 from typing import Any
 
-from apps.uniswap_v2 import Pair
-from apps.uniswap_v3 import PoolV3, price_to_root
-
 import grail
+from grail.examples.apps.uniswap_v2 import Pair
+from grail.examples.apps.uniswap_v3 import PoolV3, price_to_root
 
 BLOCK_SECONDS = 60
 """Quicker blocks would expire the PSBTs of visitors who sign with their own wallets."""
