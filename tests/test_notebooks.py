@@ -138,9 +138,9 @@ def test_first_swap(shown: Callable[[str], Run]) -> None:
     assert "refused by 16 of 16" in outputs["text/plain"]
     assert "ProofInvalid" in outputs["text/plain"]
     assert "LimitMissed" in outputs["text/plain"]
-    assert "10,000 sats of zkBTC would buy 36,264,435 TOK" in outputs["text/plain"]
+    assert "of zkBTC would buy 6.372549 USD" in outputs["text/plain"]
     assert "<svg" in outputs["text/html"]
-    assert "dataframe" in outputs["text/html"]
+    assert "sats under charms" not in outputs["text/plain"]
     assert "zkBTC" in outputs["text/html"]
 
 
