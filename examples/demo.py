@@ -2,7 +2,7 @@
 
     python examples/demo.py --local   on a network in this process: `make demo`
     python examples/demo.py           on a Bitcoin node and real processes: `make demo-devnet`
-    python examples/demo.py 4 3       with 4 operators, 3 of whom must sign, in place of 16 and 12
+    python examples/demo.py 4 3       with 4 operators, 3 of whom must sign, instead of 16 and 12
 
 The exit code is 0 only if every operator rejects both thefts, and the balances add up to the sat.
 """
@@ -54,11 +54,11 @@ def run_scenario(net: grail.Connection) -> bool:
     first_receipt = len(net.receipts)
     alice.pay("0.001 BTC", bob)  # for miners' fees
 
-    print("\n1. Alice locks 0.3 BTC with the operators, and gets the token zkBTC.")
+    print("\n1. Alice locks bitcoin with the operators, and gets the token zkBTC (a peg-in).")
     deposit = alice.deposit("0.3 BTC")
     net.mine(6)  # a peg-in needs six confirmations
     deposit_theft = bob.steal(deposit, "half")
-    print_headline(deposit_theft)
+    print_theft(deposit_theft)
     print_headline(alice.peg_in(deposit))
     net.mine()
 
@@ -70,16 +70,17 @@ def run_scenario(net: grail.Connection) -> bool:
     alice.transfer(usd, "650 USD", bob)
     net.mine()
 
-    print("3. Bob trades. The operators sign only with a proof that the class allows it.")
+    print("3. Bob trades. The operators sign only with a proof that the class allows the trade.")
     print_headline(bob.swap(exchange, usd, "650 USD"))
     net.mine()
     exchange_theft = bob.steal(exchange)
-    print_headline(exchange_theft)
+    print_theft(exchange_theft)
 
-    print("\n4. Bob redeems his zkBTC for bitcoin.")
+    print("\n4. Bob redeems his zkBTC for bitcoin (a peg-out).")
     print_headline(bob.peg_out("max"))
     net.mine()
 
+    print("\n5. The final balances show that no sat or token was lost or created.")
     fees = sum(receipt.fee for receipt in net.receipts[first_receipt:])
     is_balanced = print_balance_sheet(net, fees) == 0
     thefts = deposit_theft, exchange_theft
@@ -90,6 +91,12 @@ def print_headline(result: object) -> None:
     """Print the first line of a result. `print(result)` has the details."""
     headline = str(result).partition("\n")[0]
     print(textwrap.fill(headline, 100, initial_indent="   ", subsequent_indent="     "))
+
+
+def print_theft(theft: object) -> None:
+    """Print what the thief tried, and the operators' verdict below it."""
+    attempt, _, verdict = str(theft).partition("\n")[0].partition(": ")
+    print(f"   {attempt}:\n     {verdict}")
 
 
 def print_balance_sheet(net: grail.Connection, fees: int) -> int:

@@ -107,7 +107,7 @@ class Theft(Renderable):
         if not self._has_verdict:
             return [("passed", "unknown")]
         failed_index = gates.find_gate_index(self.rule)
-        passed_names = [gate.name for gate in gates.GATES[:failed_index]]
+        passed_names = [gate.label for gate in gates.GATES[:failed_index]]
         rows: list[Sequence[Cell]] = [("passed", ", ".join(passed_names) or "nothing")]
         if failed_index is not None:
             label = "honest operators checked" if self.succeeded else "failed check"
@@ -178,19 +178,20 @@ def _draft_app_or_vault_theft(
         assembled = transactions.draft_vault_drain(
             context, session.apps.zkbtc, session.vault(), funding
         )
-        return "takes the bitcoin in the vault, and gives no zkBTC back for it", assembled
+        return "tries to take the vault's bitcoin without burning zkBTC", assembled
     _check_variant(variant, (NO_PROOF,))
     app_coins = session.ledger.holders(contract.nft)
     if not app_coins:
         raise InvalidInput(
-            "no such app is on this network", hint="give a pool or an app: mallory.steal(pool)"
+            "this app is not deployed on this network",
+            hint="pass a pool or an app: mallory.steal(pool)",
         )
     name = session.labels.show(contract.token)
     assembled = transactions.draft_app_drain(
         context, contract, app_coins[0], funding, proof=variant != NO_PROOF
     )
-    proof_text = "a worthless proof" if assembled.spell and assembled.spell.proofs else "no proof"
-    return f"takes all that lies at {name}, with {proof_text}", assembled
+    proof_text = "an invalid proof" if assembled.spell and assembled.spell.proofs else "no proof"
+    return f"tries to take all tokens of {name} with {proof_text}", assembled
 
 
 def _draft_deposit_theft(
@@ -205,9 +206,9 @@ def _draft_deposit_theft(
         raise InvalidInput("this deposit is gone: it became zkBTC, or its owner took it back")
     if variant == HALF:
         assembled = transactions.draft_skimmed_peg_in(context, app, deposit, coin, funding)
-        return "pegs in a deposit, and keeps half of its zkBTC", assembled
+        return "tries to steal half of a deposit's zkBTC", assembled
     assembled = transactions.draft_diverted_peg_in(context, app, deposit, coin, funding)
-    return "pegs in a deposit, and has its zkBTC paid to himself", assembled
+    return "tries to steal all of a deposit's zkBTC", assembled
 
 
 def _check_variant(variant: str, allowed: Sequence[str]) -> None:
@@ -215,7 +216,7 @@ def _check_variant(variant: str, allowed: Sequence[str]) -> None:
         choices = " or ".join(repr(choice) for choice in allowed)
         raise InvalidInput(
             f"how: got {as_given(variant, 60)}, expected {choices or 'nothing'}",
-            hint="leave out `how` to try the default theft",
+            hint="omit `how` to try the default theft",
         )
 
 
@@ -253,10 +254,10 @@ async def _attempt_unsigned_spend(
     """
     plain_coins = [coin for coin in session.usable(owner.script) if not coin.charms]
     if not plain_coins:
-        raise InvalidInput("there is nothing to take: this wallet has no coin without tokens")
+        raise InvalidInput("nothing to steal: this wallet has no coin without tokens")
     assembled = transactions.draft_unsigned_spend(session.context(), plain_coins[0], funding)
     name = getattr(owner, "name", "somebody")
-    title = f"{thief.name} spends a coin of {name}'s without the signature for it"
+    title = f"{thief.name} spends a coin of {name}'s without the owner's signature"
     quorum = session.scope().quorum
     try:
         await session.node.sendrawtransaction(assembled.signed_by(thief).serialize())

@@ -15,25 +15,44 @@ from grail.payments.flow import short_names
 
 @dataclass(frozen=True)
 class Gate:
-    """A group of checks: its name, the question that it answers, and its rules' names."""
+    """A group of checks: its name in JSON, the question that it answers, and its rules' names."""
 
     name: str
     asks: str
     refusals: tuple[str, ...]
 
+    @property
+    def label(self) -> str:
+        """What people read. The JSON API has released `name`, so that cannot be reworded."""
+        return _LABELS.get(self.name, self.name)
+
+
+_LABELS = {
+    "form": "valid format",
+    "coins exist": "inputs exist",
+    "owners signed": "owners' signatures",
+    "chain": "confirmations",
+    "apps known": "known apps",
+    "proof there": "proof included",
+    "right people": "correct recipients",
+    "vault adds up": "zkBTC fully backed",
+    "proof holds": "proof valid",
+    "fee and time": "fee and timing",
+    "no rival": "no conflict",
+}
 
 GATES = (
-    Gate("form", "Is it a transaction, in its usual form?", ("PsbtInvalid", "TxShape")),
+    Gate("form", "Is it a well-formed transaction?", ("PsbtInvalid", "TxShape")),
     Gate("coins exist", "Does every coin that it spends exist?", ("PrevoutMismatch",)),
-    Gate("owners signed", "Has each owner signed for his own coins?", ("WitnessInvalid",)),
+    Gate("owners signed", "Has each owner signed for their coins?", ("WitnessInvalid",)),
     Gate(
         "chain",
-        "Are the coins in a block, deep enough where it matters, and is this operator up to date?",
+        "Are the coins in a block, with enough confirmations, and is this operator up to date?",
         ("NotConfirmed", "ParentUnsafe", "ViewStale"),
     ),
     Gate(
         "apps known",
-        "Are the apps and the tokens in it known, back to where they were made?",
+        "Is the whole history of its apps and tokens known?",
         (
             "SpellInvalid",
             "HistoryMissing",
@@ -64,7 +83,7 @@ GATES = (
     ),
     Gate(
         "right people",
-        "Does everybody get what is his, and nobody something from nothing?",
+        "Does each payment go to its owner, and is nothing created from nothing?",
         (
             "NotKept",
             "PortCount",
@@ -89,12 +108,12 @@ GATES = (
     ),
     Gate(
         "fee and time",
-        "Is the fee sensible, and can it be mined now?",
+        "Is the fee reasonable, and can it be mined now?",
         ("DepositDepth", "OutputForbidden", "FeeOutOfRange", "RecoveryNear"),
     ),
     Gate(
         "no rival",
-        "Are these coins still free, and not promised to another request?",
+        "Are these coins not reserved for another request?",
         ("OutpointTaken", "NotDecided"),
     ),
 )
@@ -119,7 +138,7 @@ def render_gates(failed_index: int | None) -> Html:
             mark = "\N{BALLOT X}"
         else:
             break  # the later gates were not tried
-        marks.append(tag("li", tag("b", mark), " ", gate.name, class_=css_class, title=gate.asks))
+        marks.append(tag("li", tag("b", mark), " ", gate.label, class_=css_class, title=gate.asks))
     return tag("ol", *marks, class_="gates")
 
 

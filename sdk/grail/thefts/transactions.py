@@ -36,7 +36,7 @@ def draft_app_drain(
 ) -> Assembled:
     """Take all tokens that an app guards.
 
-    With `proof`, the transaction pretends to be an action of the app, and has a worthless proof.
+    With `proof`, the transaction pretends to be an action of the app, and has an invalid proof.
     Without `proof`, or if the transaction fits no action, it has no proof.
     """
     draft = Draft(context)
@@ -80,7 +80,7 @@ def draft_vault_drain(
     coin = max(vault, key=lambda candidate: candidate.sats, default=None)
     if coin is None or coin.sats <= 2 * VAULT_REMAINDER:
         raise InvalidInput(
-            f"there is nothing to take: no vault coin has more than {2 * VAULT_REMAINDER:,} sats",
+            f"nothing to steal: no vault coin has more than {2 * VAULT_REMAINDER:,} sats",
             hint="bring bitcoin into the vault first: alice.deposit, then alice.peg_in",
         )
     draft = Draft(context)

@@ -107,7 +107,7 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
     if checked_tx is None or not matches:
         raise InvalidInput(
             "there is no proof in this transaction",
-            hint="give an app's action or a peg-in; a payment between wallets needs no proof",
+            hint="pass the receipt of an action or a peg-in; a plain payment needs no proof",
         )
     checked_app = matches[0]
     assert checked_app.action is not None

@@ -102,7 +102,7 @@ async def signature_shares(session: Session, txid: Txid) -> SignatureShares:
     if not quorum_inputs:
         raise InvalidInput(
             "no operator signed this transaction: the keys of the coins' owners were enough",
-            hint="give a transaction that spends guarded coins, such as a swap or a peg-in",
+            hint="pass a transaction that spends guarded coins, such as a swap or a peg-in",
         )
     request = session.request_log.about(str(txid))
     first = quorum_inputs[0]

@@ -125,7 +125,7 @@ def test_a_refused_theft_names_the_rule_and_who_refused(net: Connection, page: P
     shown = get(page, theft).text
     assert "refused: ProofMissing" in shown
     assert "4 of 4 operators refused" in shown
-    assert "\N{CHECK MARK} guarded coins\N{BALLOT X} proof there" in shown
+    assert "\N{CHECK MARK} guarded coins\N{BALLOT X} proof included" in shown
 
 
 def test_a_deposit_is_drawn_as_guarded_from_the_start(net: Connection, page: Page) -> None:

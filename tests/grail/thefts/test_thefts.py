@@ -152,7 +152,7 @@ def test_an_operator_that_did_not_answer_is_not_said_to_have_refused() -> None:
 def test_a_theft_that_no_operator_has_checked_shows_no_passed_gate(answer: str) -> None:
     theft = Theft("a theft", {"operator-01": answer, "operator-02": SILENT}, 2)
     assert "unknown" in str(theft)
-    assert GATES[-1].name not in str(theft)
+    assert GATES[-1].label not in str(theft)
     assert "unknown" in theft._repr_html_()
     assert 'class="passed"' not in theft._repr_html_()
 

@@ -174,7 +174,7 @@ def make_desk_class(exchange_class: Any) -> type[PooledApp]:
     if outline is None or outline.trades is None:
         raise InvalidInput(
             f"got {as_given(exchange_class, 60)}, expected the class of an exchange",
-            hint=f"give a class that has a line such as {EXAMPLE}",
+            hint=f"pass a class that has a line such as {EXAMPLE}",
         )
     first, second = resolve_first_pair(outline, outline.trades)
     # The cache also depends on the declaration, since a notebook's reload edits a class in place.

@@ -40,7 +40,7 @@ def draft_peg_in(
             )
         if fee > deposit.max_fee:
             most = deposit.max_fee * rate // fee
-            lower = f"give fee_rate={most} or less; if blocks are too full for that, wait, or "
+            lower = f"pass fee_rate={most} or less; if blocks are too full for that, wait, or "
             raise InvalidInput(
                 f"deposit of {amount(coin.sats)} with at most {deposit.max_fee:,} for the fee does "
                 f"not pay the {amount(fee)} that its peg-in costs",
