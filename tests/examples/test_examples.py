@@ -26,12 +26,17 @@ def run(name: str, folder: Path, *arguments: str) -> subprocess.CompletedProcess
     )
 
 
-def test_public_web_ui(tmp_path: Path) -> None:
-    command = [sys.executable, "-u", str(EXAMPLES / "public_web_ui.py")]
+@pytest.mark.parametrize(
+    "options", [[], pytest.param(["--v3"], marks=pytest.mark.nightly)], ids=["v2", "v3"]
+)
+def test_public_web_ui(tmp_path: Path, options: list[str]) -> None:
+    command = [sys.executable, "-u", str(EXAMPLES / "public_web_ui.py"), *options]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with subprocess.Popen(command, text=True, cwd=tmp_path, **pipes) as script:
         url = next(line.split()[-1] for line in script.stdout if line.startswith("address"))
-        assert "Use a play wallet" in httpx.get(f"{url}apps/POOL", timeout=120).text
+        view = httpx.get(f"{url}apps/POOL", timeout=120).text
+        assert "Use a play wallet" in view
+        assert ("Full range" in view) == bool(options)
         script.communicate("\n", timeout=120)
     assert script.returncode == 0
 

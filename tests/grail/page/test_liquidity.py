@@ -12,6 +12,7 @@ from scenarios.public_world import FAUCET_SATS, VisitorClient
 from uniswap_v3 import PoolV3
 
 import grail
+from grail.client.together import routes
 from grail.errors import InvalidInput
 
 V3, SHARES = "apps/POOL/liquidity", "apps/SHARES/liquidity"
@@ -126,6 +127,20 @@ def test_the_chart_sums_all_ranges_on_a_chain_in_a_simulation_and_in_the_api(ser
     served.post(f"{V3}/chart", 400, position="99")
     with pytest.raises(InvalidInput):
         net.liquidity_chart("SHARES")
+
+
+@pytest.mark.parametrize(("search", "pool"), [("quote_path", "POOL"), ("find_best_path", "")])
+def test_V5_another_request_is_answered_during_a_swaps_quote(served, monkeypatch, search, pool):
+    run_search = getattr(routes, search)
+    statuses = []
+
+    def search_beside_a_request(*arguments, **options):
+        statuses.append(served.http.get("network").status_code)
+        return run_search(*arguments, **options)
+
+    monkeypatch.setattr(routes, search, search_beside_a_request)
+    quote = served.get("quote", give="USD", get="zkBTC", buy="0.01 BTC", pool=pool)
+    assert (quote["min_out"], set(statuses)) == ("1000000", {200})
 
 
 def test_the_view_moves_covered_actions_and_charts_only_fields_with_a_unit(served):

@@ -6,7 +6,7 @@ still refuse the user, pay an owner without an address, or have a key that verif
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from weakref import WeakKeyDictionary
 
 import anyio
@@ -59,13 +59,13 @@ class DryRuns:
         self.skip_warning = ""
 
     async def find_best_working_path(
-        self, markets: Sequence[Market], search: Callable[[Sequence[Market]], PathQuote]
+        self, markets: Sequence[Market], search: Callable[[Sequence[Market]], Awaitable[PathQuote]]
     ) -> PathQuote:
         """The best path that passes, or else the best of all: its swap then says what fails.
 
         `search` raises `InvalidInput` if there is no path.
         """
-        best_quote = quote = search(markets)
+        best_quote = quote = await search(markets)
         while (decoy := await self._find_decoy(quote)) is not None:
             markets = [market for market in markets if market.contract != decoy]
             if self._constraints_left <= 0 and any(map(self._budget.is_limited, markets)):
@@ -74,7 +74,7 @@ class DryRuns:
                     self._skip_reason or "Too many exchanges without a name have failed"
                 )
             try:
-                quote = search(markets)
+                quote = await search(markets)
             except InvalidInput:
                 return best_quote
         if self._skip_reason:
