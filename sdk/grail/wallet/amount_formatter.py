@@ -19,11 +19,13 @@ from grail.contract.datatypes.abi.types import join_path
 from grail.display.amounts import (
     BTC,
     NO_DECIMALS,
+    NO_LIMIT,
     SATS_DENOMINATION,
     Denomination,
     Denominations,
     PriceScale,
     amount,
+    amount_or_no_limit,
 )
 from grail.markup import NumberText
 from grail.wallet.named_values import TokenName, label_owner
@@ -58,16 +60,28 @@ class FormattedAmount(NumberText):
 
     def __new__(cls, units: int, token: Denomination) -> Self:
         """Format these units of a token."""
-        instance = super().__new__(cls, amount(units, token))
+        instance = super().__new__(cls, cls._format(units, token))
         instance.units = units
         instance.token = token
         return instance
 
+    @staticmethod
+    def _format(units: int, token: Denomination) -> str:
+        return amount(units, token)
+
     def __reduce__(self) -> tuple[Any, ...]:
-        return FormattedAmount, (self.units, self.token)
+        return type(self), (self.units, self.token)
 
     def __repr__(self) -> str:
         return str(self)  # a list or a record prints it without quotes
+
+
+class FormattedNoLimit(FormattedAmount):
+    """The largest integer in an app's argument or field, which reads "no limit"."""
+
+    @staticmethod
+    def _format(units: int, token: Denomination) -> str:
+        return amount_or_no_limit(units, token)
 
 
 class FormattedPrice(NumberText):
@@ -166,7 +180,9 @@ class AmountFormatter:
             if (scale := self.find_price_scale(path, scopes)) is not None:
                 return FormattedPrice(value, scale)
             token = self.find_token(path, scopes)
-            return value if token is None else FormattedAmount(value, token)
+            if token is None:
+                return value
+            return (FormattedNoLimit if value == NO_LIMIT else FormattedAmount)(value, token)
         if isinstance(value, Record):
             record = Record.of(self.format_fields(path, vars(value), scopes[-1:]))
             record.__record_name__ = value.__record_name__

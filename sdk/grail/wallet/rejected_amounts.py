@@ -13,7 +13,7 @@ from grail.contract.compiled.description import CoinClass, Description, Method
 from grail.contract.datatypes.abi.scalars import APP, TOKEN, Integer
 from grail.contract.datatypes.abi.types import Leaf, Scalar, join_path
 from grail.contract.language.failed_operation import IN_MAIN_UTXO, MINUS, FailedOperation
-from grail.display.amounts import Denomination, PriceScale, amount
+from grail.display.amounts import NO_LIMIT_TEXT, Denomination, PriceScale, amount_or_no_limit
 from grail.errors import Unsatisfied, escaped
 from grail.wallet.amount_formatter import SHARES, AmountFormatter
 from grail.wallet.named_values import TokenName
@@ -56,7 +56,11 @@ class CallAmounts:
         numbers = {name for name, type_ in method.types.items() if isinstance(type_, Integer)}
         if named := numbers & (left_names | right_names):
             texts = {name: text for name, text in texts.items() if name in named}
-        clauses = [f"{name} is {text}" for name, text in texts.items() if text not in known_text]
+        clauses = [
+            f"{name} {'has' if text == NO_LIMIT_TEXT else 'is'} {text}"
+            for name, text in texts.items()
+            if text not in known_text
+        ]
         # On the right of a comparison is a limit, such as `min_out`.
         is_too_large = operation.relation == MINUS or (
             operation.relation in ("at most", "less than") and right_names.isdisjoint(texts)
@@ -74,7 +78,8 @@ class CallAmounts:
             if isinstance(type_, Integer) and name in leaves and name not in method.private:
                 match self._find_meaning(root, leaves, name):
                     case (Denomination() as token,) if token.decimals:
-                        yield name, amount(type_.to_python(leaves[name].number or 0), token)
+                        units = type_.to_python(leaves[name].number or 0)
+                        yield name, amount_or_no_limit(units, token)
 
     def _add_operation(self, error: Unsatisfied, operation: FailedOperation) -> None:
         if text := self._describe_prices(operation):
@@ -88,8 +93,9 @@ class CallAmounts:
             case [Denomination() as left], [Denomination() as right] if (
                 left.decimals or right.decimals
             ):
-                texts = amount(operation.left.value, left), amount(operation.right.value, right)
-                text = escaped(operation.describe(*texts))
+                left_text = amount_or_no_limit(operation.left.value, left)
+                right_text = amount_or_no_limit(operation.right.value, right)
+                text = escaped(operation.describe(left_text, right_text))
                 if text not in str(error):
                     vars(error)[_AMOUNT_HINT] = text
                     error.hint = f"{error.hint}; {text}" if error.hint else text
