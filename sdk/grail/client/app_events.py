@@ -35,7 +35,7 @@ def make_events_method(
         if not isinstance(name, str | None):
             raise WrongArguments(
                 f"got {as_given(name, 60)}, expected the name of an event",
-                hint='write app.events("Paid"), or app.events(limit=5) for the newest five',
+                hint='write app.events("Paid"), or app.events(limit=5) for the latest five',
             )
         if limit is not None and (limit := whole(limit, "events")) < 1:
             raise InvalidInput(f"limit: got {limit}, expected at least 1", hint="or leave it out")

@@ -50,7 +50,7 @@ def read_app_class(app: object) -> tuple[type[PooledApp], dict[str, object] | No
     if not (isinstance(app_class, type) and issubclass(app_class, PooledApp)):
         raise InvalidInput(
             f"got {as_given(app, 60)}, expected a class of an app",
-            hint="give the class itself: wallet.deploy(Lending)",
+            hint="pass the class itself: wallet.deploy(Lending)",
         )
     return app_class, constructor_values
 
@@ -82,7 +82,7 @@ def split_deploy_keywords(
         app_names |= fixed_fields & {"fee_rate"}
     options, values = split_options(keywords, {*DEPLOY_OPTIONS, *ignored_options}, app_names)
     if duplicates := (constructor_values or {}).keys() & values.keys():
-        raise InvalidInput(f"{DEPLOY}: {min(duplicates)} is given twice", hint="give it once")
+        raise InvalidInput(f"{DEPLOY}: {min(duplicates)} is given twice", hint="pass it once")
     for name in sorted(fixed_fields & options.keys() & {"fee_rate", "fee_limit"}):
         message = (
             f"{DEPLOY}: {name}= is the wallet's option here, so {description.name}.{name} keeps "

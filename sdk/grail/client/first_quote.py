@@ -86,6 +86,6 @@ def _decode_quote(raw: bytes) -> Quoted:
         )
     except (ValueError, TypeError, KeyError) as exc:
         raise DecodeError(
-            "the stored limits of this call's first PSBT are damaged",
+            "the stored limits of this call's first PSBT are corrupt",
             hint=_DAMAGED_LIMITS_HINT,
         ) from exc

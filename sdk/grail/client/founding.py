@@ -115,7 +115,7 @@ async def publish_deploy(
             return draft_deploy(configuration.network, app, roster, coin, funding, height=height)
         except InsufficientFunds:
             raise InsufficientFunds(
-                f"the grail coin's {coin.sats:,} sats do not pay {rate:,} sat/vB for the deploy",
+                f"the grail coin's {coin.sats:,} sats cannot pay {rate:,} sat/vB for the deploy",
                 hint="publish at a lower rate: wait for lower fee rates, or lower the node's "
                 "-minrelaytxfee",
             ) from None

@@ -49,7 +49,7 @@ def _suggest_unit(labels: Labels, name: str, one: ParsedAmount) -> str:
         name = {1: "sats", BTC.scale: BTC.name}.get(one.units, "")
     if not name:
         return "convert its numbers"
-    return f'give grail.Amounts(file, "{name}"), or @FILE:{name}'
+    return f'pass grail.Amounts(file, "{name}"), or @FILE:{name}'
 
 
 def _iter_header_units(labels: Labels, header: str) -> Iterator[tuple[str, ParsedAmount]]:

@@ -58,7 +58,7 @@ def render_history(rows: Sequence[HistoryRow], omitted: int, units_note: str) ->
     has_room = sum(map(any, columns.values())) < MAX_COLUMNS
     if has_room:
         columns["Changes"] = changes
-    gap = card.prose(f"{omitted:,} more calls: `.to_frame()` has all") if omitted else ""
+    gap = card.prose(f"{omitted:,} more calls: see `.to_frame()`") if omitted else ""
     yield card.pad(card.table(list(columns), list(zip(*columns.values(), strict=True)), gap))
     note = units_note and tag("small", units_note)
     if any(changes) and has_room:

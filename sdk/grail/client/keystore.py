@@ -218,14 +218,14 @@ class AsyncKeystore:
                 owner = assertion.owner
             if owner is None:
                 raise InvalidInput(
-                    f"this machine knows no entry called {name!r}",
-                    hint="if another machine stored the entry, give the id that put() returned",
+                    f"keystore entry not found on this machine: {name!r}",
+                    hint="if another machine stored the entry, pass the id that put() returned",
                 )
             entry = await fetch_newest_entry(operators, owner)
             if entry is None:
                 raise InvalidInput(
                     f"the operators of this network store nothing for the passkey of {name!r}",
-                    hint="choose another passkey, or open the network on which this one was made",
+                    hint="choose another passkey, or open the network where this one was created",
                 )
             answer, prf = (None, None) if assertion is None else (assertion.answer, assertion.prf)
             shared_secret = await opening.recover_secret(entry, answer, document)
@@ -321,7 +321,7 @@ def _check_reader_types(readers: Sequence[object]) -> None:
         if not is_device and not isinstance(reader, Policy):
             raise WrongArguments(
                 f"got a {type(reader).__name__}, expected a passkey's device, such as a USB key",
-                hint="the keystore takes no password. Leave the argument out, and the browser asks "
+                hint="the keystore takes no password. Omit the argument, and the browser asks "
                 "for a passkey. To back up a wallet without one, write down wallet.mnemonic()",
             )
 

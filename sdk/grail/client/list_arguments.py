@@ -75,7 +75,7 @@ def _split_group(method: Method, name: str, value: object) -> dict[str, object]:
     if len(value) != len(items):
         raise InvalidInput(
             f"{method.name}: {name} has {len(value)} items, expected {len(items)}",
-            hint=f"give one for each of {', '.join(items)}",
+            hint=f"pass one for each of {', '.join(items)}",
         )
     return dict(zip(items, value, strict=True))
 
@@ -91,7 +91,7 @@ def _read_list_items(
         problem = "is missing" if value is None else f"has {len(values)}: {as_given(value, 60)}"
         raise InvalidInput(
             f"{method.name}: {name} {problem}, expected a list of {len(item_names)}",
-            hint=f"write {name}=[.., ..]; in a shell, put commas between the items",
+            hint=f"write {name}=[a, b, ...]; in a shell, put commas between the items",
         )
     with prefix_errors(method.name, name):
         type_ = method.types[item_names[0]]

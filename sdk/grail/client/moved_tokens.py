@@ -63,7 +63,7 @@ def check_moved_tokens(
             )
             hint = f"{_format_token_hint(first.units)}, or declare its token with grail.AmountOf"
             if is_confirmed:
-                hint = "give each token a parameter of its own; if this is right, give an integer"
+                hint = "use a separate parameter for each token; if this is right, pass an integer"
             elif exact and first.is_strict:
                 raise InvalidInput(message, hint=hint)
             warnings.append(f"{message}: {hint}")
@@ -193,7 +193,7 @@ def _check_column_totals(
 
 
 def _format_token_hint(units: int) -> str:
-    return f'name the token that this number counts; if it is right, write "{units} units"'
+    return f'specify the token of this amount; if it is right, write "{units} units"'
 
 
 def _format_moved(labels: Labels, units: int, token: App) -> str:

@@ -27,7 +27,7 @@ def warn_of_rises(
         message = (
             f"{action} now {outcome}, because the app's state has just changed. If that is a price "
             "or a debt, it may be a loss: the default limit rejects only a lower number. To limit "
-            "both directions, send a preview: alice.use(app.preview(alice, ..))"
+            "both directions, send a preview: alice.use(app.preview(alice, ...))"
         )
         if message not in seen_warnings:
             seen_warnings.add(message)

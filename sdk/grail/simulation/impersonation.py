@@ -51,7 +51,7 @@ def _reject_unusable_owner(world: World, text: str) -> None:
         world.directory.check_is_not_an_app(text.number)
         raise InvalidInput(
             f"the address of the owner {text} is unknown: an app stores only its hash",
-            hint="give the address itself",
+            hint="pass the address itself",
         )
     own_hrp = world.directory.hrp
     address = user_input.address(text)
@@ -62,7 +62,7 @@ def _reject_unusable_owner(world: World, text: str) -> None:
             continue
         raise InvalidInput(
             f"got an address of {chain}, expected one of {_CHAINS[own_hrp]} ({own_hrp}1...)",
-            hint=f"here, the same owner is {addresses.to_address(script, own_hrp)}",
+            hint=f"use the same owner's address here: {addresses.to_address(script, own_hrp)}",
         )
     if address.lower().startswith(tuple(f"{hrp}1" for hrp in _CHAINS)):
         parse_address(address, own_hrp)  # raises the error for a mistyped address

@@ -71,7 +71,7 @@ class SimulatedPrices:
             with suppress(InvalidInput):
                 return derive_signing_secret(world, wallet, KEY_PURPOSE)
         raise InvalidInput(
-            f"signing a price needs the key of {wallet}, which this simulation lacks",
+            f"signing a price needs the key of {wallet}, which this simulation does not have",
             hint="make a new wallet the oracle, with sim.set(app, oracle=sim.wallet(name)), "
             "and set the prices with it",
         )

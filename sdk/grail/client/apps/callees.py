@@ -51,7 +51,7 @@ def describe_callees_in_tx(session: Session, caller: Contract, tx: Tx) -> tuple[
 def describe_call_in_tx(session: Session, app: Contract, tx: Tx) -> CalledApp:
     """Return the effects on one app that acts in a published transaction. Raises `Unavailable`."""
     if (description := related_apps.load_description(session, app)) is None:
-        raise Unavailable(f"this machine lacks the description of the callee {app}")
+        raise Unavailable(f"this machine does not have the description of the callee {app}")
     tx_spell = spell.parse(tx)
     assert tx_spell is not None  # every action has one
     outputs = [Coin(NO_COIN, *pair) for pair in zip(tx.outputs, tx_spell.outs, strict=False)]

@@ -86,7 +86,7 @@ def find_own_token_problems(name: str, app: AppOnChain) -> Iterator[str]:
         if expected != MINTER:
             yield from find_own_token_problems(path, peer) if peer else ()
         elif problem := _find_minter_problem(app, field, peer):
-            yield f"{path} {problem}, so others than {name} could mint it"
+            yield f"{path} {problem}, so someone besides {name} could mint it"
 
 
 def _find_false_identity_fields(name: str, app: AppOnChain) -> Iterator[str]:
@@ -97,7 +97,7 @@ def _find_false_identity_fields(name: str, app: AppOnChain) -> Iterator[str]:
 
 def _find_minter_problem(app: AppOnChain, field: str, minter: AppOnChain | None) -> str:
     if minter is None or not matches_field_class(minter.description, app.description, field):
-        return "lacks the rules of an own token"
+        return "does not have the rules of an own token"
     if _has_weaker_keys(minter.description, app.description):
         return "has weaker keys than its app"
     names = [name for name, _ in minter.description.main_utxo.fields]
@@ -114,7 +114,7 @@ def iter_lookalike_warnings(session: Session | None, name: str, app: AppOnChain)
         peer = app.peers.get(names.index(field))
         path = f"{name}.{field}"
         if expected == MINTER and (problem := _find_minter_problem(app, field, peer)):
-            yield f"{path} {problem}, so others than {name} could mint it"
+            yield f"{path} {problem}, so someone besides {name} could mint it"
         elif peer is None or not matches_field_class(peer.description, app.description, field):
             expectation = f"of the class {expected} that {name} was written for"
             yield f"{path} is not an app {expectation}: {risk}"

@@ -72,10 +72,10 @@ def find_message_shape(
             hint="give each NamedTuple of the app its own name",
         )
     raise InvalidInput(
-        f"{description.name} takes no message {requested}",
+        f"{description.name} accepts no message {requested}",
         hint=f"sign {' or '.join(map(str, shapes))}"
         if shapes
-        else "it has no parameter Signed[..]",
+        else "it has no parameter of the type Signed[...]",
     )
 
 

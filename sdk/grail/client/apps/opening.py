@@ -49,9 +49,9 @@ def make_opener(session: Session, make_reader: Callable[[Description, Contract],
         if description is None or not lookalikes.is_genuine_child(description, factory, index):
             name, _ = factory.children[index]
             raise InvalidInput(
-                f"{factory.name} would deploy an app that has not the rules of its {name}, or has "
+                f"{factory.name} would deploy an app without the rules of its {name}, or with "
                 "weaker keys: nothing was paid",
-                hint="do not use this app: no honest wallet has deployed it",
+                hint="do not use this app: it was not deployed by a standard wallet",
             )
         check_app_keys(session, description.compiled)
         chain: AppOnChain = make_reader(description, contract).before_deploy()
@@ -73,7 +73,7 @@ def _require_description(session: Session, contract: Contract) -> Description | 
     if (description := related_apps.load_description(session, contract)) is None:
         error = NotFetched(
             f"the call needs the app {session.labels.show(contract.token)}, whose description this "
-            "machine lacks: nothing was paid",
+            "machine does not have: nothing was paid",
             hint="try again. If no host has it, its deployer's wallet uploads it at its next use",
         )
         error.contract = contract

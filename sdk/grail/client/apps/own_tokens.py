@@ -69,7 +69,7 @@ def pin_first_input(origin: OutPoint, build: TxBuilder) -> TxBuilder:
             if coin.outpoint == origin:
                 return build(replace(funding, origin=coin))
         raise Unavailable(
-            f"another call has spent {origin}, which was to give the app its id",
+            f"another call has spent {origin}, from which the app's id is derived",
             hint="only fees were paid: deploy the app again",
         )
 
@@ -84,7 +84,7 @@ def check_minters(name: str, app: AppOnChain) -> None:
     for problem in find_own_token_problems(name, app):
         raise InvalidInput(
             f"{problem}: nothing was paid",
-            hint="do not use this app: no honest wallet has deployed it",
+            hint="do not use this app: it was not deployed by a standard wallet",
         )
     for minter in _iter_minters(app):
         if minter.pool and not minter.pool.spendable(app.context.height, unconfirmed=False):

@@ -68,8 +68,8 @@ def check_payees(built: Assembled) -> None:
     for script in scripts:
         if not is_payable(TxOut(CARRIER, script)):
             raise InvalidInput(
-                f"the action would pay the script {script[:8].hex()}.., which is no address that "
-                "the operators pay",
+                f"the action would pay the script {script[:8].hex()}.., which is not an address "
+                "that the operators pay",
                 hint="ask the user who set this owner to use a standard address",
             )
     if scripts:
@@ -219,6 +219,6 @@ def report_lost_payment(
     if is_user_chosen:
         raise InvalidInput(
             f"{message} would be lost",
-            hint="nothing was sent: give a wallet, or an app that collects",
+            hint="nothing was sent: pass a wallet, or an app that collects",
         )
     warn(AppWarning(f"{message} is lost"))

@@ -50,7 +50,7 @@ async def rebuild_app(
             raise WrongArguments(
                 f"{app.__name__}: got first entries for {', '.join(sorted(entries))}, expected "
                 f"{', '.join(sorted(maps)) or 'none'}",
-                hint="give only the maps and sets that the deploy gave. Fields are on the chain",
+                hint="pass only the maps and sets that the deploy got. Fields are on the chain",
             )
         rebuilt = [await _add_first_entries(session, contract, app, description, entries)]
         if keys is not None:
@@ -65,7 +65,7 @@ async def rebuild_app(
     raise InvalidInput(
         f"{app.__name__} with these keys and first entries is not the app "
         f"{session.labels.show(contract.token)}",
-        hint="give the unchanged class, the folder as it was at the deploy, and the same entries",
+        hint="pass the unchanged class, the folder as it was at the deploy, and the same entries",
     )
 
 

@@ -135,7 +135,7 @@ async def check_app_field_classes(
             )
             raise InvalidInput(
                 f"{app.name}.{name}: got {actual}, expected an app of the class {expected}",
-                hint="give an app that was deployed from the unchanged class",
+                hint="pass an app that was deployed from the unchanged class",
             )
         peers[fields.index(name)] = token.contract
     new_app = AppOnChain(app, Contract(bytes(32), app.compiled.vk), session.context(), None, {})
@@ -210,13 +210,13 @@ def get_app_owner_script(session: Session, owner: object) -> bytes | None:
         raise InvalidInput(
             f"{session.labels.show(owner.token)} cannot be an owner: it neither calls other apps "
             "nor collects payments, so what it owns would be lost",
-            hint="give a wallet, or an app with an action that uses tx.call or tx.collect",
+            hint="pass a wallet, or an app with an action that uses tx.call or tx.collect",
         )
     if session.ledger.token(owner.token.fe) is None:
         raise InvalidInput(
             "got an app of another network as an owner, or one whose deployment was undone: what "
             "it owns would be lost",
-            hint="give an app of this network: net.app(name)",
+            hint="pass an app of this network: net.app(name)",
         )
     return session.context().guard(owner).script_pubkey
 

@@ -53,6 +53,6 @@ def require_deployed_app(wallet: SigningWallet, app: object) -> AsyncDeployedApp
     ):
         raise InvalidInput(
             f"got {as_given(app, 60)}, expected a deployed app of this wallet's network",
-            hint="give the result of deploy() or net.app()",
+            hint="pass the result of deploy() or net.app()",
         )
     return inner

@@ -107,8 +107,8 @@ class StatedFee:
             method = getattr(main_kind.plain, fee, None)
             if not inspect.isfunction(method) or getattr(method, "is_action", False):
                 raise InvalidInput(
-                    f"{name} states fee={fee!r:.40}, expected the name of one of its methods",
-                    hint=f"for a field, give its scale too: fee=({fee!r:.40}, 10_000)",
+                    f"{name} declares fee={fee!r:.40}, expected the name of one of its methods",
+                    hint=f"for a field, pass its scale too: fee=({fee!r:.40}, 10_000)",
                 )
             self._roles = self._infer_parameter_roles(
                 getattr(app.layout.app, fee), fee, app.layout.app
@@ -116,7 +116,7 @@ class StatedFee:
         elif isinstance(fee, tuple | list):
             if fee[0] not in main_kind.names:
                 raise InvalidInput(
-                    f"{name} states its fee in {fee[0]!r:.40}, expected one of its fields: "
+                    f"{name} declares its fee in {fee[0]!r:.40}, expected one of its fields: "
                     f"{', '.join(main_kind.names)}"
                 )
             self._field_index = main_kind.names.index(fee[0])
@@ -139,7 +139,7 @@ class StatedFee:
                 )
         if [*roles.values()].count("amount") > 1:
             raise InvalidInput(
-                f"{self._name} states its fee with {name}({', '.join(roles)}), expected one amount",
+                f"{self._name} declares a fee with {name}({', '.join(roles)}), expected one amount",
                 hint="it may also take tx, and the Token that is paid or a bool: annotate these",
             )
         return roles
@@ -160,7 +160,7 @@ class StatedFee:
         if isinstance(units, int | float) and (self.on_output or units <= paid):
             return (0, units) if self.on_output else (units, 0)
         raise InvalidInput(
-            f"{self._name} states a fee of {units!r:.40}, "
+            f"{self._name} reports a fee of {units!r:.40}, "
             f"expected at most the {paid:,} units that are paid"
         )
 
@@ -176,7 +176,7 @@ class StatedFee:
         share = Fraction(main_utxo.fields[self._field_index], self._fee[1])
         if share >= 1:
             raise InvalidInput(
-                f"{self._name} states a fee of {float(share):g}, expected a share below 1"
+                f"{self._name} reports a fee of {float(share):g}, expected a share below 1"
             )
         return share
 
@@ -199,7 +199,7 @@ class StatedFee:
         except Refusal as rejection:
             reason = rejection.error().args[0]
             raise InvalidInput(
-                f"{self._name} cannot state the fee of {amount_in:,}: {reason}"
+                f"{self._name} cannot compute the fee for {amount_in:,}: {reason}"
             ) from None
         finally:
             values.current_plain_call.reset(context_token)

@@ -48,12 +48,12 @@ MAX_CACHED_FILLS = 256
 """Maximum number of trades that a market remembers."""
 
 _NOT_A_TRADE_HINT = web_wording.advice(
-    "its action is no plain trade: app.preview(..) shows what it does",
-    web="its action is not a plain trade: preview that action to see what it does",
+    "its action is not a simple trade: call app.preview(...) to see what it does",
+    web="its action is not a simple trade: preview that action to see what it does",
 )
 
 _OTHER_TOKEN_HINT = web_wording.advice(
-    "check which token it pays out, with app.preview(..)",
+    "check which token it pays out, with app.preview(...)",
     web="preview its action to see which token it pays out",
 )
 
@@ -128,7 +128,7 @@ def make_not_an_exchange_error(name: str) -> InvalidInput:
     """Return the error for a token, or for an app that does not declare `Trades`."""
     return InvalidInput(
         f"{name} is not an exchange",
-        hint=f"give a pool, or an app whose class has a line such as {EXAMPLE}",
+        hint=f"pass a pool, or an app whose class has a line such as {EXAMPLE}",
     )
 
 
@@ -306,7 +306,7 @@ class Market:
                 )
         return (
             "its action takes nothing now. If it only moves the price, as across a gap between "
-            "ranges, send it once with wallet.use(..); else try another exchange"
+            "ranges, send it once with wallet.use(...); else try another exchange"
         )
 
     def tried(self, side: int, units: int) -> Fill | None:
@@ -655,4 +655,6 @@ def _extrapolate_cost_to_zero(small: Fill, large: Fill) -> float:
 
 
 def _unpickled(_side: int, _units: int) -> NoReturn:
-    raise InvalidInput("this is a pickled copy, which lacks the app", hint="call net.pool(..)")
+    raise InvalidInput(
+        "this is a pickled copy, which is not connected to the app", hint="call net.pool(..)"
+    )

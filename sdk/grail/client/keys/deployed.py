@@ -26,7 +26,7 @@ _PUBLIC_SEED_WARNING = "They come from the public seed, so anybody can forge pro
 _HIDDEN_SEED_WARNING = (
     "The app claims a ceremony, but has the public seed's keys, so anybody can forge proofs."
 )
-_SINGLE_PARTY_WARNING = "One party made them, and can forge proofs."
+_SINGLE_PARTY_WARNING = "One party generated them, and can forge proofs."
 _UNVERIFIED_CEREMONY_WARNING = (
     "The contributors are as the files list them. Together they can forge proofs, and so can an "
     "author who made up the list.\nTo check it, get the author's class and folder, and "
@@ -161,7 +161,7 @@ async def send_keys(
     upload = sending.SentKeys(app.name, results)
     if not upload.kept:
         raise Unavailable(
-            f"no host takes the keys of {app.name}: {upload.faults}", hint="try again later"
+            f"no host accepted the keys of {app.name}: {upload.faults}", hint="try again later"
         )
     return upload
 

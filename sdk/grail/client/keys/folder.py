@@ -28,7 +28,7 @@ def read_folder_path(keys: object) -> Path:
     if not isinstance(keys, str | PathLike) or not str(keys).strip():
         raise WrongArguments(
             f"keys: got {as_given(keys, 60)}, expected the path of a folder",
-            hint='give the folder that `grail keys new` made: keys="keys/"',
+            hint='pass the folder that `grail keys new` created: keys="keys/"',
         )
     return Path(keys).expanduser()
 
@@ -108,7 +108,7 @@ def find_keys(app: CompiledApp, folder: Path) -> dict[str, bytes]:
     zkeys = {action: raw for action, digest in hashes.items() if (raw := files.get(digest))}
     if missing := sorted(hashes.keys() - zkeys.keys()):
         raise InvalidInput(
-            f"{folder}: it lacks the keys of {', '.join(missing)} that {app.name} has on chain",
-            hint="give the folder as it was at the deploy: a later contribution changes its keys",
+            f"{folder}: missing the keys of {', '.join(missing)} that {app.name} has on chain",
+            hint="pass the folder as it was at the deploy: a later contribution changes its keys",
         )
     return zkeys

@@ -31,7 +31,7 @@ class NetworkKeys:
         bundles = [attach_verified_keys(app, keys).bundle for app in apps]
         if any(bundle.setup.single_party for bundle in bundles):
             raise InvalidInput(
-                f"{folder}: a key has only one contribution, whose maker can forge proofs",
-                hint="each party runs `grail keys contribute` on the folder, in turn",
+                f"{folder}: a key has only one contribution, whose creator can forge proofs",
+                hint="have each party run `grail keys contribute` on the folder, in turn",
             )
         return cls(tuple(bundle.serialize() for bundle in bundles), keys)

@@ -119,7 +119,7 @@ async def verify_app(
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
             f"got {as_given(app, 60)}, expected a class of an app",
-            hint='give the class itself: net.verify_app("FUND", Fund, keys="keys")',
+            hint='pass the class itself: net.verify_app("FUND", Fund, keys="keys")',
         )
     verifier = _FamilyVerifier(app, keys)
     descriptions = dict[bytes, Description]()
@@ -131,8 +131,8 @@ async def verify_app(
         path = ".".join((name, *member.path))
         if member.vk is None:
             raise Unavailable(
-                f"{path} names no app that this machine can find, so it cannot be checked",
-                hint="try again when the hosts answer; until then, pay nothing into the app",
+                f"{path} refers to an app that this machine cannot find, so it cannot be checked",
+                hint="try again when the hosts respond; until then, pay nothing into the app",
             )
         member_contract = member.contract or Contract(bytes(32), member.vk)
         if (
@@ -142,7 +142,7 @@ async def verify_app(
         ) is None:
             if member.vk not in session.ledger.bundles:
                 raise Unavailable(f"no host has the bundle of {path}", hint="try again later")
-            raise _make_mismatch_error(f"{path} was not made from a class")
+            raise _make_mismatch_error(f"{path} was not compiled from a class")
         if member.contract is not None:
             AppReader(
                 session, description, member_contract
@@ -185,12 +185,12 @@ class _FamilyVerifier:
         if expected is None:
             raise _make_mismatch_error(
                 f"{name} has other rules than the class {classes[0].__name__}",
-                "give the unchanged class. If an earlier version compiled it to other rules, "
+                "pass the unchanged class. If an earlier version compiled it to other rules, "
                 "net.app(app, Class) says so",
             )
         if has_seeded_keys(bundle) and self._folders:
             raise _make_mismatch_error(
-                f"{name} has no ceremony's keys, but those of {_PUBLIC_SEED_LABEL}"
+                f"{name} has no keys from a ceremony, only those of {_PUBLIC_SEED_LABEL}"
             )
         sources = [None] if has_seeded_keys(bundle) else self._find_ceremonies(name, member)
         for keys in sources:
@@ -214,8 +214,13 @@ class _FamilyVerifier:
             self._ceremonies[app] = [*self._verify_matching_folders(app, errors)]
             if not self._ceremonies[app]:
                 raise InvalidInput(
-                    "; ".join([f"{name} claims a ceremony, but got no folder for it", *errors]),
-                    hint='give the folders of the app and its callees: keys=["keys", "pool-keys"], '
+                    "; ".join(
+                        [
+                            f"{name} claims keys from a ceremony, but its folder was not passed",
+                            *errors,
+                        ]
+                    ),
+                    hint='pass the folders of the app and its callees: keys=["keys", "pool-keys"], '
                     "or --keys for each",
                 )
         return self._ceremonies[app]

@@ -80,7 +80,7 @@ class AmountColumn:
             self._count_decimals(self.unit)
         except InvalidInput as exc:
             if self._is_token("zkBTC"):
-                exc.hint = 'give "BTC of zkBTC" or "sats of zkBTC" as the token of grail.Amounts'
+                exc.hint = 'pass "BTC of zkBTC" or "sats of zkBTC" as the token of grail.Amounts'
             raise
 
     def choose_format(self, cells: Iterable[tuple[str, object]]) -> None:
@@ -128,13 +128,13 @@ class AmountColumn:
                 not self.unit.raw and self._is_token(name)
             ):
                 continue
-            problem = f"{row}: got an amount in {sign}, which is not the sign of the list's token"
+            problem = f"{row}: got an amount in {sign}, which is not the symbol of the list's token"
             is_other = any(map(self._is_token, [*_CURRENCY_SIGNS.values(), "zkBTC", "sats", "sat"]))
             if is_other or len(rows_by_sign) > 1 or self._options.columns is None:
                 raise InvalidInput(
                     problem,
-                    hint="name the column that counts the token, with columns= in grail.Amounts; "
-                    "or convert the amounts, and delete the signs",
+                    hint="name the column of token amounts, with columns= in grail.Amounts; "
+                    "or convert the amounts, and delete the symbols",
                 )
             self.warnings.append(f"{problem}. {sign}1 is read as one token")
 
@@ -203,14 +203,16 @@ class AmountColumn:
         self._check_precision(cell, value, decimals)
         rounded = self._round(value, text)
         number = f"{rounded.normalize(_EXACT) if self._options.scale else rounded:f}"
-        hint = "give an amount that fits the field; with fewer decimals, a token has larger amounts"
+        hint = (
+            "use an amount that fits the field; a token with fewer decimals allows larger amounts"
+        )
         if value < 0:
             hint = "an unsigned field has no negative amounts"
         elif "." not in number and not self._options.scale:
             hint = f"{text.number} is read as whole tokens: {WEI_HINT}. Otherwise, {hint}"
         fraction = number.partition(".")[2]
         if len(fraction.rstrip("0")) > decimals or (fraction and not decimals):
-            hint = f"to drop the further digits, {_ROUNDING_HINT}"
+            hint = f"to drop the extra digits, {_ROUNDING_HINT}"
         elif len(fraction) == 3 and (self._decimal_mark or self._options.scale or rounded != value):
             number += "0"  # `check_entries` would warn that this point may separate thousands
         return self._check_text(AmountText(number, text.unit, text.raw), hint)
@@ -253,7 +255,7 @@ class AmountColumn:
             if not self._options.rounding or math.ulp(cell) > 10.0**-decimals:
                 raise InvalidInput(
                     f"got the float {cell}, which may have been rounded",
-                    hint="give the file itself, or read it with dtype=str"
+                    hint="pass the file itself, or read it with dtype=str"
                     + ("" if self._options.rounding else '; or add rounding="nearest"'),
                 )
         elif int(exponent) > 0 and not isinstance(cell, Decimal):
@@ -291,7 +293,7 @@ def _check_scaled_cell(cell: object) -> None:
     if not text.removeprefix("-").isdecimal() or split_exact_number(text, ".") is None:
         raise InvalidInput(
             f"got {as_given(cell)}, expected digits only, because of scale=",
-            hint="give the original file, or read it with dtype=str; for whole tokens, drop scale=",
+            hint="pass the original file, or read it with dtype=str; for whole tokens, drop scale=",
         )
 
 

@@ -22,7 +22,7 @@ def extract_chosen_columns(
     if len(choices) > len(fields) or not all(field.has_default for field in fields[len(choices) :]):
         raise InvalidInput(
             f"columns: got {len(choices)}, expected {len(fields)}",
-            hint=f"name one for each of: {', '.join(field.name for field in fields)}",
+            hint=f"specify one for each of: {', '.join(field.name for field in fields)}",
         )
     if not source.rows:
         return EntryTable([])
@@ -93,7 +93,7 @@ def _extract_without_header(
         if len(cells) != width:
             raise InvalidInput(
                 f"{location}: got {len(cells)} values, but {rows[0].location} has {width}",
-                hint="give each row all its cells, delete a title, and write 1000, not 1,000",
+                hint="fill in every cell of each row, delete a title, and write 1000, not 1,000",
             )
     for index in sorted({*range(width)} - {*indices}):
         check_ignored_column(chosen, str(index), index, indices, rows)
@@ -105,8 +105,8 @@ def _split_header(source: RowSource, choices: Sequence[str]) -> tuple[InputRow, 
         return source.header, source.rows
     if source.layout is not RowLayout.TEXT:
         raise InvalidInput(
-            "columns: got a list without names of columns",
-            hint="leave out columns=, or give a CSV file, a DataFrame or a list of dicts",
+            "columns: got a list without column names",
+            hint="omit columns=, or pass a CSV file, a DataFrame or a list of dicts",
         )
 
     def score_row(row: InputRow) -> tuple[int, bool]:

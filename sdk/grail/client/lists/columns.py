@@ -201,7 +201,7 @@ def check_split_numbers(
             if is_suspect and re.fullmatch(r"-?\d{1,3},\d{3}", joined):
                 raise InvalidInput(
                     f"{location}: {joined} can be one number, or two values",
-                    hint="write a number without commas; or give each row all its cells",
+                    hint="write a number without commas; or fill in every cell of each row",
                 )
 
 
@@ -283,7 +283,7 @@ def check_ignored_column(
         for row, text in zip(rows, texts, strict=True):
             if text in {"no", "false"}:
                 raise InvalidInput(
-                    f"{row.location}: {as_given(name, 40)} is {text}, but a set takes every row",
+                    f"{row.location}: {as_given(name, 40)} is {text}, but a set adds every row",
                     hint="keep only the rows of members, and delete that column",
                 )
     previous_column = dict(zip(used_indices, schema.columns, strict=True)).get(index - 1)
@@ -342,7 +342,7 @@ def _choose_columns(
         raise InvalidInput(
             f"{head.location} has the columns {as_given(', '.join(names), 200)}, expected "
             f"{len(columns)}: {', '.join(parts)}{cause}",
-            hint=f"give only these columns, or call them {', '.join(parts)}"
+            hint=f"keep only these columns, or name them {', '.join(parts)}"
             + (f"; or {COLUMNS_HINT}" if reader.amounts else ""),
         )
     index_by_part |= zip(unmatched, by_type or free_indices, strict=False)
@@ -372,7 +372,7 @@ def _choose_columns(
         value = names[index_by_part[len(columns) - 1]]
         warnings += [
             f"{head.location}: the values come from {as_given(value, 40)}, and not from "
-            f"{as_given(names[index], 40)}. Delete the column that is not meant"
+            f"{as_given(names[index], 40)}. Delete the column that you do not need"
             for index in free_indices
             if index not in index_by_part.values() and _is_amount_name(names[index])
         ][:1]
@@ -430,7 +430,7 @@ def _check_guessed_amount_column(
         message = (
             f"{head.location}: {part} comes from {as_given(name, 40)}, which may not be amounts"
         )
-        return [f"{message}. If it is meant, call it {part}"]
+        return [f"{message}. If that is intended, rename it to {part}"]
     return []
 
 

@@ -25,7 +25,7 @@ def find_json_table(document: dict[Any, Any], name: str) -> tuple[str, Any] | No
     if len(tables) > 1:
         paths = ", ".join(as_given(".".join(path), 40) for path, _ in tables[:10])
         raise InvalidInput(
-            f"got {len(tables):,} tables, expected one: {paths}", hint="give only one of them"
+            f"got {len(tables):,} tables, expected one: {paths}", hint="pass only one of them"
         )
     return next(((".".join(path), rows) for path, rows in tables), None)
 

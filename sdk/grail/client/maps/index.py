@@ -115,7 +115,7 @@ class MapIndex:
 
     def _make_missing_history_error(self) -> Unavailable:
         return Unavailable(
-            f"{self._name} has maps, and this connection lacks a part of its history",
+            f"{self._name} has maps, and this connection is missing part of its history",
             hint="try again; the chain may have changed meanwhile",
         )
 
@@ -131,7 +131,7 @@ class MapIndex:
                 or (tree.root.to_bytes(32), size) != published
             ):
                 raise DecodeError(
-                    f"{self._name}.{shape.name} is not what the app has published: it "
+                    f"{self._name}.{shape.name} differs from what the app published: it "
                     "may have hidden entries",
                     hint="do not use this app",
                 )

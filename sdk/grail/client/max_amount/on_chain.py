@@ -138,6 +138,6 @@ def _check_fee_reserve(planned: Planned, funding: Purse) -> None:
     if remaining < (reserve := max(FEE_RESERVE, 2 * built.fee)):
         raise InsufficientFunds(
             f'the call would leave {amount(remaining)}, and "max" keeps {reserve:,} for later fees',
-            hint="get more sats, or give a number",
+            hint="get more sats, or pass a number",
             missing=reserve - remaining,
         )

@@ -88,12 +88,12 @@ def read_max_request(
     if not is_allowed:
         raise InvalidInput(
             f"{method.name}: {name}: got {values[name]!r}, expected {Integer.expected}",
-            hint='give a number: "max" works only when you preview or send one action by itself',
+            hint='pass a number: "max" works only when you preview or send one action by itself',
         )
     if len(names) > 1:
         raise InvalidInput(
             f'{method.name}: got "max" for {" and ".join(names)}, expected it for one amount',
-            hint="give numbers for the others, since each maximum depends on them",
+            hint="pass numbers for the others, since each maximum depends on them",
         )
     # A `Bytes32` is an id or a preimage. A form must not post it early, but it limits no amount.
     private = [
@@ -104,6 +104,6 @@ def read_max_request(
     if private:
         raise InvalidInput(
             f'{method.name}: {name} cannot be "max", because {private[0]} may be a secret',
-            hint="give a number: the largest one could reveal a private value",
+            hint="pass a number: the largest one could reveal a private value",
         )
     return MaxRequest(name)

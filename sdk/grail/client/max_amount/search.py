@@ -32,8 +32,8 @@ def find_max(method: Method, request: MaxRequest, run_trial: Trial) -> MaxAmount
     name = request.parameter
     if request.is_expired:
         raise InvalidInput(
-            f'{method.name}: the preview has expired, so the most that "max" may send is unknown',
-            hint="make a new preview, and send it with the same key",
+            f'{method.name}: the preview has expired, so the limit of "max" is unknown',
+            hint="create a new preview, and send it with the same key",
         )
     values = cast(Integer, method.types[name]).range
     top = values[-1]
@@ -55,11 +55,11 @@ def find_max(method: Method, request: MaxRequest, run_trial: Trial) -> MaxAmount
     if values.start < 0:  # a signed number may be a tick, with which a cost can rise in proportion
         keys = [key for key in keys if abs(moves[key]) == amount]
     if not keys:
-        problem = "it is no quantity that the call pays or receives"
+        problem = "it is not an amount that the call pays or receives"
         raise InvalidInput(
             f'{method.name}: {name} cannot be "max", because '
             + (problem if any(moves.values()) else "the call would move nothing"),
-            hint='give a number: "max" is for an amount that is paid or received, and for no limit',
+            hint='pass a number: "max" is for an amount that is paid or received, not for a limit',
         )
 
     payment = _find_payment(trials, amount, keys)

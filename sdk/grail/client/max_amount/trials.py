@@ -111,7 +111,7 @@ class Trials:
         unpaid = [n for n, error in errors.items() if isinstance(error, InsufficientFunds)]
         amount = min(unpaid or errors)
         error = errors[amount]
-        hint = f'"max" found no {parameter} that passes, and this is the error for {amount:,}'
+        hint = f'"max" found no {parameter} that the app accepts. This is the error for {amount:,}'
         replace_hint(error, f"{hint}; {error.hint}" if unpaid and error.hint else hint)
         return error
 

@@ -94,7 +94,7 @@ class WholeBalance:
         if self._asset is not None:
             remainder["beyond the call's first amount"] = spendable - self.initial_units
             unchecked = session.ledger.unchecked(self._script).get(self._asset, 0)
-            remainder["from an app whose rules this machine lacks"] = unchecked
+            remainder["from an app whose rules are missing on this machine"] = unchecked
         return describe_remainder(self._token, remainder)
 
     @contextmanager
@@ -106,7 +106,7 @@ class WholeBalance:
             if self._count_units(self._select_funding().coins) > self.initial_units:
                 error.hint = (
                     f'"max" stands for {amount(self.initial_units, self._token)}, as in the first '
-                    f"attempt of this call. To give more, write the number. Otherwise, {error.hint}"
+                    f"attempt of this call. To pay more, write the number. Otherwise, {error.hint}"
                 )
             raise
 

@@ -51,7 +51,7 @@ def _bind_arguments(
     if len(values) < len(args) + len(kwargs):
         problems.append("got too many arguments")
     if problems:
-        hint = f"call {spec.name}({', '.join(spec.roles)}); only a standing price may be left out"
+        hint = f"call {spec.name}({', '.join(spec.roles)}); only a standing price may be omitted"
         raise WrongArguments(f"{spec.name}: {', '.join(problems)}", hint=hint)
     return values
 
@@ -79,7 +79,7 @@ def _read_price(source: MetricSource, pair: Pair, value: object) -> int:
         return source.reader.amounts.read_price(value, None, list(map(feed.get_token, pair)))
     raise InvalidInput(
         f"got {as_given(value)}, expected a price",
-        hint=f'write "NUMBER {feed.format_pair(pair)}", or give the result of oracle.sign',
+        hint=f'write "NUMBER {feed.format_pair(pair)}", or pass the result of oracle.sign',
     )
 
 

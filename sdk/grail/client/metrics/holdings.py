@@ -67,7 +67,7 @@ def list_share_values(provider: Provider, units: TokenUnits) -> list[MetricValue
     try:
         worth = run_now(provider.remove(stake, stake.size)).gets
     except GrailError as error:
-        problem = f"leaving is rejected now: {error.args[0]}"
+        problem = f"the app would reject a withdrawal now: {error.args[0]}"
         getters = [partial(_raise_unknown, problem)] * 2
     else:
         getters = [partial(int, amount) for amount in worth]

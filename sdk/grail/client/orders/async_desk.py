@@ -115,5 +115,5 @@ def _get_known_class(exchange: AsyncDeployedApp) -> Any:
         return Pool
     raise InvalidInput(
         f"the deploy of a desk needs the class of {exchange.name}",
-        hint=f"give the class {exchange.description.name} too. The desk's users do not need it",
+        hint=f"pass the class {exchange.description.name} too. The desk's users do not need it",
     )

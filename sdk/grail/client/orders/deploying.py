@@ -28,13 +28,13 @@ def build_desk(exchange_class: type, market: Market) -> PooledApp:
             raise InvalidInput(
                 f"{market.name} cannot have an order desk: a trade also costs sats or a third "
                 "token, which an order does not hold",
-                hint="trade there by calling its action",
+                hint="call the exchange's action directly",
             )
         if extras := [*run.other_tokens, *(["sats"] if run.rebate else [])]:
             raise InvalidInput(
                 f"{market.name} cannot have an order desk: a trade also pays "
                 f"{' and '.join(extras)}, which a desk cannot pass on to orders",
-                hint="trade there by direct swaps",
+                hint="swap on the exchange directly",
             )
         if run.pays_to_sender:
             raise InvalidInput(
@@ -75,7 +75,7 @@ def forecast_desk_error(exchange_class: type[PooledApp]) -> InvalidInput | None:
 def _make_unsuitable_error(exchange_class: type, reason: str) -> InvalidInput:
     return InvalidInput(
         f"{exchange_class.__name__} cannot have an order desk: {reason}",
-        hint="trade there by direct swaps",
+        hint="swap on the exchange directly",
     )
 
 

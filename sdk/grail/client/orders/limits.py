@@ -47,8 +47,8 @@ def quote_market_limit(
             "StaleTip",
             "others have just moved the price: "
             f"this gets {amount(trade.taken, direction.bought)}, "
-            f"but {amount(confirmed.taken, direction.bought)} as of the newest block",
-            hint="try again after the next block, or make a limit order",
+            f"but {amount(confirmed.taken, direction.bought)} as of the latest block",
+            hint="try again after the next block, or place a limit order",
         )
     least = max(trade.taken * (SCALE - request.slippage) // SCALE, 1)
     quote = PathQuote([Hop(market, direction.side)], [trade])

@@ -63,7 +63,7 @@ class DeskOrders:
         """Return an order's desk as an app, and the order. Raises `InvalidInput` without one."""
         reader, placed = self._find(order)
         if placed is None:
-            raise InvalidInput("this order was undone: the network does not have its transaction")
+            raise InvalidInput("this order was reverted: the network does not have its transaction")
         return reader.app, placed
 
     def warn_of_earlier_orders(self) -> None:

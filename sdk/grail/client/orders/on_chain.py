@@ -40,7 +40,9 @@ class ChainDeskReader(DeskReader):
         chain = _load_desk(app)
         names = [name for name, _ in app.description.main_utxo.fields]
         if (peer := chain.peers.get(names.index("exchange"))) is None:
-            raise InvalidInput(f"{app.name} names no app of this network", hint="do not use it")
+            raise InvalidInput(
+                f"{app.name} refers to an app that is not on this network", hint="do not use it"
+            )
         exchange = AsyncDeployedApp(app.session, peer.description, peer.contract)
         super().__init__(app, exchange, dict(zip(names, chain.pool_fields, strict=False)))
 

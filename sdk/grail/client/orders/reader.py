@@ -38,7 +38,7 @@ def make_no_desk_error(name: str) -> InvalidInput:
     """Return the error for an app that is no desk, and has none."""
     return InvalidInput(
         f"{name} is neither an order desk, nor an exchange whose desk this machine knows",
-        hint="give a desk's name or id, or deploy one: grail.OrderDesk.deploy(net, wallet, pool), "
+        hint="pass a desk's name or id, or deploy one: grail.OrderDesk.deploy(net, wallet, pool), "
         "or `grail order deploy`",
     )
 
@@ -159,5 +159,5 @@ class DeskReader(ABC):
     def _make_unknown_order_error(self) -> InvalidInput:
         return InvalidInput(
             f"{self.app.name} has no such order",
-            hint="give one of this desk's orders, its id, or the receipt of its placing",
+            hint="pass one of this desk's orders, its id, or the receipt of wallet.place",
         )

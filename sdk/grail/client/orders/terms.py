@@ -195,8 +195,8 @@ class OrderTerms(Renderable):
         """Apply the further arguments of `place`. Raises `InvalidInput` for all but `delay`."""
         if holding is not None or fields:
             raise WrongArguments(
-                f"got {', '.join(fields) or as_given(holding, 40)}, but the order is complete",
-                hint="give the amount and the limit to desk.sell(..)",
+                f"got {', '.join(fields) or as_given(holding, 40)}, but the order has its terms",
+                hint="pass the amount and the limit to desk.sell(...)",
             )
         if delay is None:
             return self
@@ -210,7 +210,7 @@ class OrderTerms(Renderable):
                 f"the order expires with block {self.expires:,}, and the next is {height + 1:,}: "
                 "no block is left for a fill",
                 is_deadline=True,
-                hint="nothing was sent. Make a new order if you accept the present terms",
+                hint="nothing was sent. Create a new order if you accept the current terms",
             )
 
     # ---- a watch-only wallet's PSBTs. The terms are their own `QuoteLimit`.

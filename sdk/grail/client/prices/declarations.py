@@ -50,7 +50,9 @@ def read_pair(hint: Any, description: Description, location: str) -> Pair | None
 def _find_annotation(hint: Any, location: str) -> PriceOf | None:
     metadata = get_args(hint)[1:] if get_origin(hint) is Annotated else ()
     if any(item is PriceOf for item in metadata):
-        raise InvalidInput(f"{location}: PriceOf names no tokens", hint=f"write {EXAMPLE}")
+        raise InvalidInput(
+            f"{location}: PriceOf does not specify its tokens", hint=f"write {EXAMPLE}"
+        )
     return next((item for item in reversed(metadata) if isinstance(item, PriceOf)), None)
 
 

@@ -128,7 +128,7 @@ class WrittenPrices:
         if price is not None and price != parse_amount(self.labels, text).units:
             raise InvalidInput(
                 f"got {text}, expected a price as an integer",
-                hint=f"write {price}; or give the prices in a list or a dict, and not in a file",
+                hint=f"write {price}; or pass the prices in a list or a dict, and not in a file",
             )
 
     def find_scale(self, path: str) -> PriceScale | None:
@@ -182,5 +182,5 @@ class WrittenPrices:
         try:
             return self.get_app_token(name)
         except InvalidInput as exc:
-            exc.hint = "give this price as an integer: the worth of 10^8 units of its base token"
+            exc.hint = "pass this price as an integer: the value of 10^8 units of its base token"
             raise

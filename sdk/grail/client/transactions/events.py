@@ -38,7 +38,7 @@ def _read_events(session: Session, tx: Tx) -> tuple[Event, ...]:
     for proof in tx_spell.proofs:
         contract = tx_spell.contracts[proof.contract]
         if session.ledger.bundles.get(contract.vk) is None:
-            raise Unavailable(f"this machine lacks the description of {contract}")
+            raise Unavailable(f"this machine does not have the description of {contract}")
     emitters = [app for app, _ in list_actions_in_tx(session, tx) if _may_emit(session, app)]
     # A spell sorts its proofs by app id. Its outputs are in the order of the steps.
     charms = [charm for output in tx_spell.outs for charm in output]

@@ -132,7 +132,7 @@ async def list_block(session: Session, height: int | None) -> BlockTransactions:
     if not isinstance(height, Number | None):
         raise WrongArguments(
             f"got {as_given(height, 80)}, expected a block's height",
-            hint="write net.block(130), or net.block() for the newest block",
+            hint="write net.block(130), or net.block() for the latest block",
         )
     await session.refresh()
     ledger = session.ledger

@@ -59,7 +59,7 @@ def build_error(
         lines.append(f"it raised {type(raised).__name__ if step.has_secrets else repr(raised)}")
     lines += [f"{text} = {value}" for text, value in values.items()]
     error = InvariantBroken("\n  ".join(lines))
-    error.add_note("hint: the simulation is as before this step. Fix the app, or the invariant")
+    error.add_note("hint: this step was reverted. Fix the app, or the invariant")
     error.app = app
     error.invariant = name
     error.file = file
