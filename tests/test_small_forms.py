@@ -42,8 +42,9 @@ def list_unscaled_functions():
     """Return the nightly functions of the smoke run that take no size from SCALE."""
     env = os.environ | {"SCALE": SCALE, "ROTATION": "all"}
     command = [*PYTEST, "-m", "nightly and not long", "--collect-only"]
-    output = subprocess.check_output(command, cwd=ROOT, env=env, text=True)
-    tests = re.findall(r"^tests/(\S+?\.py)::(\w+)", output, re.MULTILINE)
+    result = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout[-5_000:] + result.stderr
+    tests = re.findall(r"^tests/(\S+?\.py)::(\w+)", result.stdout, re.MULTILINE)
     scaled = {file: find_scaled_names((TESTS / file).read_text()) for file in dict(tests)}
     return [f"{file}::{function}" for file, function in tests if function not in scaled[file]]
 
