@@ -153,6 +153,8 @@ def _identify_caller(owner: object) -> object:
 def _has_paid(result: Any) -> bool:
     if isinstance(result, list):
         return any(map(_has_paid, result))
+    if getattr(result, "_is_from_repeat", False):  # a deploy returns an app, not a receipt
+        return False
     return result is not None and not (hasattr(type(result), "earlier") and result.earlier)
 
 

@@ -156,7 +156,7 @@ class OrderDesk(Renderable):
     ) -> OrderTerms:
         """Write an order for `wallet.place`. Nothing is sent. Raises `InvalidInput`.
 
-        As a swap does, a market order raises `Refused` if its price impact takes three quarters.
+        `wallet.place` raises `Refused` for a market order whose price impact takes three quarters.
 
         - `amount`: "max" sells all that the placing wallet can spend, and is quoted only then.
         - `min_out` or `price`: the limit, after the exchange's fee. `price="70_000 USD"` is for one

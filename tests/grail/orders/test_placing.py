@@ -27,6 +27,22 @@ def test_a_market_order_at_an_unfair_price_is_rejected(scene, size):
     assert [order.state for order in scene.desk.history()] == ["filled"]
 
 
+def test_a_repeat_gets_its_receipt_although_the_liquidity_has_left(scene):
+    def place(key):
+        return scene.alice.place(scene.desk.sell(scene.x, RESERVE // 50), once=key)
+
+    place("first")
+    scene.net.mine()
+    scene.alice.remove_liquidity(scene.pool, scene.alice.balance(scene.pool) * 999 // 1_000)
+    scene.net.mine()
+    assert place("first").earlier
+    with pytest.raises(Refused) as caught:
+        place("second")
+    assert caught.value.rule == "PriceUnfair"
+    assert len(scene.desk.history()) == 1
+    assert "unfair" in str(scene.desk.sell(scene.x, RESERVE // 50))
+
+
 @pytest.mark.parametrize("limit", [{}, {"price": "0.99 Y"}, {"min_out": 99_000}], ids=str)
 def test_L16_an_order_for_max_sells_all_once(scene, limit):
     desk, dora = scene.desk, scene.dora

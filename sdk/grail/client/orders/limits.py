@@ -13,7 +13,7 @@ from grail.client.exchanges.sizes import check_order
 from grail.client.orders.terms import OrderRequest, OrderTerms
 from grail.client.orders.views import MIN_TIP, Direction
 from grail.display import amount
-from grail.errors import InvalidInput, LimitMissed
+from grail.errors import InvalidInput, LimitMissed, Refused
 from grail.wallet.names import Labels
 
 MAX_PRICE_GAP, MAX_MINIMUM_GAP = 500, 1_000
@@ -31,8 +31,8 @@ def quote_whole_order(market: Market, side: int, units: int) -> int:
 
 def quote_market_limit(
     market: Market, confirmed_market: Market, direction: Direction, request: OrderRequest
-) -> int:
-    """Return a market order's limit. As for a swap, it must be fair, and set by no front-runner."""
+) -> tuple[int, Refused | None]:
+    """Return a market order's limit, which no front-runner has set, and its error if unfair."""
     trade = market.sell(direction.side, request.amount_in)
     if trade.paid != trade.offered:
         raise InvalidInput(
@@ -52,8 +52,11 @@ def quote_market_limit(
         )
     least = max(trade.taken * (SCALE - request.slippage) // SCALE, 1)
     quote = PathQuote([Hop(market, direction.side)], [trade])
-    quote.check_price_impact((direction.sold, direction.bought), f"min_out={least}")
-    return least
+    try:
+        quote.check_price_impact((direction.sold, direction.bought), f"min_out={least}")
+    except Refused as error:
+        return least, error.with_traceback(None)
+    return least, None
 
 
 def check_order_terms(order: OrderTerms, market: Market, labels: Labels) -> None:

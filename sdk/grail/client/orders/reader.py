@@ -111,13 +111,14 @@ class DeskReader(ABC):
         return order if request.is_max else self.complete_order(order, request.amount_in)
 
     def complete_order(self, order: OrderTerms, units: int) -> OrderTerms:
-        """Return an order with this amount and its limit. Warns, and raises, as a swap does."""
+        """Return an order with this amount and its limit. Warns as a swap does."""
         request = order.request.with_amount(units)
         market = self.build_market()
-        least = request.min_out or quote_market_limit(
-            market, self.build_market(confirmed=True), order.direction, request
-        )
-        order = replace(order, request=request, least=least)
+        least, price_error = request.min_out, None
+        if not least:
+            confirmed = self.build_market(confirmed=True)
+            least, price_error = quote_market_limit(market, confirmed, order.direction, request)
+        order = replace(order, request=request, least=least, price_error=price_error)
         check_order_terms(order, market, self.labels)
         return order
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from copy import copy
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from math import ceil
 from typing import Any, TypedDict
@@ -18,7 +19,7 @@ from grail.display import Renderable, amount
 from grail.display.user_input import MAX, as_given, is_max_word, limit
 from grail.draft.app_call import MAX_AMOUNT
 from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, SERVICE_MARGIN, check_delay
-from grail.errors import InvalidInput, LimitMissed, WrongArguments
+from grail.errors import InvalidInput, LimitMissed, Refused, WrongArguments
 from grail.payments.prepared_call import PreparedCall
 from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import find_price_token, parse_exchange_rate, read_units
@@ -147,6 +148,7 @@ class OrderTerms(Renderable):
     """An order for `wallet.place`, written at the block `height` for the desk `app`.
 
     An order for "max" gets its amount and its limit, `least`, from the wallet that places it.
+    Only that wallet knows whether the order is a repeat, so it raises the `price_error`.
     """
 
     app: Any
@@ -154,6 +156,7 @@ class OrderTerms(Renderable):
     request: OrderRequest
     least: int
     height: int
+    price_error: Refused | None = field(default=None, compare=False)
 
     @property
     def expires(self) -> int:
@@ -202,6 +205,11 @@ class OrderTerms(Renderable):
             return self
         return replace(self, request=replace(self.request, delay=limit(delay, "blocks")))
 
+    def check_price(self) -> None:
+        """Raise `Refused` (PriceUnfair) for a market order that was quoted at an unfair price."""
+        if self.price_error is not None:
+            raise copy(self.price_error)  # each caller may add to its message
+
     def check_not_expired(self, height: int) -> None:
         """Raise `LimitMissed` if no block is left for a fill: placing it would waste the tip."""
         if height >= self.deadline:
@@ -226,7 +234,7 @@ class OrderTerms(Renderable):
         if amounts not in ([], [self.request.amount_in]):
             return replace(self, height=height)  # and `check` rejects the PSBT
         self.warn_of_first_limit(least)
-        return replace(self, least=least, height=height)
+        return replace(self, least=least, height=height, price_error=None)
 
     def warn_of_first_limit(self, least: int) -> None:
         """Warn if a repeat keeps a limit that is over a tenth below the one from `sell`."""
@@ -277,6 +285,8 @@ class OrderTerms(Renderable):
                 rate.denominator, rate.numerator, is_inverted=request.is_price_inverted
             )
             rows.append(("limit price", price))
+        if self.price_error is not None:
+            rows.append(("warning", "the price is unfair, so a wallet rejects this order"))
         return (
             *rows,
             ("order expires", f"with block {self.expires:,}"),

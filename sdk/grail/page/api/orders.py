@@ -190,6 +190,7 @@ async def preview_order(call: ApiCall, body: OrderToPreview) -> OrderPreview:
         balance = WholeBalance(wallet, terms.direction.token, b"", CoinPolicy.UNCONFIRMED)
         terms = desk.reader.complete_order(terms, balance.measure())
         call.warnings.extend(filter(None, [balance.describe_remainder()]))
+    terms.check_price()
     units = terms.request.amount_in
     amount_out = quote_whole_order(desk.reader.build_market(), terms.direction.side, units)
     return OrderPreview(str(units), str(terms.least), str(amount_out), terms.expires)
