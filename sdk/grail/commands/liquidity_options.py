@@ -50,7 +50,21 @@ Slippage = Annotated[
 
 def check_part_syntax(text: str | None) -> str | None:
     """As `check_amount_or_max`, for an amount that may be a percentage."""
-    return text if text is not None and text.endswith("%") else check_amount_or_max(text)
+    if text is not None and text.endswith("%"):
+        return text
+    return _check_forms(text, "a part such as 50%, max, or a whole number of shares above 0")
+
+
+def check_deposit_syntax(text: str | None) -> str | None:
+    """As `check_amount_or_max`, for an amount that needs no token before it."""
+    return _check_forms(text, 'an amount such as "500 USD", max, or whole units above 0')
+
+
+def _check_forms(text: str | None, expected: str) -> str | None:
+    try:
+        return check_amount_or_max(text)
+    except typer.BadParameter:
+        raise typer.BadParameter(f"got {text!r:.80}, expected {expected}") from None
 
 
 def check_amount_or_terms(

@@ -27,6 +27,14 @@ def test_a_market_order_at_an_unfair_price_is_rejected(scene, size):
     assert [order.state for order in scene.desk.history()] == ["filled"]
 
 
+def test_an_order_given_to_use_leads_to_place(scene):
+    order = scene.desk.sell(scene.x, 100_000)
+    for use in scene.bob.use, scene.bob.together().use:
+        with pytest.raises(InvalidInput) as caught:
+            use(order)
+        assert "wallet.place" in caught.value.hint
+
+
 def test_a_repeat_gets_its_receipt_although_the_liquidity_has_left(scene):
     def place(key):
         return scene.alice.place(scene.desk.sell(scene.x, RESERVE // 50), once=key)

@@ -8,6 +8,7 @@ from dataclasses import replace
 from numbers import Integral
 from typing import Any, NamedTuple
 
+from grail.client.exchanges.liquidity import PART_HINT, read_shares
 from grail.client.liquidity.prices import PriceDirection
 from grail.client.liquidity.provider import Provider, Stake
 from grail.client.liquidity.results import LiquidityPosition, LiquidityQuote
@@ -17,7 +18,6 @@ from grail.display.basis_points import PER_WHOLE, is_percentage, read_basis_poin
 from grail.display.user_input import as_given, is_max_word, split_amount, whole
 from grail.errors import InvalidInput, WrongArguments
 from grail.wallet.amount_parser import (
-    convert_amount,
     parse_amount,
     parse_exchange_rate,
     read_amount_text,
@@ -164,7 +164,7 @@ def read_part(provider: Provider, stake: Stake, part: Any) -> int:
         if not (shares := provider.count_spendable(token)):
             raise make_empty_error(provider.labels.denomination(token))
         return shares
-    hint = 'write a part such as "50%", or "max"'
+    hint = PART_HINT
     if is_percentage(part):
         try:
             size = stake.size * read_basis_points(part, "the part") // PER_WHOLE
@@ -172,7 +172,7 @@ def read_part(provider: Provider, stake: Stake, part: Any) -> int:
             message = f"got {as_given(part)}, expected 0.01% to 100%, in steps of 0.01%"
             raise InvalidInput(message, hint=hint) from None
     elif stake.id is None and part is not None:
-        size = whole(convert_amount(provider.labels, part, token), "shares")
+        size = read_shares(provider.labels, part, token)
     else:
         raise InvalidInput(f"got {as_given(part)}, expected the part to remove", hint=hint)
     if size <= 0:

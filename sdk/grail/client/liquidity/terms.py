@@ -8,8 +8,9 @@ from typing import Any
 
 import msgspec
 
-from grail.errors import GrailError, InvalidInput
-from grail.protocol.charms.app import Contract
+from grail.display.user_input import is_max_word
+from grail.errors import GrailError, InvalidInput, WrongArguments
+from grail.protocol.charms.app import App, Contract
 
 ADD = "liquidity added"
 REMOVE = "liquidity removed"
@@ -35,6 +36,15 @@ class Request:
     amounts: tuple[Any, ...] = ()
     prices: Any = None
     position: Any = None
+
+    def __post_init__(self) -> None:
+        first = self.amounts[0] if self.what == ADD and self.amounts else None
+        is_name = isinstance(first, str) and first.isalpha() and not is_max_word(first)
+        if is_name or isinstance(first, App):  # as `swap` takes them: a token, then its amount
+            raise WrongArguments(
+                "add_liquidity: got a token or a word, expected an amount",
+                hint='write the token inside the amount: add_liquidity(pool, "500 USD"), or "max"',
+            )
 
     @property
     def position_id(self) -> Any:
