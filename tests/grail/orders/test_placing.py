@@ -35,6 +35,15 @@ def test_an_order_given_to_use_leads_to_place(scene):
         assert "wallet.place" in caught.value.hint
 
 
+def test_a_second_cancel_leads_to_the_open_orders(scene):
+    order = scene.place(price="1.5 Y")
+    scene.bob.use(scene.desk.cancel(order))
+    scene.net.mine()
+    with pytest.raises(InvalidInput) as caught:
+        scene.bob.use(scene.desk.cancel(order))
+    assert "desk.orders()" in caught.value.hint
+
+
 def test_a_repeat_gets_its_receipt_although_the_liquidity_has_left(scene):
     def place(key):
         return scene.alice.place(scene.desk.sell(scene.x, RESERVE // 50), once=key)

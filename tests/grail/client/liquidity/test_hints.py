@@ -49,5 +49,5 @@ def test_the_shell_names_the_same_forms(check, text, form):
 
 def test_setting_an_exchanges_price_leads_to_a_swap(alice):
     with pytest.raises(InvalidInput) as caught:
-        alice.set_price("FX", "2 USD")
+        alice.set_price(alice.simulation.app("FX"), "2 USD")
     assert "wallet.swap" in caught.value.hint
