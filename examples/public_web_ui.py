@@ -1,8 +1,9 @@
 """The gallery's Uniswap in a public web UI, in which visitors trade with play wallets.
 
 `python examples/public_web_ui.py` prints its address, and serves it until you press Enter.
-One click gives a visitor a wallet with sats, zkBTC and USD. A keeper fills their limit orders.
-The exchange is Uniswap v2. With `--v3`, it is Uniswap v3, whose providers choose ranges of prices.
+One click gives a visitor a wallet with sats, zkBTC and USD.
+The exchange is Uniswap v2, with limit orders. With `--v3`, it is Uniswap v3, whose providers choose
+ranges of prices. Its swaps are too large for an order desk.
 """
 
 from __future__ import annotations
@@ -10,7 +11,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import threading
-from typing import Any
 
 import grail
 from grail.examples.apps.uniswap_v2 import Pair
@@ -26,24 +26,25 @@ def mine_until(net: grail.Connection, stop: threading.Event) -> None:
         net.mine()
 
 
-def deploy_v2(net: grail.Connection, alice: grail.Wallet) -> Any:
-    """The first reserves set the price."""
+def deploy_v2(net: grail.Connection, alice: grail.Wallet) -> None:
+    """The first reserves set the price. Dora's keeper fills the orders of the pool's desk."""
     pair = Pair(token0=net.zkbtc, token1=net.token("USD"), keeper=alice)
-    return alice.deploy(pair, amount0="50 BTC", amount1="3_000_000 USD", name="POOL")
+    pool = alice.deploy(pair, amount0="50 BTC", amount1="3_000_000 USD", name="POOL")
+    desk = grail.OrderDesk.deploy(net, alice, pool)
+    desk.serve(net.wallet("dora").keep())
 
 
-def deploy_v3(net: grail.Connection, alice: grail.Wallet) -> Any:
+def deploy_v3(net: grail.Connection, alice: grail.Wallet) -> None:
     """The pool starts empty at its price, and Alice adds a full range and a narrow one."""
     root = price_to_root(60_000, decimals=(8, 2))
     app = PoolV3(token0=net.zkbtc, token1=net.token("USD"), root=root, fee=3_000, spacing=60)
     pool = alice.deploy(app, name="POOL")
     alice.add_liquidity(pool, "40 BTC", "2_400_000 USD", prices="full")
     alice.add_liquidity(pool, "10 BTC", "600_000 USD", prices=("50_000 USD", "72_000 USD"))
-    return pool
 
 
 def main() -> None:
-    """Deploy the exchange and its order desk, and serve them."""
+    """Deploy the exchange, and serve it."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--v3", action="store_true", help="serve Uniswap v3")
     deploy = deploy_v3 if parser.parse_args().v3 else deploy_v2
@@ -51,9 +52,7 @@ def main() -> None:
         alice = net.wallet("alice")
         net.mint(net.zkbtc, "52 BTC", alice)
         alice.issue("3_100_000 USD", "USD", decimals=2)
-        pool = deploy(net, alice)
-        desk = grail.OrderDesk.deploy(net, alice, pool)
-        desk.serve(net.wallet("dora").keep())
+        deploy(net, alice)
         page = net.public_page(
             play_wallets=True,
             faucet=1_000_000,
