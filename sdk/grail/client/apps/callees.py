@@ -94,7 +94,7 @@ def check_callee_output_cost(plans: Sequence[Planned], label: str, limit: FeeLim
             f"outputs, expected at most {max_sats:,}",
             sats,
             max_sats,
-            f"nothing was sent. Look at a preview, and send that; or allow these sats and the fee "
+            f"nothing was sent. Check a preview, and send it; or allow these sats and the fee "
             f"with fee_limit={sats + fee}, or --fee-limit",
         )
 

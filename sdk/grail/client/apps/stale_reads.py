@@ -48,7 +48,7 @@ def _find_compiler_bugs(app: AppOnChain) -> Iterator[str]:
         ):
             yield f"after a call, {name} still sees the old value of {value_name}"
         for field in _find_misread_token_fields(root):
-            yield f"{name} takes {field}.token for the shares of that app, which has none"
+            yield f"{name} mistakes {field}.token for the shares of that app, which has none"
 
 
 def _list_paths(app: AppOnChain, method: str) -> list[ExecutionPath]:

@@ -301,7 +301,7 @@ class Market:
                 # Only net amounts are known, so a payout looks the same as a partly taken offer.
                 returned = amount(units + run.gets[side], self.denomination(side))
                 return (
-                    f"its action gives back {returned} but pays no {wanted}: {advice}. "
+                    f"its action returns {returned} but pays no {wanted}: {advice}. "
                     "If that is only your change, offer more"
                 )
         return (

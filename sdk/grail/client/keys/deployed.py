@@ -177,5 +177,5 @@ async def _load_zkeys(
             for n in get_zkey_hashes(app.bundle)
         }
     except Unavailable as exc:
-        exc.hint = 'name the ceremony\'s folder: app.send_keys("keys/"), or --keys keys/'
+        exc.hint = 'specify the ceremony\'s folder: app.send_keys("keys/"), or --keys keys/'
         raise

@@ -184,7 +184,7 @@ class _FamilyVerifier:
         )
         if expected is None:
             raise _make_mismatch_error(
-                f"{name} has other rules than the class {classes[0].__name__}",
+                f"{name} has different rules from the class {classes[0].__name__}",
                 "pass the unchanged class. If an earlier version compiled it to other rules, "
                 "net.app(app, Class) says so",
             )
