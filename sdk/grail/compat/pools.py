@@ -207,7 +207,7 @@ class Move:
 
 def _at_least(got: int, least: int) -> None:
     if got < least:
-        said = f"not done: you would get {got:,}, but you accept no less than {least:,}"
+        said = f"not sent: you would get {got:,}, but you accept no less than {least:,}"
         raise stale(said, got, least, "look at the pool again, then accept less or wait")
 
 

@@ -1,7 +1,7 @@
 """Explains the first price of a bank to its deployer, before the deployment is paid.
 
 No oracle has signed this price, and the deployer cannot correct it later. If he leaves out a digit,
-the bank refuses the oracles' prices for hours, because they are too far from the first price.
+the bank rejects the oracles' prices for hours, because they are too far from the first price.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def tell_first_price(
             warnings.warn(
                 f"{said}, and the pool {pool} gives {short_amount(market, other)}: "
                 "is the price mistyped? It cannot "
-                "be changed later, and the bank refuses prices that are far from it",
+                "be changed later, and the bank rejects prices that are far from it",
                 stacklevel=2,
             )
             return
