@@ -49,6 +49,15 @@ class Scratch:
         self.doubled = 2 * self.size
 
 
+@dataclass(frozen=True, eq=False)
+class Tier:
+    fee: U64
+
+
+GOLD = Tier(1)
+MINIMUM = Amounts(1, 2)
+
+
 class Book(PooledApp):
     paused: bool = False
     orders: Map[U64, Order] = Map()
@@ -73,7 +82,19 @@ class Book(PooledApp):
             self._is_open_for_all(1, 2),
             self._grow(Scratch(1)),
             self._below_zero().base,
+            self._rate(self._constants()[0]),
+            self._charge([1]).base,
         )
+
+    def _constants(self):
+        return GOLD, MINIMUM
+
+    def _rate(self, tier):
+        return 1 if tier == GOLD else 5
+
+    def _charge(self, sizes):
+        sizes[0] += 5
+        return Amounts(sizes[0], 0)
 
     def _quote(self):
         return Quote(self.amounts(1), -I64(3))
@@ -144,6 +165,18 @@ def test_records_enums_and_further_arguments_reach_the_app(book):
 def test_the_caller_sees_a_change_of_its_record_once(book):
     scratch = Scratch(1)
     assert book._grow(scratch) == scratch.size == 12
+
+
+def test_the_caller_sees_a_change_of_its_list_once(book):
+    sizes = [1]
+    assert book._charge(sizes).base == sizes[0] == 6
+
+
+def test_a_constant_record_keeps_its_identity(book):
+    tier, minimum = book._constants()
+    assert tier is GOLD
+    assert minimum is MINIMUM
+    assert [book._rate(GOLD), book._rate(Tier(1))] == [1, 5]
 
 
 def test_a_record_that_the_app_cannot_compute_has_ordinary_integers(book):
