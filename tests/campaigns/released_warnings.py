@@ -81,7 +81,7 @@ def may_warn(app: type) -> bool:
         for function, parts in nodes.items()
         if any(isinstance(part, ast.Return | ast.Yield) and part.value for part in parts)
     }
-    procedures = {function.__name__ for function in nodes} - with_result
+    procedures = {"print", *(function.__name__ for function in nodes)} - with_result
     return any(
         ast.unparse(getattr(node, "func", node)).rpartition(".")[2] not in procedures
         for function in nodes

@@ -14,7 +14,7 @@ from types import FunctionType
 from grail.contract.checks.source_index import MAX_DEPTH, UNKNOWN, SourceIndex, walk_source
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.declarations.methods import is_action
-from grail.contract.datatypes.values import Condition
+from grail.contract.datatypes.values import Condition, where
 from grail.contract.execution.debug.printed_effects import EffectFinder
 from grail.contract.execution.debug.static_values import is_constant
 from grail.contract.execution.debug.value_classes import get_hint
@@ -36,6 +36,7 @@ class IgnoredResults:
 
     def iter_ignored(self, function: FunctionType) -> Iterator[ast.expr]:
         """Yield the expressions of a function whose yes or no, or whose error, nobody reads."""
+        statements = {node.value for node in walk_source(function) if isinstance(node, ast.Expr)}
         for node in _iter_discarded_values(function):
             match node:
                 case ast.JoinedStr() | ast.Call(
@@ -44,6 +45,9 @@ class IgnoredResults:
                     yield node
                 case ast.Call(callee) if _is_error_class(self._index.look_up(function, callee)):
                     yield node
+                case ast.Call(callee) if self._index.look_up(function, callee) is where:
+                    if node in statements:
+                        yield node
                 case ast.Call() if self._answers_yes_or_no(function, node):
                     if self._is_query(function, node):
                         yield node
@@ -74,13 +78,14 @@ class IgnoredResults:
                     return not any(self._writes(function, tree) for tree in inner)
                 aliased = self._index.list_definitions(function, call.func, 0)
                 helpers = [each for pair in aliased for each in self._list_helpers(*pair)]
-                if not helpers:
-                    return any(isinstance(value, ast.Lambda) for _, value in aliased)
             case _:
                 helpers = self._list_helpers(function, call.func)
+        if not helpers:  # a lambda or an item of a table; another app's method may be an action
+            is_method = isinstance(call.func, ast.Attribute)
+            return not is_method and not self._effects.may_write(function, call)
         trees = ((helper, source.parse_function(helper)) for helper in helpers)
-        return bool(helpers) and not any(
-            is_action(helper) or tree is None or self._writes(helper, tree)
+        return not any(
+            is_action(helper) or tree is None or self._writes(helper, tree) or _checks_result(tree)
             for helper, tree in trees
         )
 
@@ -107,6 +112,9 @@ class IgnoredResults:
                 yield from _YES_OR_NO
             case ast.Tuple([answer, ast.Constant(str() | None) | ast.JoinedStr()]):
                 yield from self._iter_spelled_values(function, answer, depth)
+            case ast.Tuple([first, *_]) | ast.List([first, *_]):
+                for item in self._iter_spelled_values(function, first, depth):
+                    yield item if isinstance(item, bool) else UNKNOWN
             case ast.BoolOp(_, operands):
                 for operand in operands:
                     yield from self._iter_spelled_values(function, operand, depth)
@@ -138,6 +146,20 @@ def _iter_returned(node: ast.AST | None) -> Iterator[ast.expr]:
             yield from _iter_returned(child)
 
 
+def _checks_result(tree: source.FunctionNode) -> bool:
+    """Return whether a helper rejects its own no, as with `assert is_fine` and `return is_fine`."""
+    match tree.body, list(_iter_returned(tree)):
+        case [
+            *_,
+            ast.Assert(test)
+            | ast.Expr(ast.Call(ast.Attribute(attr="require"), [test, *_]))
+            | ast.If(ast.UnaryOp(ast.Not(), test), [ast.Raise()]),
+            ast.Return(),
+        ], [result]:
+            return ast.dump(test) == ast.dump(result)
+    return False
+
+
 def _is_yes_or_no(results: Sequence[object]) -> bool:
     """Return whether results are bools, or stand for them: 1 and 0, or an error and None."""
     answers = [answer for result in results for answer in _list_answers(result)]
@@ -158,6 +180,8 @@ def _list_answers(result: object) -> Sequence[object]:
         return [None, *_list_answers(result.value)]
     if type(result) is tuple and len(result) == 2 and isinstance(result[1], str | None):
         return _list_answers(result[0])  # an answer with its reason
+    if isinstance(result, tuple | list) and result and isinstance(result[0], Condition | bool):
+        return _list_answers(result[0])  # an answer with an amount, or the first of several
     if type(result) is list and all(isinstance(item, str) for item in result):
         return ["".join(result)]  # a list of errors
     return [result]
@@ -184,7 +208,9 @@ def _iter_discarded_values(function: FunctionType) -> Iterator[ast.expr]:
                 | ast.Expr(ast.Call(ast.Attribute(ast.Name(name), "append"), [value]))
             ):
                 is_alias = isinstance(node, ast.Expr) and name not in new_lists
-                if name in used_names or name.startswith("_") or is_alias:
+                targets = ast.walk(node.targets[0]) if isinstance(node, ast.Assign) else ()
+                bound_names = {name, *(each.id for each in targets if isinstance(each, ast.Name))}
+                if bound_names & used_names or name.startswith("_") or is_alias:
                     continue
                 if isinstance(value, ast.JoinedStr) and node in conditional:
                     yield value

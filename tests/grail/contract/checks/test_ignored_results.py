@@ -12,6 +12,8 @@ from grail.contract.pipeline import pooled_compiler
 from grail.simulation import compiling
 
 ABOVE = """
+from grail import where
+
 class Phase(enum.Enum):
     OPEN = 1
     CLOSED = 2
@@ -28,8 +30,13 @@ def is_small(n):
 def iter_checks(n):
     yield n < 9
 
+CHECKS = {"size": is_small}
+
 def list_errors(n):
     return ["too large"] if n > limit(n) else []
+
+def explain(n):
+    return (False, "too large") if n > limit(n) else (True, "")
 
 class Loan(NamedTuple):
     debt: U64
@@ -41,6 +48,11 @@ MEMBERS = """
 is_open: bool = True
 def _add(self, n):
     self.total += n
+def _try_add(self, n):
+    if n > 9:
+        return False
+    self.total += n
+    return True
 def _is_fine(self, tx, n){hint}:
 """
 
@@ -62,6 +74,9 @@ ANSWERS = [
     "if n > limit(n):\n return False, 'too large'\nreturn True, ''",
     "assert self.total < 9\nif tx.height > n:\n return False\nreturn True",
     "self._add(1)\n" + BRANCHES,
+    "return is_small(n), n",
+    "return [is_small(n), is_small(n + 1)]",
+    "if n > limit(n):\n return False\nassert self.is_open\nreturn self.is_open",
     "seen = [0]\nseen[0] = limit(n)\nif n > seen[0]:\n return False\nreturn True",
 ]
 
@@ -84,6 +99,10 @@ OTHER_RESULTS = [
     "if n > 9:\n return False\nself.total += n\nreturn True",
     "if n > 9:\n return False\ntx.pay_in(SATS, n)\nreturn True",
     "if n > 9:\n return\nself._add(n)",
+    "assert self.is_open\nreturn self.is_open",
+    "is_fine = n < 9\ntx.require(is_fine, 'too large')\nreturn is_fine",
+    "is_fine = is_small(n)\nif not is_fine:\n raise ValueError\nreturn is_fine",
+    "if n > limit(n):\n return 0, 0\nreturn 1, n",
     "def is_odd(k):\n return k % 2 == 1\nassert is_odd(n)\nreturn n",
 ]
 
@@ -106,6 +125,9 @@ IGNORING_CALLS = [
     "if n > 9:\n reason = f'{n} is large' #!",
     "errors = []\nif n > 9:\n errors.append(f'{n} is large') #!",
     "checks = []\nchecks.append(is_small(n)) #!",
+    "is_fine = all(is_small(k) for k in (n, 1)) #!",
+    "where(is_small(n), n, 0) #!",
+    "CHECKS['size'](n) #!",
 ]
 
 TRACED_CALLS = [
@@ -114,6 +136,9 @@ TRACED_CALLS = [
     "is_fine = lambda: is_small(n)\nis_fine() #!",
     "next(is_small(k) for k in (n, 1)) #!",
     "list_errors(n) #!",
+    "for check in CHECKS.values():\n check(n) #!",
+    "for check in (is_small, lambda k: is_small(k + 1)):\n check(n) #!",
+    "functools.partial(is_small, n)() #!",
 ]
 
 READING_CALLS = [
@@ -124,6 +149,8 @@ READING_CALLS = [
     "print(is_small(n))",
     "assert all(iter_checks(n))",
     "text = f'got {n}'",
+    "is_fine, reason = explain(n)\nassert reason == '', 'too large'",
+    "for step in (self._try_add, self._try_add):\n step(n)",
     "errors = []\nif n > 9:\n errors.append(f'{n} is large')\nassert not errors, 'invalid'",
     "checks = []\nalias = checks\nalias.append(is_small(n))\nassert all(checks)",
     "return is_small(n)",
