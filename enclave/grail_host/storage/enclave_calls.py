@@ -275,7 +275,7 @@ async def _send_response(writer: asyncio.StreamWriter, response: list[Any]) -> N
 
 
 def _log_enclave_exit(why: Text) -> None:
-    log.error("the enclave is exiting: %s", why)
+    log.error("the enclave ends: %s", why)
 
 
 def _create_listener(path: Address) -> socket.socket:

@@ -144,4 +144,7 @@ def test_the_guide_states_the_limits():
         *(limits.REQUESTS.total, limits.REQUESTS.per_visitor),
         *(limits.LIVE_VIEWS.total, limits.LIVE_VIEWS.per_visitor),
         *(MOST_SENT, limits.MAX_FAUCET_PAYMENTS),
+        *(limits.IP_VISITORS, limits.IP_LIVE_VIEWS.per_visitor, limits.IP_REQUESTS.per_visitor),
+        *(limits.IP_REQUEST_RATE[0], *limits.IP_SIGN_IN_RATE),
+        *(limits.ROOM_CONNECTIONS, limits.IP_CONNECTIONS),
     ]
