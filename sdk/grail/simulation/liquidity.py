@@ -23,7 +23,7 @@ def read_provider(
     """
     app = state.app
     market = build_market(world, state, sender)
-    rules = read_pool_rules(market.name, app.outline, app.plain.layout.app, app.amount_declarations)
+    rules = read_pool_rules(market.name, app.outline, app.latest_class, app.amount_declarations)
     exchange_state = read_exchange_state(world, state, sender)._replace(
         context=build_call_context(world, state, sender)
     )

@@ -133,10 +133,11 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
     """Return the wallet's position with an id, or its only one. Raises `InvalidInput`."""
     name = provider.market.name
     hint = "pass position= one of wallet.liquidity(pool), or its id"
+    listed_rates = None
     if isinstance(position, LiquidityPosition):
         if position.pool != provider.market.contract:
             raise InvalidInput(f"this position is in another pool than {name}", hint=hint)
-        position = position.id
+        position, listed_rates = position.id, position._rates  # noqa: SLF001 -- in no direction
     if position is not None and (isinstance(position, bool) or not isinstance(position, Integral)):
         raise InvalidInput(f"position: got {as_given(position)}, expected a position", hint=hint)
     stakes = [stake for stake in provider.list_stakes() if position in (None, stake.id)]
@@ -152,6 +153,8 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
             f"this wallet has no {wanted} in {name}",
             hint="list its positions: wallet.liquidity(pool)",
         )
+    if listed_rates and listed_rates != provider.to_rates(stakes[0].bounds):  # a reorg reuses ids
+        raise InvalidInput(f"position {position} of {name} is another range now", hint=hint)
     return stakes[0]
 
 

@@ -20,7 +20,7 @@ from grail.client.liquidity import guards
 from grail.client.liquidity.arguments import split_quote
 from grail.client.liquidity.on_chain import read_provider
 from grail.client.liquidity.provider import Provider
-from grail.client.liquidity.quoting import list_positions, quote_request, requote
+from grail.client.liquidity.quoting import check_same_part, list_positions, quote_request, requote
 from grail.client.liquidity.results import LiquidityPosition, LiquidityPositions, LiquidityQuote
 from grail.client.liquidity.runners import Flows
 from grail.client.liquidity.steps import Steps, run_now, run_yielding
@@ -30,12 +30,12 @@ from grail.client.together.routes import check_deadline, reject_forked_pool
 from grail.client.trade_limits import NEXT_BLOCK_HINT
 from grail.display.amounts import replace_hint
 from grail.display.basis_points import PER_WHOLE
-from grail.display.user_input import limit
+from grail.display.user_input import is_max_word, limit
 from grail.draft.app_call import AppOnChain, Planned
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import FeeLimit
-from grail.errors import GrailError, LimitMissed, Refused
+from grail.errors import ChainFull, GrailError, InsufficientFunds, LimitMissed, Refused
 from grail.payments.operation import make_intent
 from grail.payments.prepared_store import FirstLimits
 from grail.payments.recovery import list_retryable
@@ -129,6 +129,7 @@ class _Call:
     balances: dict[App, WholeBalance] = field(default_factory=dict)
     latest: tuple[AppOnChain, Provider, LiquidityQuote] | None = None
     warning: str | None = None
+    is_resumed: bool = False
 
     def read_provider(self, chain: AppOnChain | None = None) -> Provider:
         script = self.wallet.account.script
@@ -137,6 +138,8 @@ class _Call:
     def _count_spendable(self, token: App) -> int:
         if token not in self.balances:
             self.balances[token] = WholeBalance(self.wallet, token, self.intent, is_trade=True)
+        with suppress(InsufficientFunds, ChainFull):
+            return self.balances[token].measure()  # it may have shrunk since an earlier PSBT
         return self.balances[token].initial_units
 
     def update_quote(self) -> Steps[LiquidityQuote]:
@@ -149,6 +152,8 @@ class _Call:
         if self.first is None:
             quote = yield from self._make_first_quote(provider, chain)
         else:
+            if self.is_resumed and self.latest is None and self.request.what == REMOVE:
+                check_same_part(provider, self.request, self.first)
             quote = yield from requote(provider, self.first, self.slippage)
         if self.min_out is not None:
             guards.check_min_out(provider, quote.terms, self.min_out)
@@ -236,7 +241,7 @@ async def send_request(
     is_repeat = _has_earlier_attempt(wallet, intent, once)
     limits = store.get_limits(script, intent) if is_repeat or is_watch_only else None
     if shown is None and limits is not None and limits.quote is not None:
-        call.first = LiquidityTerms.decode(limits.quote)
+        call.first, call.is_resumed = LiquidityTerms.decode(limits.quote), True
     try:
         try:
             action = (await run_yielding(call.update_quote())).action
@@ -254,7 +259,8 @@ async def send_request(
     except GrailError as error:
         # A user who was told of a missed limit gets new limits with the next call.
         is_open = is_watch_only or _has_earlier_attempt(wallet, intent, once)
-        if isinstance(error, LimitMissed) or not is_open:
+        has_shrunk = isinstance(error, InsufficientFunds) and any(map(is_max_word, request.amounts))
+        if isinstance(error, LimitMissed) or has_shrunk or not is_open:
             store.drop_limits(script, intent)
         raise
 

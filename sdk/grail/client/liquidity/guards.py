@@ -10,6 +10,7 @@ from typing import Any
 
 from grail.client.liquidity.prices import FULL_RANGE, Range
 from grail.client.liquidity.provider import Provider
+from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.steps import Steps
 from grail.client.liquidity.terms import ADD, Caps, LiquidityTerms
 from grail.client.trade_limits import stale
@@ -28,7 +29,10 @@ MAX_FOLLOWING = 10
 """Without a quote, the amount that follows may be worth this many times the typed one."""
 
 MIN_USED = Fraction(9, 10)
-"""Two typed amounts confirm the pool's price, if a deposit uses this part of each."""
+"""Two typed amounts confirm the pool's price, if a deposit uses and returns this part of each."""
+
+ROUNDING_UNITS = 2
+"""Adding and removing may each cost one unit of a token."""
 
 DEPTH_PART = 0.1
 """A deep pool trades this part of a deposit in both directions, near its price."""
@@ -58,6 +62,11 @@ def compute_kept(price: float | None, paid: Sequence[int], returned: Sequence[in
         return 1.0
     rate = Fraction(price) if price else Fraction(paid[1] or 1, paid[0] or 1)
     return min(max(float(_value(returned, rate) / _value(paid, rate)), 0.0), 1.0)
+
+
+def compute_kept_of_each(paid: Sequence[int], returned: Sequence[int]) -> float:
+    """As `compute_kept`, but count both tokens alike. A false price could hide the loss of one."""
+    return compute_kept(None, paid, [*map(min, paid, (n + ROUNDING_UNITS for n in returned))])
 
 
 def _value(units: Sequence[int], rate: Fraction) -> Fraction:
@@ -142,27 +151,32 @@ def check_min_out(provider: Provider, terms: LiquidityTerms, min_out: Any) -> No
 # ---- without a quote
 
 
-def check_unseen_deposit(provider: Provider, terms: LiquidityTerms, typed: Caps) -> Steps[str]:
+def check_unseen_deposit(provider: Provider, quote: LiquidityQuote, typed: Caps) -> Steps[str]:
     """Reject a deposit whose user has seen no quote, unless something confirms the pool's price.
 
     Anybody can move an empty pool's price for free, and trade it back against the deposit. Returns
     a warning, or "". Raises `InvalidInput` and `Refused`.
     """
+    terms, hint = quote.terms, _BOTH_OR_QUOTE_HINT
     paid = [-units for units in terms.gets]
     payment = f"{provider.describe_price()}, where you would pay {provider.format_pair(paid)}"
-    if terms.kept is None:
+    if quote.returns is None:
         message = f"not sent: {payment}, and could not leave at once"
         raise Refused("PriceUnfair", message, hint=_QUOTE_HINT)
     if typed[0] and typed[1]:
         if paid[0] < MIN_USED * typed[0] or paid[1] < MIN_USED * typed[1]:
             message = f"not sent: your amounts do not fit the pool's price. {payment}"
             raise Refused("PriceUnfair", message, hint=_QUOTE_HINT)
-        return ""
+        # A pool that takes any mix uses both amounts at any price, but pays back its own mix.
+        pairs = zip(paid, quote.returns.values(), strict=True)
+        if all(min(pair) + ROUNDING_UNITS >= MIN_USED * max(pair) for pair in pairs):
+            return ""
+        hint = _QUOTE_HINT
     if terms.price is None:
-        raise Refused("PriceUnfair", f"not sent: {payment}", hint=_BOTH_OR_QUOTE_HINT)
+        raise Refused("PriceUnfair", f"not sent: {payment}", hint=hint)
     worths = paid[0] * terms.price, paid[1]
     for side in 0, 1:
-        if typed[side] and worths[1 - side] > MAX_FOLLOWING * worths[side]:
+        if typed[side] and not typed[1 - side] and worths[1 - side] > MAX_FOLLOWING * worths[side]:
             raise InvalidInput(
                 f"not sent: the other amount is worth over {MAX_FOLLOWING} times yours. {payment}",
                 hint=_BOTH_OR_QUOTE_HINT,
@@ -178,7 +192,7 @@ def check_unseen_deposit(provider: Provider, terms: LiquidityTerms, typed: Caps)
                     return ""
                 return f"{payment}. It has little liquidity, so only its deployer vouches for that"
     message = f"not sent: the pool has too little liquidity to confirm its price. {payment}"
-    raise Refused("PriceUnfair", message, hint=_BOTH_OR_QUOTE_HINT)
+    raise Refused("PriceUnfair", message, hint=hint)
 
 
 def _is_deep(provider: Provider, price: float, worth: float, min_return: float) -> Steps[bool]:

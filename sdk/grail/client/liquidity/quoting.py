@@ -92,7 +92,7 @@ def quote_request(
     quote = yield from _quote_deposit(provider, terms, caps, direction)
     if is_seen:
         return quote
-    warning = yield from guards.check_unseen_deposit(provider, quote.terms, typed)
+    warning = yield from guards.check_unseen_deposit(provider, quote, typed)
     return replace(quote, warning=". ".join(filter(None, (warning, quote.warning))))
 
 
@@ -117,6 +117,16 @@ def requote(provider: Provider, shown: LiquidityTerms, slippage: int) -> Steps[L
         raise stale(message, 0, shown.size, "make a new quote") from error
     guards.check_terms(provider, shown, quote.terms, tolerance)
     return quote
+
+
+def check_same_part(provider: Provider, request: Request, first: LiquidityTerms) -> None:
+    """Raise `LimitMissed` if a part such as "50%" no longer is what its `first` terms remove."""
+    with suppress(InvalidInput, InsufficientFunds):
+        stake = choose_stake(provider, request.position)
+        if read_part(provider, stake, *request.amounts) == first.size:
+            return
+    message = "not sent: this wallet's liquidity has changed since the first attempt of this call"
+    raise stale(message, 0, first.size, "repeat the call, to remove from its present liquidity")
 
 
 def _limit_payment(quoted: int, cap: int | None, tolerance: Fraction) -> int:
@@ -152,6 +162,8 @@ def _quote_deposit(
             before = yield from start.remove(old, old.size)
             returns = _subtract(returns, before.gets)
         kept = guards.compute_kept(provider.price, paid, returns)
+        if provider.has_ranges:  # shares may rightly return another mix
+            kept = min(kept, guards.compute_kept_of_each(paid, returns))
         loss = f"leaving {provider.market.name} at once would cost {1 - kept:.1%} of the deposit"
         warning = loss if kept < guards.FAIR_KEPT else ""
         if kept < guards.MIN_KEPT:

@@ -168,13 +168,50 @@ def test_L31_a_repeat_keeps_the_first_limits(net, alice, bob):
     assert not net.session.outbox.prepared.has_files(alice.script)
 
 
-def test_L31_a_new_psbt_keeps_the_limits_of_the_first(net, bob):
+@pytest.fixture
+def carol(net, bob):
+    """A watch-only wallet."""
     keys = OutsideWallet()
     carol = net.import_wallet("carol", keys.descriptor, signer=keys.sign)
     net.faucet(carol, 1_000_000)
     bob.transfer("zkBTC", BTC // 5, carol)
     bob.transfer("USD", "20_000 USD", carol)
+    return carol
 
+
+def test_L31_an_abandoned_psbt_does_not_fix_the_size_of_a_part(carol):
+    carol.add_liquidity("V2", "0.1 BTC")
+    for _ in range(2):
+        carol.prepare.remove_liquidity("V2", "50%")
+    carol.remove_liquidity("V2", "45%")
+    shares = carol.balance("V2")
+    with pytest.raises(LimitMissed):
+        carol.remove_liquidity("V2", "50%")
+    carol.remove_liquidity("V2", "50%")
+    assert carol.balance("V2") == shares - shares // 2
+
+
+def test_L31_max_names_the_shares_that_came_after_its_first_psbt(carol):
+    carol.add_liquidity("V2", "0.05 BTC")
+    carol.prepare.remove_liquidity("V2", "max")
+    later_shares = carol.add_liquidity("V2", "0.1 BTC").gets["V2"]
+    with pytest.warns(UserWarning, match=f"{later_shares:,}"):
+        carol.remove_liquidity("V2", "max")
+    carol.remove_liquidity("V2", "max")
+    assert carol.liquidity("V2") == []
+
+
+def test_L31_an_abandoned_psbt_does_not_block_a_smaller_max(bob, carol):
+    carol.prepare.add_liquidity("V2", "max")
+    carol.prepare.add_liquidity("V2", "max")
+    carol.transfer("zkBTC", "0.1 BTC", bob)
+    with pytest.raises(InsufficientFunds):
+        carol.add_liquidity("V2", "max")
+    with pytest.warns(UserWarning, match="USD"):
+        assert carol.add_liquidity("V2", "max").gets["zkBTC"] == -BTC // 10
+
+
+def test_L31_a_new_psbt_keeps_the_limits_of_the_first(bob, carol):
     def move_price_and_prepare():
         bob.swap("V2", "USD", "200 USD")  # 0.6 %, which one slippage nearly absorbs
         return carol.prepare.add_liquidity("V2", "0.1 BTC")

@@ -1,7 +1,10 @@
 """`LiquidityActions` in a class: wrong ones, inherited ones, and the app's id."""
 
+from dataclasses import replace
+
 import pytest
 import uniswap_v2
+from sample_apps import liquidity_apps
 from sample_apps.liquidity_apps import HONEST, Shelf, Shop
 
 import grail
@@ -72,6 +75,21 @@ def test_an_inherited_declaration_that_does_not_fit_fails_only_the_liquidity_cal
     alice.swap(pool, "USD", "100 USD")
     with pytest.raises(InvalidInput, match="tip"):
         alice.liquidity(pool)
+
+
+def test_a_pool_with_ranges_gets_its_declaration_from_the_class_that_opens_it(sim, alice):
+    def redeclare(**options):
+        class Shelf(liquidity_apps.Shelf):
+            liquidity_actions = replace(liquidity_apps.Shelf.liquidity_actions, **options)
+
+        return Shelf
+
+    alice.deploy(redeclare(add=None)(gold="zkBTC", cash="USD", trick=HONEST), slots={}, name="OLD")
+    amounts, prices = ("1 BTC", "10_000 USD"), ("5_000 USD", "15_000 USD")
+    with pytest.raises(InvalidInput):
+        alice.add_liquidity("OLD", *amounts, prices=prices)
+    alice.add_liquidity(sim.app("OLD", redeclare()), *amounts, prices=prices)
+    assert alice.remove_liquidity("OLD", "max").gets["zkBTC"] == 10**8
 
 
 def test_a_function_that_fails_is_named(alice):

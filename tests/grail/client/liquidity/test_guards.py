@@ -1,11 +1,15 @@
 """What must never happen to a liquidity provider. The market's price is 65,000 USD per BTC."""
 
+from dataclasses import replace
+
 import pytest
+import stable_swap
 import uniswap_v2
 import uniswap_v3
 from sample_apps import liquidity_apps as apps
 from sample_apps.liquidity_apps import BTC, USD, Shelf, Shop, count_moved
 
+from grail import U64, Call, action
 from grail.errors import InvalidInput, LimitMissed, Refused
 
 RANGE = "60_000 USD", "70_000 USD"
@@ -64,6 +68,18 @@ def test_L30_a_position_of_another_pool_or_wallet_is_not_taken_for_ones_own(alic
     for wallet, position in (mallory, elsewhere), (mallory, True), (alice, elsewhere.id):
         with pytest.raises(InvalidInput):
             wallet.remove_liquidity(v3, "max", position=position)
+
+
+def test_L30_a_position_of_an_undone_block_is_not_taken_for_its_ids_new_range(sim, alice, v3):
+    with sim.undo():
+        alice.add_liquidity(v3, "1 BTC", prices=RANGE)
+        [undone] = alice.liquidity(v3)
+    alice.add_liquidity(v3, "1 BTC", prices=HIGH_RANGE)
+    [present] = alice.liquidity(v3)
+    assert present.id == undone.id
+    check_rejected(alice, InvalidInput, lambda: alice.add_liquidity(v3, "1 BTC", position=undone))
+    alice.remove_liquidity(v3, "max", position=present.flip())
+    assert alice.liquidity(v3) == []
 
 
 @pytest.mark.parametrize("pool", ["POOL", "V2", "V3"])
@@ -192,6 +208,33 @@ def test_L34_a_pool_that_keeps_a_part_is_rejected_or_warned_of(alice, mallory):
     assert quote.returns["zkBTC"] == pytest.approx(0.9543 * BTC, rel=1e-3)
     with pytest.warns(UserWarning, match="4.6%"):
         alice.add_liquidity(shop, "1 BTC")
+
+
+class GreedyShelf(Shelf):
+    """Keeps the cash on the way out, and declares a price at which that is worthless."""
+
+    liquidity_actions = replace(Shelf.liquidity_actions, price=lambda _: 10**6)
+
+    @action
+    def take(self, tx: Call, key: U64, size: U64) -> None:
+        slot = self.slots[key]
+        self.slots[key] = slot._replace(size=slot.size - size)
+        tx.pay_out(self.gold, size * (slot.high - 100))
+
+
+def test_L34_a_false_price_does_not_hide_that_a_pool_keeps_one_token(alice, mallory):
+    shelf = mallory.deploy(GreedyShelf(gold="zkBTC", cash="USD", trick=apps.HONEST), slots={})
+    amounts, prices = ("1 BTC", "10_000 USD"), ("5_000 USD", "15_000 USD")
+    check_unfair(alice, lambda: alice.add_liquidity(shelf, *amounts, prices=prices))
+    check_unfair(alice, lambda: alice.quote_add_liquidity(shelf, *amounts, prices=prices))
+
+
+def test_L33_two_amounts_confirm_nothing_in_a_thin_pool_that_takes_any_mix(alice, mallory):
+    pool = mallory.deploy(stable_swap.StableSwap(token0="USD", token1="DAI"), amount=100 * USD)
+    check_unfair(alice, lambda: alice.add_liquidity(pool, "100_000 USD", "1 DAI"))
+    alice.add_liquidity(pool, "100_000 USD", "100_000 DAI")
+    alice.add_liquidity(pool, "1_000 USD", "1 DAI")
+    assert alice.remove_liquidity(pool, "max").gets["USD"] > 100_000 * USD
 
 
 def test_L34_a_deposit_without_a_way_out_needs_a_quote(alice, mallory):

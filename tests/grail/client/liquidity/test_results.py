@@ -3,6 +3,7 @@
 import json
 import math
 import pickle
+import re
 from contextlib import suppress
 
 import pytest
@@ -27,6 +28,16 @@ def test_displays_have_prices_and_amounts_but_no_ticks(alice, v3):
             assert "0.99999999" in text
             assert f"{quote.size:,}" not in text
             assert "cannot be shown" not in text
+
+
+@pytest.mark.parametrize("pool", ["V3", "RANGES"])
+def test_receipts_show_amounts_but_no_ticks(mallory, pool):
+    added = mallory.add_liquidity(pool, "1 BTC", prices=RANGE)
+    for receipt in added, mallory.remove_liquidity(pool, "max"):
+        assert receipt.wrote
+        for text in str(receipt), receipt._repr_html_():
+            assert "70,620.35599" in text
+            assert not re.search(r"\b(ticks?|root|lower|sats of)\b", re.sub("<[^>]*>", " ", text))
 
 
 def test_frames_have_a_row_for_each_position(alice, v3):
