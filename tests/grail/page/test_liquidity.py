@@ -70,6 +70,13 @@ def test_a_range_is_quoted_added_listed_collected_and_removed_once(served):
     assert served.units("tom", "USD") == before + sum(int(r["gets"]["USD"]) for r in receipts)
 
 
+@pytest.mark.parametrize("tokens", [("USD", "zkBTC"), ("zkBTC", "USD")])
+def test_named_amounts_come_in_any_order(served, tokens):
+    amounts = {"USD": "600 USD", "zkBTC": "0.01 BTC"}
+    receipt = served.post(f"{SHARES}/add", wallet="tom", amounts={t: amounts[t] for t in tokens})
+    assert int(receipt["gets"]["zkBTC"]) == pytest.approx(-(10**6), abs=1)
+
+
 def test_terms_hold_a_call_to_its_pool_its_wallet_and_its_price(served):
     terms = served.post(f"{SHARES}/quote-add", wallet="tom", amounts={"USD": "600 USD"})["terms"]
     served.post(f"{V3}/add", 400, wallet="tom", terms=terms)

@@ -139,6 +139,8 @@ def _read_amounts(app: AsyncDeployedApp, wish: DepositWish) -> tuple[Any, Any]:
             labels, labels.show(token), value, [token], require_units=wish.require_units
         )
         texts.append(amount(units, labels.denomination(token)))
+    if len(texts) == 2 and token == read_provider(app).market.pair[0]:
+        texts.reverse()  # the built-in pool reads two amounts in its own order
     first, second, *_ = *texts, None, None
     return first, second
 
