@@ -74,7 +74,7 @@ def test_a_range_is_quoted_added_listed_collected_and_removed_once(served):
 def test_named_amounts_come_in_any_order(served, tokens):
     amounts = {"USD": "600 USD", "zkBTC": "0.01 BTC"}
     receipt = served.post(f"{SHARES}/add", wallet="tom", amounts={t: amounts[t] for t in tokens})
-    assert int(receipt["gets"]["zkBTC"]) == pytest.approx(-(10**6), abs=1)
+    assert int(receipt["gets"]["zkBTC"]) == pytest.approx(-(10**6), abs=5)  # a share has 4 sats
 
 
 def test_terms_hold_a_call_to_its_pool_its_wallet_and_its_price(served):

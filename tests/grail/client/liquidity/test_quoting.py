@@ -221,7 +221,7 @@ def test_a_deposit_is_the_largest_that_its_amounts_pay_for(sim, alice):
     @given(st.integers(10**4, 10**11), st.integers(10**7, 10**14), st.integers(1, 3_000))
     def check(btc, usd, steps):
         ticks = 64_740 - 60 * steps, 64_800 + 60 * steps
-        prices = [f"{uniswap_v3.tick_to_price(tick, (8, 6)):.12g} USD" for tick in ticks]
+        prices = [f"{uniswap_v3.tick_to_price(tick, (8, 6)):.12f} USD" for tick in ticks]
         quote = alice.quote_add_liquidity("V3", btc, usd, prices=prices)
         assert quote.arguments == (*ticks, uniswap_v3.compute_liquidity(root, *ticks, btc, usd))
 
