@@ -124,6 +124,8 @@ TREES = {
             "sealed-storage",
             "compiler",
             "ceremony-checks",
+            "founding-checks",
+            "delays",
             "audit",
             "charms",
             "benchmarks",

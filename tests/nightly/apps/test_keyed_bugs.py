@@ -1,4 +1,4 @@
-"""Repeats the figure for apps with maps in docs/how-to/audit.md."""
+"""Repeats the figure for apps with maps in docs/internals/audit.md."""
 
 import inspect
 
