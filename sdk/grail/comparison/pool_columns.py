@@ -17,6 +17,9 @@ MAX_TICK = 887_272
 _MIN_ROOT = 2**32
 """Every root of Uniswap v3, which has 96 binary places, is above this."""
 
+_TICK_SUFFIXES = {"after", "before", "current", "idx", "index"}
+"""Words that may follow in the name of a pool's tick, as in `tickCurrent`."""
+
 _POOL_WORDS = {"liquidity", "sqrt", "root"}
 """Words in the names of columns that a pool's records have, and a market's do not."""
 
@@ -43,7 +46,7 @@ def convert_pool_column(
         if "root" in words and not places:
             return table, ""  # it may be a token's symbol
         kind, to_price = "square roots", lambda root: _square(root, places)
-    elif words & {"price", "rate"} or not all(map(_is_tick, numbers)):
+    elif not _is_tick_name(table.name(index)) or not all(map(_is_tick, numbers)):
         return table, ""
     elif min(numbers) < 0 or _has_pool_columns(table):
         kind, to_price = "ticks", lambda tick: 1.0001**tick
@@ -73,6 +76,12 @@ def _square(root: float, places: int) -> float:
     """Square a root. A negative one keeps its sign, so that the reader rejects it."""
     scaled = math.ldexp(root, -places)
     return scaled * abs(scaled)
+
+
+def _is_tick_name(name: str) -> bool:
+    """Whether a name means a tick, as `closeTick` does. In `tick close`, it qualifies a price."""
+    words = [word for word in split_words(name) if word not in _TICK_SUFFIXES]
+    return words[-1] in {"tick", "ticks"} and "price" not in words
 
 
 def _is_tick(number: float) -> bool:

@@ -67,6 +67,12 @@ def test_prices_of_a_market_stay(tmp_path, name, values):
     assert read(tmp_path, {name: values}, column=name) == (values, [])
 
 
+@pytest.mark.parametrize("name", ["tick quote", "tick btc-usd", "tick close"])
+def test_a_tick_that_qualifies_a_price_stays_also_beside_liquidity(tmp_path, name):
+    columns = {name: [108, 100, 103], "liquidity": [7, 9, 4]}
+    assert read(tmp_path, columns, column=name) == ([108, 100, 103], [])
+
+
 def test_integers_that_could_be_either_stay_with_a_warning(tmp_path):
     prices, caught = read(tmp_path, {"tick": [101, 102, 99]}, column="tick")
     assert prices == [101, 102, 99]
