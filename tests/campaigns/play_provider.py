@@ -138,7 +138,6 @@ class Visitor:
         self.tab.goto(url)
         self.press("Use a play wallet", "#toolbar")
         expect(self.tab.locator("#holds")).to_contain_text("10,000.00")
-        self.click(self.tab.locator("#apps").get_by_role("link", name="POOL", exact=True))
         self.click(self.tab.locator("#tab-liquidity"))
         expect(self.tab.locator("#liquidity-price")).to_contain_text("USD per BTC")
 
@@ -152,7 +151,7 @@ class Visitor:
         expect(self.tab.locator("#liquidity-add [data-confirm]")).to_be_visible()
         self.check_screen("1-preview")
         self.await_trade()  # which must not reject the previewed deposit
-        self.send("add", "Send as", "#liquidity-add output")
+        self.send("add", "Send", "#liquidity-add output")
 
     def earn_fees(self):
         position = self.tab.locator("#liquidity-positions li")
@@ -170,7 +169,7 @@ class Visitor:
         expect(self.tab.locator("#liquidity-remove [data-confirm]")).to_be_visible()
         self.check_screen("3-removal")
         self.await_trade()
-        self.send("remove", "Send as", "#liquidity-remove output")
+        self.send("remove", "Send", "#liquidity-remove output")
         expect(self.tab.locator("#liquidity-positions")).to_have_text("No positions yet.")
         self.check_screen("4-left")
 

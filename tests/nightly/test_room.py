@@ -48,7 +48,6 @@ with sync_playwright() as playwright:
     tab.on("pageerror", lambda error: errors.append(error))
     tab.goto(link)
     assert tab.evaluate("isSecureContext") is False
-    tab.locator("#apps").get_by_role("link", name="POOL", exact=True).tap()
     tab.locator("#swap").get_by_role("button", name="Connect wallet").tap()
     expect(tab.locator("#connecting")).not_to_contain_text("Xverse")
     tab.locator("#connecting").get_by_role("button", name="Use a play wallet").tap()

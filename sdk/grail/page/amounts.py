@@ -15,6 +15,9 @@ from grail.display.key_figures import (
 from grail.page.forms import render_amount_field, render_labelled_field
 from grail.wallet.names import Labels
 
+NO_LIMIT = "no limit"
+"""A field's text for the largest 64-bit integer. `web/forms.js` sends that number."""
+
 _BALANCE = tag("span", class_="balance")
 _BALANCE_MAX = Html(" " + tag("button", "Max", type="button", class_="max"))
 _SEARCHED_MAX = Html(
@@ -94,7 +97,8 @@ def render_number_field(
     """
     choices = [Unit("", 0, "Choose a unit", "", ""), Unit("", 0, "plain number", "units", "units")]
     choices += [replace(unit, suffix=unit.suffix or unit.name) for unit in units]
-    value = value and f"{value} units"  # so that no choice scales a default
+    if value and value != NO_LIMIT:
+        value = f"{value} units"  # so that no choice scales a default
     picker = tag("select", *(unit.render_option() for unit in choices), aria_label="Unit")
     return render_unit_field(
         name, label, choices, picker=picker, value=value, is_paid_in=False, max_path=max_path

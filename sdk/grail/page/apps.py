@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from urllib.parse import quote
 
 from grail.client.find_app import find_app
 from grail.client.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
@@ -73,6 +74,17 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
         ],
         subtitle="The apps, exchanges and tokens of this network.",
     )
+
+
+async def find_only_app_path(session: Session) -> str:
+    """The path of the network's only app; "" if it has none or several. Order desks don't count."""
+    desks = await map_desks_to_exchanges(session, await fetch_exchange_tokens(session))
+    apps = [
+        contract
+        for contract in session.ledger.contracts()
+        if contract not in desks and classify_contract(session, contract) not in ("zkBTC", "token")
+    ]
+    return f"apps/{quote(format_app_name(session, apps[0]), safe='')}" if len(apps) == 1 else ""
 
 
 def _count_supply(session: Session, contract: Contract) -> int:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from grail.contract.datatypes.abi.parsing import parse_parameter_type
 from grail.display import Html, tag
 from grail.page.api.schemas import Schema
-from grail.page.forms import PAYEE_LIST_ID, TOKEN_LIST_ID, render_labelled_field
+from grail.page.forms import PAYEE_LIST_ID, TOKEN_LIST_ID, format_field_label, render_labelled_field
 
 
 def needs_nested_controls(schema: Schema) -> bool:
@@ -43,7 +43,7 @@ def render_nested_field(schema: Schema, parent: str) -> Html:
 
 
 def _format_label(schema: Schema) -> str:
-    return f"[{schema.name}]" if schema.name.isdecimal() else schema.name
+    return f"[{schema.name}]" if schema.name.isdecimal() else format_field_label(schema.name)
 
 
 def _has_default(schema: Schema) -> bool:
@@ -91,7 +91,7 @@ def _render_list(schema: Schema, name: str) -> Html:
         length = str(schema.max_items)
     return tag(
         "fieldset",
-        tag("legend", schema.name, " ", tag("small", f"a list of {length}")),
+        tag("legend", format_field_label(schema.name), " ", tag("small", f"a list of {length}")),
         tag("template", row),
         tag("button", "Add an item", type="button", data_add=""),
         name=name,

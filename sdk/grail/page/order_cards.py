@@ -20,6 +20,7 @@ from grail.page.amounts import render_amount_box, render_unit_field
 from grail.page.api.orders import FINISHED_ORDERS, collect_orders
 from grail.page.api.values import format_app_id
 from grail.page.app_state import render_responsive_table
+from grail.page.block_times import describe_duration
 from grail.page.forms import render_form, render_form_output, render_hidden_field
 from grail.page.swap_card import FLIP_BUTTON
 from grail.page.widgets import Tab
@@ -106,7 +107,7 @@ class OrderCards:
             state = "filled for"
             detail = bought.render_amount(order.amount_out)
         elif order.state == "open":
-            lines = "" if order.is_expired else f"until block {order.expires:,}", order.reason
+            lines = "" if order.is_expired else self._describe_expiry(order), order.reason
             detail = join(*(tag("div", line, class_="soft") for line in lines if line))
         price_now = order.quote and tag("div", f"now {format_price(order.quote)}", class_="soft")
         txid = self.desk.app.session.ledger.spender(order.handle) or order.handle.txid
@@ -117,6 +118,10 @@ class OrderCards:
             join(link(state.capitalize(), "transactions", str(txid)), detail),
             self._render_cancel(order),
         ]
+
+    def _describe_expiry(self, order: PlacedOrder) -> str:
+        blocks = max(0, order.expires - self.desk.app.session.ledger.height)
+        return f"until block {order.expires:,} (about {describe_duration(blocks)})"
 
     def _render_cancel(self, order: PlacedOrder) -> str:
         if order.state != "open":
@@ -145,7 +150,8 @@ def _render_terms() -> Html:
     options = []
     for blocks in LIFETIMES:
         attributes = {"selected": ""} if blocks == LIMIT_BLOCKS else {}
-        options.append(tag("option", f"{blocks:,} blocks", value=blocks, **attributes))
+        text = f"{blocks:,} blocks ({describe_duration(blocks)})"
+        options.append(tag("option", text, value=blocks, **attributes))
     tip = tag(
         "input", name="tip", id="tip-sats", value=f"{DEFAULT_TIP:,}", required="", data_number=""
     )

@@ -54,13 +54,16 @@ def render_swap_form(
         # With other tokens, an update starts with empty fields.
         data_identity=" ".join(unit.id for unit in units),
     )
-    fee_row = [tag("dt", "Network fee, last swap"), tag("dd", amount(last_fee))] if last_fee else []
+    fee_row = (
+        [tag("dt", "Last swap's miners' fee"), tag("dd", amount(last_fee))] if last_fee else []
+    )
     quote = tag(
         "dl",
         "" if pool else render_quote_row("Route", "route"),
         render_quote_row("Rate", "rate"),
         render_quote_row("Price impact", "impact"),
         render_quote_row("Swap fee", "fee"),
+        render_quote_row("Miners' fee, estimated", "miners"),
         *fee_row,
         tag("dt", tag("label", "Slippage limit", for_="slippage")),
         tag("dd", render_slippage_input(id="slippage"), " %", id="slippage-limit"),

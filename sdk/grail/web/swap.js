@@ -33,6 +33,17 @@ function formatRate({ quote, give, get }) {
   return `1 ${base.label.replace("sats of", "sat of")} = ${number} ${other.label}`;
 }
 
+// The fee is paid in sats. A swap of zkBTC also has a price for them, unless it moves that price much.
+function formatMinersFee({ quote, give, get }) {
+  if (!quote.fee_estimate) return ""; // an unanswered swap that an earlier version has stored
+  const sats = `≈ ${formatUnits(quote.fee_estimate, 0)} sats`;
+  const sides = [[give, quote.amount_in], [get, quote.amount_out]];
+  const [[bitcoin, bitcoinUnits], [other, otherUnits]] = give.name === "zkBTC" ? sides : sides.reverse();
+  if (bitcoin.name !== "zkBTC" || !Number(bitcoinUnits) || Number(quote.price_impact_percent) >= HIGH_IMPACT_PERCENT) return sats;
+  const value = (Number(quote.fee_estimate) * Number(otherUnits)) / Number(bitcoinUnits) / 10 ** other.decimals;
+  return `${sats} (${value.toLocaleString("en-US", { maximumSignificantDigits: 3 })} ${other.label})`;
+}
+
 // The only place that sets `card.offer`, so that the card always shows what it would send.
 function showOffer(form, offer, notices = []) {
   card.offer = offer;
@@ -42,7 +53,8 @@ function showOffer(form, offer, notices = []) {
     route: quote.pools.join(" → "),
     rate: formatRate(offer),
     impact: `${quote.price_impact_percent} %`,
-    fee: quote.pool_fees.join(", then "),
+    fee: inViewTerms(quote.pool_fees.join(", then ")),
+    miners: formatMinersFee(offer),
     minimum: formatAmount(quote.min_out, offer.get),
   };
   for (const cell of form.querySelectorAll("[id^=quote-]")) cell.textContent = texts?.[cell.id.replace("quote-", "")] ?? "";
@@ -55,7 +67,7 @@ function showOffer(form, offer, notices = []) {
 // Says what the chosen wallet has, if that is less than `units`.
 function describeShortfall(units, unit) {
   const balance = balanceOf(unit.id);
-  return balance !== null && balance < BigInt(units) ? `${chosenWallet()} has only ${formatAmount(balance, unit)}` : "";
+  return balance !== null && balance < BigInt(units) ? inViewTerms(`${chosenWallet()} has only ${formatAmount(balance, unit)}`) : "";
 }
 
 // The button's text, and whether it can be pressed.
@@ -70,7 +82,7 @@ function describeSwapButton(form) {
   const shortfall = !attempt.wasSent && describeShortfall(quote.amount_in, give);
   if (shortfall) return [shortfall, false];
   if (hasPriceMoved(quote)) return ["The price moved. Accept the new quote", true];
-  return [`Swap ${formatAmount(quote.amount_in, give)} as ${wallet}`, true];
+  return [nameActor(`Swap ${formatAmount(quote.amount_in, give)}`, wallet), true];
 }
 
 function showSwapButton() {
@@ -124,8 +136,8 @@ async function fetchQuote() {
 
 function renderQuoteError(error) {
   const source = error.source && element("p", {}, element("code", {}, error.source));
-  const hint = error.hint && element("p", { class: "soft" }, inPageTerms(error.hint));
-  return [element("p", { class: "bad" }, error.message), source, hint];
+  const hint = error.hint && element("p", { class: "soft" }, clarifyAmounts(inPageTerms(error.hint)));
+  return [element("p", { class: "bad" }, clarifyAmounts(error.message)), source, hint];
 }
 
 function discardQuote() {

@@ -156,7 +156,7 @@ def test_a_visitor_quotes_before_connecting_and_then_signs_a_deposit(net, tab):
 
     panel = open_tab(tab, page.url)
     panel.get_by_label("USD to add").fill("6000")
-    preview_deposit(panel).get_by_role("button", name="Send as").click()
+    preview_deposit(panel).get_by_role("button", name="Send", exact=True).click()
     expect(tab.locator("#signing dl")).to_contain_text("6,000.00 USD")
     tab.get_by_role("button", name="Sign with").click()
     expect(panel.locator("#liquidity-add output")).to_contain_text("Done")

@@ -204,7 +204,7 @@ def test_max_is_exact_a_comma_is_ambiguous_and_a_typed_unit_wins(served, tab, ca
     form.get_by_label("token").select_option("zkBTC")
     form.get_by_label("amount").fill("0.25")
     form.get_by_role("button", name="Preview").click()
-    expect(form).to_contain_text("alice pays0.25 BTC of zkBTC")
+    expect(form).to_contain_text("alice pays0.25 BTC")
     form = open_form(tab, "use-rent")
     form.get_by_label("blocks").fill("144")
     form.get_by_role("button", name="Preview").click()

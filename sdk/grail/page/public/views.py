@@ -8,7 +8,7 @@ from typing import cast
 
 from grail.display import Html, tag
 from grail.errors import GrailError
-from grail.page.apps import render_app_page, render_apps_page
+from grail.page.apps import find_only_app_path, render_app_page, render_apps_page
 from grail.page.chain import render_block_page, render_chain_page
 from grail.page.forms import (
     render_form,
@@ -43,8 +43,8 @@ def _get_visitor(request: PageRequest) -> VisitorNetwork:
     return cast(VisitorNetwork, request.network)
 
 
-async def _redirect_to_apps(_request: PageRequest) -> str:
-    return "apps"
+async def _redirect_to_apps(request: PageRequest) -> str:
+    return await find_only_app_path(request.session) or "apps"
 
 
 async def _render_own_wallet(request: PageRequest) -> PageResponse | str:
@@ -57,7 +57,7 @@ async def _render_own_wallet(request: PageRequest) -> PageResponse | str:
     tabs = [_render_funding_tab(_get_visitor(request))]
     if not isinstance(request.session, PlaySession):
         tabs.append(_render_signed_psbt_tab())
-    return await render_wallet_view(request, WALLET_NAME, tabs)
+    return replace(await render_wallet_view(request, WALLET_NAME, tabs), title="Your wallet")
 
 
 def _render_funding_tab(visitor: VisitorNetwork) -> Tab:

@@ -23,7 +23,7 @@ def check_screen(tab, name):
         tab.screenshot(path=Path(folder, f"play-{name}.png"))
 
 
-def test_four_clicks_lead_from_the_examples_link_to_a_swap(new_tab, tmp_path):
+def test_three_clicks_lead_from_the_examples_link_to_a_swap(new_tab, tmp_path):
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     command = [sys.executable, "-u", EXAMPLE]
     with subprocess.Popen(command, text=True, cwd=tmp_path, **pipes) as script:
@@ -37,7 +37,6 @@ def test_four_clicks_lead_from_the_examples_link_to_a_swap(new_tab, tmp_path):
         phone.get_by_role("button", name="Use a play wallet").click()
         expect(phone.locator("#holds")).to_contain_text("1,000,000 sats")
         check_screen(phone, "2-funded")
-        phone.locator("#apps").get_by_role("link", name="POOL", exact=True).click()
         phone.get_by_label("You pay").click()
         phone.keyboard.type("60")
         check_screen(phone, "3-typed")

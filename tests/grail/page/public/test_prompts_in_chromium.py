@@ -45,7 +45,7 @@ def test_a_prompt_counts_blocks_down_and_blames_them_and_not_the_price(net, tab)
     connect(net, tab, "apps/CLUB")
     form = tab.locator("form#use-join")
     form.get_by_role("button", name="Preview").click()
-    form.get_by_role("button", name="Send as").click()
+    form.get_by_role("button", name="Send", exact=True).click()
     expect(tab.locator("#signing dd")).to_contain_text(["CLUB", "join"])
     for button in ("Get a new PSBT", "Sign with", "Sign with"):
         for text in ("in 2 blocks", "in 1 block"):
@@ -61,7 +61,7 @@ def test_a_prompt_says_that_it_is_overtaken_before_anybody_signs(net, tab):
     connect(net, tab, "apps/CLUB")
     form = tab.locator("form#use-join")
     form.get_by_role("button", name="Preview").click()
-    form.get_by_role("button", name="Send as").click()
+    form.get_by_role("button", name="Send", exact=True).click()
     expect(tab.locator("#expiry")).to_contain_text("in 2 blocks")
     tab.evaluate("stream.close()")  # another call need not change the view
     net.wallet("alice").use(net.app("CLUB").join())

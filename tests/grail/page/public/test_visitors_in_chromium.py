@@ -85,13 +85,14 @@ def test_two_visitors_trade_and_borrow_at_once(new_tab):
             form.get_by_label("collateral").fill("1")
             form.get_by_label("amount").fill("800")
             form.get_by_role("button", name="Preview").click()
-            form.get_by_role("button", name="Send as my-wallet").click()
+            form.get_by_role("button", name="Send", exact=True).click()
         expect(phone.locator("#signing dl")).to_contain_text("800.00 USD")
         expect(phone.locator("#signing dl")).to_contain_text("1,000 sats")  # with the collateral
         save_screenshot(phone, "sign-loan")
         sign_both(phone, desktop)
         for tab, name in ((desktop, "desktop"), (phone, "phone")):
-            expect(tab.locator("#use-borrow output")).to_contain_text("Done: my-wallet")
+            expect(tab.locator("#use-borrow output")).to_contain_text("Done: you")
+            expect(tab.locator("main")).not_to_contain_text("my-wallet")
             expect(tab.locator("#holds")).to_contain_text("1,700.00")
             expect(tab.locator("#records")).to_contain_text("Your position")
             save_screenshot(tab, f"borrowed-{name}")

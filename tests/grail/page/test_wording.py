@@ -1,0 +1,116 @@
+"""The web UI's own words: units, limits, fees, labels, and the name of a visitor."""
+
+import re
+from typing import Annotated
+
+import pytest
+from browsers.tabs import expect, open_form, quote_swap
+from scenarios.page_world import Served
+
+import grail
+from grail import U64, AmountOf, PooledApp, Token, action
+from grail.page.block_times import describe_duration
+
+LARGEST = 2**64 - 1
+
+
+class Shop(PooledApp):
+    usd: Token
+    last_limit: U64 = 0
+
+    @action
+    def buy(self, tx, max_cost: Annotated[U64, AmountOf("usd")] = LARGEST):
+        tx.pay_in(self.usd, 1)
+        self.last_limit = max_cost
+
+
+@pytest.fixture(scope="module")
+def world():
+    with grail.local(1, 1, proofs=False, automine=True) as net, Served(net) as served:
+        alice = net.wallet("alice")
+        alice.issue("200_000 USD", "USD", decimals=2)
+        net.mint(net.zkbtc, "3 BTC", to=alice)
+        alice.create_pool("zkBTC", "2 BTC", "USD", "120_000 USD", name="POOL")
+        yield served
+
+
+@pytest.fixture
+def served(world):
+    with world.net.undo():
+        yield world
+
+
+@pytest.mark.parametrize(
+    ("blocks", "text"), [(2, "20 minutes"), (18, "3 hours"), (144, "1 day"), (1_008, "7 days")]
+)
+def test_blocks_are_also_given_as_a_time(blocks, text):
+    assert describe_duration(blocks) == f"{text} on Bitcoin"
+
+
+def test_a_quote_estimates_the_miners_fee_of_its_swap(served):
+    estimate = int(served.get("quote", give="USD", get="zkBTC", amount="20 USD")["fee_estimate"])
+    fee = served.net.wallet("alice").swap("POOL", "USD", "20 USD").fee
+    assert estimate == pytest.approx(fee, rel=0.25)
+
+
+@pytest.mark.ext
+def test_errors_count_a_token_as_the_view_does(served, tab):
+    def read_error(path, **body):
+        problem = served.http.post(path, json={"wallet": "alice", **body}).json()
+        return tab.evaluate("error => problem(error)[2].textContent", problem)
+
+    tab.goto(served.url + "apps/POOL")
+    swap = {"give": "USD", "pools": ["POOL"]}
+    missed = read_error("swap", **swap, amount="5 USD", min_out="9000")
+    assert re.findall(r"[\d.]+ \w+", missed)[1:] == ["0.00009 BTC"]
+    assert "sats" not in missed
+    short = read_error("pay", to="alice", token="USD", amount="90000 USD")
+    assert "has 80,000.00 USD, but needs 90,000.00 USD" in short
+    hint = "max_in is 184,467,440,737.09551615 BTC of zkBTC; try again"
+    assert tab.evaluate("clarifyAmounts", hint) == "max_in is no limit; try again"
+
+
+@pytest.mark.ext
+def test_a_field_has_a_plain_label_and_sends_no_limit_as_the_largest_integer(served, tab):
+    shop = served.net.wallet("alice").deploy(Shop, usd="USD", name="SHOP")
+    tab.goto(served.url + "apps/SHOP")
+    form = open_form(tab, "use-buy")
+    expect(form.get_by_label("max cost")).to_have_value("no limit")
+    form.get_by_role("button", name="Preview").click()
+    form.get_by_role("button", name="Send as alice").click()
+    expect(form.locator("output")).to_contain_text("Done")
+    assert shop.state.last_limit == LARGEST
+
+
+@pytest.mark.ext
+def test_a_visitor_lands_on_the_only_app_and_reads_you_and_the_fee(served, new_tab):
+    faucet = {"faucet": 1_000_000, "faucet_tokens": "100 USD", "faucet_wallet": "alice"}
+    page = served.net.public_page(play_wallets=True, **faucet)
+    try:
+        phone = new_tab(width=390, height=844)
+        phone.goto(page.url)
+        assert phone.url == f"{page.url}apps/POOL"
+        phone.get_by_role("button", name="Use a play wallet").click()
+        expect(phone.locator("#holds")).to_contain_text("100.00")
+        expect(quote_swap(phone, "500", "USD").locator(".main")).to_contain_text("you have only")
+        card = quote_swap(phone, "20", "USD")
+        expect(card.locator("#quote-miners")).to_have_text(re.compile(r"≈ [\d,]+ sats \(.+ USD\)"))
+        card.get_by_role("button", name="Swap 20.00 USD", exact=True).click()
+        expect(phone.locator("#panel-activity tbody tr").first).to_contain_text("you")
+        expect(phone.locator("main")).not_to_contain_text("my-wallet")
+        assert phone.evaluate("document.documentElement.scrollWidth <= innerWidth")
+
+        # As after a restart, the view is connected, but the server does not know its cookie.
+        phone.evaluate("stream.close(); listen = () => {}; take = () => {}; null")
+        phone.context.clear_cookies()
+        error = phone.evaluate("callOnce('waiting').catch((error) => error)")
+        assert error["error"] == "NotConnected"
+        assert "press" not in error["hint"]
+        assert phone.errors == []
+
+        served.net.wallet("alice").deploy(Shop, usd="USD", name="SHOP")
+        stranger = new_tab()
+        stranger.goto(page.url)
+        assert stranger.url == f"{page.url}apps"
+    finally:
+        page.close()
