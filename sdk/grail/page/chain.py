@@ -95,7 +95,7 @@ async def render_block_page(request: PageRequest) -> PageResponse:
     await session.refresh()
     height_text = request.named["height"]
     if not height_text.isdecimal() or len(height_text) > 9:
-        raise InvalidInput("this is not a block height", hint="give an integer, from 0")
+        raise InvalidInput("this is not a block height", hint="enter an integer, 0 or higher")
     height = int(height_text)
     block_hash, txids = session.ledger.block(height)
     [block_time] = (await _fetch_block_times(session, height, height)).values()

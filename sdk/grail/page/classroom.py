@@ -16,7 +16,7 @@ from grail.storage.class_list import Progress, Student
 from grail.wallet.class_names import qualify_with_student
 from grail.web.site import PageRequest, PageResponse, section
 
-NOT_SHARED = "This network has no class. `grail devnet share` prints the line for students."
+NOT_SHARED = "This network has no classroom. Run `grail devnet share` to invite students."
 
 
 async def render_class_page(request: PageRequest) -> PageResponse:

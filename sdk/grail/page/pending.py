@@ -27,7 +27,7 @@ def render_pending_section(session: Session) -> Html:
     try:
         calls = list_pending_calls(session)
     except GrailError as exc:  # a damaged file must not hide every view
-        notice = f"The pending calls are unknown. {exc}. {exc.hint}"
+        notice = f"Cannot load the pending calls. {exc}. {exc.hint}"
         return section("pending", tag("p", notice, class_="bad"))
     # Every call runs for a moment. Listing it would move the page under the user's pointer.
     idle_calls = [call for call in calls if call.state is not CallState.RUNNING]

@@ -56,7 +56,7 @@ async def render_request_page(request: PageRequest) -> PageResponse:
     entry = session.request_log.get(request.named["name"])
     if entry is None:
         raise InvalidInput(
-            "this request is not stored any more", hint="choose one of the newest 200 requests"
+            "this request is no longer stored", hint="choose one of the latest 200 requests"
         )
     tx_rows = (
         [("transaction", link(entry.txid, "transactions", entry.txid, class_="code"))]
@@ -115,7 +115,7 @@ def _render_operator_answers(session: Session, entry: LoggedRequest) -> Html:
         rows.append(
             (tag("span", word, class_="bad"), tag("span", squares(group), class_="bad"), reason)
         )
-    legend = tag("p", "Hollow: the operator was not needed, or did not agree.", class_="soft")
+    legend = tag("p", "A hollow mark: the operator was not needed, or did not sign.", class_="soft")
     has_nonsigners = any(answer != YES for answer in entry.signatures.values()) or len(
         entry.signatures
     ) < len(names)

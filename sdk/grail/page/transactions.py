@@ -90,7 +90,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         txid = Txid.from_hex(request.named["txid"])
     except InvalidInput as exc:
         raise InvalidInput(
-            "this is not a txid", hint="give 64 hexadecimal digits, 0 to 9 and a to f"
+            "this is not a txid", hint="enter 64 hexadecimal digits, 0 to 9 and a to f"
         ) from exc
     tx = ledger.ever_seen(txid)
     if ledger.is_skipped(txid) and (depth := await ledger.fetch_confirmations(txid)):

@@ -161,7 +161,7 @@ class AccessMiddleware:
         # Browsers send an origin with each POST. So a call without one is from another program.
         elif scope["method"] not in READ_METHODS and len(origins) != 1 and not is_api:
             handler = make_rejection(
-                403, "A request that changes something has to come from this page.\n"
+                403, "Cross-site request rejected: changes must come from this page.\n"
             )
         elif is_cors_allowed and scope["method"] == "OPTIONS":
             handler = Response(status_code=204, headers=PREFLIGHT)

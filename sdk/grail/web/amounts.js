@@ -74,7 +74,7 @@ function readAmount(field) {
   const text = unit?.decimals ? field.value.trim() : digits(field.value);
   if (unit && !unit.name && !unit.suffix && !hasTypedUnit(text) && text !== "0") {
     const hint = "beside the field, choose a token, or “plain number” for a count, a height or smallest units";
-    throw { message: `${field.ariaLabel}: the app does not say what ${text} counts.`, hint };
+    throw { message: `${field.ariaLabel}: the app does not declare the unit of ${text}.`, hint };
   }
   if (unit?.suffix === "sats of zkBTC" && /[.,]/.test(text)) return text; // the error then suggests BTC
   return unit?.suffix && !hasTypedUnit(text) ? `${text} ${unit.suffix}` : text;

@@ -55,7 +55,7 @@ def listen_on_lan(address: str | None, port: int) -> tuple[socket.socket, list[s
     except OSError as exc:
         hint = f"use one of this machine's addresses: {', '.join(own_addresses)}"
         raise Unavailable(
-            f"cannot listen at port {port} of {address[:60]}: {exc.strerror}",
+            f"cannot listen on port {port} of {address[:60]}: {exc.strerror}",
             hint="choose another port" if exc.errno in (errno.EADDRINUSE, errno.EACCES) else hint,
         ) from exc
     return listener, own_addresses if address == ALL_ADDRESSES else [address.lower()]
@@ -64,7 +64,7 @@ def listen_on_lan(address: str | None, port: int) -> tuple[socket.socket, list[s
 def format_sharing_warning(addresses: Sequence[str]) -> str:
     """Return what a user should know before they hand out a link with one of these addresses."""
     if all(address == "localhost" or address.startswith("127.") for address in addresses):
-        return "only this machine can open the link: share again with an address of a network"
+        return "only this machine can open the link: share again with a LAN address"
     return (
         "anybody who has the link can join, and the connection is not encrypted: "
         "use it only in a room that you trust"

@@ -81,7 +81,7 @@ def bind_sockets(port: int) -> list[socket.socket]:
             if port:
                 raise Unavailable(
                     f"port {port} of this machine is taken",
-                    hint="leave the port out to get a free one",
+                    hint="omit the port to get a free one",
                 ) from exc
             continue
         return sockets
@@ -93,7 +93,7 @@ def check_port_number(port: object) -> None:
     if isinstance(port, bool) or not isinstance(port, int) or not 0 <= port <= 65_535:
         raise InvalidInput(
             f"port: got {as_given(port)}, expected 1 to 65535",
-            hint="leave the port out to get a free one",
+            hint="omit the port to get a free one",
         )
 
 

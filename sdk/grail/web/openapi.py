@@ -20,10 +20,10 @@ API_DESCRIPTION = (
 ERRORS = {
     400: "The input is invalid, or the wallet's balance is insufficient.",
     403: "The request comes from a website that is not allowed.",
-    404: "The token is wrong, or nothing has this name.",
+    404: "The access token is wrong, or the name was not found.",
     409: "A rule of the app, a limit of the caller or the operators refused.",
     429: "Too many requests. Try again after Retry-After seconds.",
-    503: "The node or too many operators do not answer. Repeat the call with the same key.",
+    503: "The node or too many operators are not responding. Repeat the call with the same key.",
 }
 
 POST_ERRORS = {

@@ -2,8 +2,8 @@
 // grail/page/order_cards.py makes the Limit form.
 "use strict";
 
-const AS_ORDER = { error: "NotSigned", message: "You chose an order in place of the swap." };
-const ORDER_ADVICE = "Nobody can overtake an order. It has the same minimum, and a keeper fills it in a later block, for a tip.";
+const AS_ORDER = { error: "NotSigned", message: "You chose an order instead of the swap." };
+const ORDER_ADVICE = "Other trades cannot invalidate an order. It has the same minimum, and a keeper fills it in a later block, for a tip.";
 
 const limitPreview = { requests: 0, timer: null, units: null };
 
@@ -27,7 +27,7 @@ async function fetchOrderWarnings(form) {
 function describeOutlook(form, { amount_in, amount_out, min_out }, unit) {
   const { amount } = form.elements;
   const size = isMaxWord(amount.value) ? `You sell ${formatAmount(amount_in, unitOf(amount))}. ` : "";
-  const outlook = BigInt(amount_out) < BigInt(min_out) ? "waits for a better price" : "can be filled at the present price";
+  const outlook = BigInt(amount_out) < BigInt(min_out) ? "waits for a better price" : "can be filled at the current price";
   return `${size}After its fee, the exchange pays ${formatAmount(amount_out, unit)} now, so this order ${outlook}.`;
 }
 

@@ -79,7 +79,7 @@ class PasskeyPage:
 
         options = {"owner": bytes(owner).hex(), "name": name, "algorithms": list(ALGORITHMS)}
         return self._prompt_for_passkey(
-            f"Make a passkey for {name}", challenge, options, parse_attestation
+            f"Create a passkey for {name}", challenge, options, parse_attestation
         )
 
     def answer(self, challenge: bytes, name: str) -> Answered:
@@ -91,7 +91,7 @@ class PasskeyPage:
             owner = _read_hex_field(payload, "owner")
             if len(owner) != XOnlyKey.SIZE:
                 raise InvalidInput(
-                    "this passkey was not made for Grail", hint="choose another passkey"
+                    "this passkey was not created for Grail", hint="choose another passkey"
                 )
             return Answered(answer, XOnlyKey(owner), _read_hex_field(payload, "prf") or None)
 

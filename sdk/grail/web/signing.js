@@ -152,7 +152,7 @@ function renderExpiry(view, { deadline, rows }, request, leave) {
   const update = () => {
     if (needsConnection()) return show(status, "bad", [`Your wallet is no longer connected. ${RECONNECT_ADVICE}.`]);
     const blocks = deadline ? deadline - document.getElementById("tip")?.dataset.height : NaN;
-    if (blocks <= 0) return offerRenewal("This PSBT has expired: blocks came more quickly than your signature. ", EXPIRED_RULES[0]);
+    if (blocks <= 0) return offerRenewal("This PSBT has expired: new blocks arrived before your signature. ", EXPIRED_RULES[0]);
     if (blocks > 0) show(status, blocks > 1 ? "soft" : "warn", [`This PSBT expires in ${formatUnits(blocks, 0)} block${blocks > 1 ? "s" : ""} (about ${formatUnits(blocks * MINUTES_PER_BLOCK, 0)} minutes on Bitcoin; a test network may be faster), at block ${formatUnits(deadline, 0)}.`]);
   };
   if (request.key) pollTimer = setTimeout(poll, OVERTAKEN_POLL_MS);

@@ -236,7 +236,7 @@ async function sendSwap(form, offer) {
     },
     async (error) => {
       if (attempt.unanswered) {
-        const advice = `${NO_ANSWER.message} Unanswered calls, above, shows what became of it. “Send again” pays only once.`;
+        const advice = `${NO_ANSWER.message} See its status under Unanswered calls, above. “Send again” pays only once.`;
         return showLastSwap(summary, [headline("This may have been done"), element("p", {}, advice)]);
       }
       const orderForm = renderSwapOrderForm(offer, error);

@@ -383,7 +383,7 @@ async def ask(call: ApiCall, body: Question) -> Answer:
     view_names = [method.name for method in to_api_app(app).questions]
     if name not in view_names:
         hint = f"available: {', '.join(view_names) or 'none'}"
-        raise NotFound(f"{app.name} has no question {name[:80]!r}", hint=hint)
+        raise NotFound(f"{app.name} has no view method {name[:80]!r}", hint=hint)
     wallet = None if body.wallet is None else open_local_wallet(call.session, body.wallet)
     method = app.description.method(name)
     arguments = parse_json_arguments(app, method, body.arguments, wallet)

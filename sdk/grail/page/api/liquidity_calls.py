@@ -158,7 +158,7 @@ def _read_pool_or_terms(app: AsyncDeployedApp, text: str | None) -> Any:
     terms = LiquidityTerms.decode(text)
     if terms.pool != app.contract:
         raise InvalidInput(
-            f"terms: got a quote of another pool than {app.name}", hint="make a new quote"
+            f"terms: the quote is for a different pool, not {app.name}", hint="request a new quote"
         )
     return terms
 

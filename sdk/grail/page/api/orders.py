@@ -152,7 +152,7 @@ async def _open_requested_desk(call: ApiCall) -> AsyncOrderDesk:
     if (desk := await _find_desk(call.session, exchange)) is None:
         raise NotFound(
             f"{format_app_name(call.session, exchange)} has no order desk here",
-            hint="name an exchange for which this server's user has deployed or remembered a desk",
+            hint="choose an exchange whose order desk was deployed or saved on this server",
         )
     return desk
 

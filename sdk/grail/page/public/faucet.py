@@ -68,7 +68,7 @@ class Faucet:
         """
         if address in self._receipts and self._has_paid_all(address):  # a revert undoes payments
             return replace(self._receipts[address], earlier=True), []
-        used_up = Unavailable("the faucet is used up", hint="ask the site's author for sats")
+        used_up = Unavailable("the faucet is empty", hint="ask the site's author for sats")
         with self._hold_turn(wait), detach_context():
             if len(self._addresses | {address}) > limits.MAX_FAUCET_PAYMENTS:
                 raise used_up

@@ -39,18 +39,18 @@ async def read_faucet_offer(
     if not (sats or tokens or wallet_name):
         return None
     if not session.mines:
-        raise InvalidInput("only a devnet has a faucet", hint="leave the faucet out")
+        raise InvalidInput("only a devnet has a faucet", hint="omit the faucet")
     if sats < MIN_FAUCET_SATS:
         raise InvalidInput(
             f"faucet: got {sats:,} sats, expected at least {MIN_FAUCET_SATS:,}",
-            hint="give the sats for each visitor, such as 1000000",
+            hint="pass the sats for each visitor, such as 1000000",
         )
     if not (tokens or wallet_name):
         return FaucetOffer(sats)
     if not (tokens and wallet_name):
         raise InvalidInput(
             "the faucet needs both the tokens' amounts and the wallet that pays them",
-            hint='give faucet_tokens=["100 USD"] and faucet_wallet=alice, or --faucet-token and '
+            hint='pass faucet_tokens=["100 USD"] and faucet_wallet=alice, or --faucet-token and '
             "--faucet-wallet",
         )
     check_name(wallet_name)
@@ -68,14 +68,14 @@ def _read_token_amounts(session: Session, texts: Sequence[str], account: Account
         if token is None or token in amounts or units <= 0:
             raise InvalidInput(
                 f"faucet: got {as_given(text)}, expected one positive amount for each token",
-                hint='name each token once, as in "100 USD"',
+                hint='list each token once, as in "100 USD"',
             )
         balance = sum(coin.units(token) for coin in session.held(account.script))
         if balance < units:
             held = amount(balance, session.labels.denomination(token))
             raise InvalidInput(
                 f"faucet: {account.name} has {held}, expected at least {text}",
-                hint="give that wallet enough for all visitors first: the faucet mints nothing",
+                hint="fund that wallet for all visitors first: the faucet does not mint",
             )
         amounts[token] = units
     return amounts

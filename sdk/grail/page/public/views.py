@@ -76,7 +76,7 @@ def _render_funding_tab(visitor: VisitorNetwork) -> Tab:
 
 
 def _render_signed_psbt_tab() -> Tab:
-    about = "If you left the page while you signed a call, hand back its PSBT here."
+    about = "If you left the page while signing a call, submit its signed PSBT here."
     control = tag("textarea", name="psbt", required="", rows=4, spellcheck="false")
     fields = (
         render_hidden_field("wallet", WALLET_NAME),

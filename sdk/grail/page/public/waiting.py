@@ -46,7 +46,7 @@ class Wait:
             raise Unavailable("the server is stopping", hint=hint)
         if self.reason and time.monotonic() - self.started >= limits.WAIT_SECONDS:
             raise Unavailable(
-                f"the request still waited for {self.reason} after {limits.WAIT_SECONDS} seconds",
+                f"timed out after {limits.WAIT_SECONDS} seconds waiting for {self.reason}",
                 hint=f"{hint}. {ONLY_AUTHOR_MINES}" if self.reason == BLOCK else hint,
             )
 
