@@ -6,7 +6,7 @@ MINUTES_PER_BLOCK = 10
 
 
 def describe_duration(blocks: int) -> str:
-    """The rounded time of these blocks. It names Bitcoin, because a devnet has its own pace."""
+    """The rounded time of these blocks on Bitcoin. A devnet has its own pace."""
     minutes = blocks * MINUTES_PER_BLOCK
     if minutes < 120:
         count, unit = minutes, "minute"
@@ -14,4 +14,4 @@ def describe_duration(blocks: int) -> str:
         count, unit = round(minutes / 60), "hour"
     else:
         count, unit = round(minutes / (24 * 60)), "day"
-    return f"{count:,} {unit}{'s' * (count != 1)} on Bitcoin"
+    return f"{count:,} {unit}{'s' * (count != 1)}"

@@ -121,7 +121,7 @@ class OrderCards:
 
     def _describe_expiry(self, order: PlacedOrder) -> str:
         blocks = max(0, order.expires - self.desk.app.session.ledger.height)
-        return f"until block {order.expires:,} (about {describe_duration(blocks)})"
+        return f"until block {order.expires:,} (about {describe_duration(blocks)} on Bitcoin)"
 
     def _render_cancel(self, order: PlacedOrder) -> str:
         if order.state != "open":
@@ -150,15 +150,17 @@ def _render_terms() -> Html:
     options = []
     for blocks in LIFETIMES:
         attributes = {"selected": ""} if blocks == LIMIT_BLOCKS else {}
-        text = f"{blocks:,} blocks ({describe_duration(blocks)})"
+        text = f"{describe_duration(blocks)}, {blocks:,} blocks"
         options.append(tag("option", text, value=blocks, **attributes))
+    pace = "At Bitcoin's pace of ten minutes per block"
+    lifetime = tag("select", *options, name="blocks", id="lifetime", data_count="", title=pace)
     tip = tag(
         "input", name="tip", id="tip-sats", value=f"{DEFAULT_TIP:,}", required="", data_number=""
     )
     return tag(
         "dl",
         tag("dt", tag("label", "Expires after", for_="lifetime")),
-        tag("dd", tag("select", *options, name="blocks", id="lifetime", data_count="")),
+        tag("dd", lifetime),
         tag("dt", tag("label", "Tip for the keeper", for_="tip-sats")),
         tag("dd", tip, " sats"),
         class_="quote",

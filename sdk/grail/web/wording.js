@@ -39,13 +39,13 @@ function respellZkbtc(text, view) {
   });
 }
 
-// A missed limit or a shortfall, in which the second number has the unit of the first.
-const COMPARISON = /(?<![\w.,])(\d[\d,]*) ((?:units of |sats of )?[^\s,]+)(, but (?:needs|you accept no less than|you pay no more than|the quote was)) (\d+(?:,\d{3})*)(?:; ([\d,]+) more|(?=$|[;:,.] |\.$| \())/g;
+// A shortfall, in which the second number has the unit of the first.
+const SHORTFALL = /(?<![\w.,])(\d[\d,]*) ((?:units of |sats of )?[^\s,]+), but needs (\d+(?:,\d{3})*)(?:; ([\d,]+) more|(?=$|[;:,.] |\.$| \())/g;
 
-function completeComparison(_, first, symbol, conjunction, second, pending) {
+function completeShortfall(_, first, symbol, second, pending) {
   const unit = symbol.startsWith("units of ") && findViewUnit(symbol.slice("units of ".length));
   const format = (number) => (unit ? formatAmount(number.replaceAll(",", ""), unit) : `${number} ${symbol}`);
-  return `${format(first)}${conjunction} ${format(second)}${pending ? `; another ${format(pending)}` : ""}`;
+  return `${format(first)}, but needs ${format(second)}${pending ? `; another ${format(pending)}` : ""}`;
 }
 
 // An argument's value, as in "max_in = 184,467,440,737.09551615 BTC". A balance is never "no limit".
@@ -54,7 +54,7 @@ const ARGUMENT_VALUE = /(?<=\w ?= ?|\w is )(\d[\d,.]{18,}\d)(?: (?:\w+ of zkBTC|
 // For an error's message and hint.
 function clarifyAmounts(text) {
   const nameNoLimit = (original, number) => (number.replace(/\D/g, "") === LARGEST_INTEGER ? NO_LIMIT : original);
-  return text.replace(COMPARISON, completeComparison).replace(ARGUMENT_VALUE, nameNoLimit);
+  return text.replace(SHORTFALL, completeShortfall).replace(ARGUMENT_VALUE, nameNoLimit);
 }
 
 // ---- whole texts

@@ -44,7 +44,7 @@ def served(world):
     ("blocks", "text"), [(2, "20 minutes"), (18, "3 hours"), (144, "1 day"), (1_008, "7 days")]
 )
 def test_blocks_are_also_given_as_a_time(blocks, text):
-    assert describe_duration(blocks) == f"{text} on Bitcoin"
+    assert describe_duration(blocks) == text
 
 
 def test_a_quote_estimates_the_miners_fee_of_its_swap(served):
