@@ -115,7 +115,7 @@ class PublicSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise InvalidInput("public.url: a host with a certificate needs an https:// URL")
         if not (self.key or self.proxies or is_local):
             raise InvalidInput(
-                f"public: a host at {self.address} without TLS would expose its peers' tokens",
+                f"public: a host at {self.address} without TLS would show its peers' tokens",
                 hint="set `key` and `certificate`, or list the TLS proxy in `proxies`",
             )
         if min(self.requests, self.megabytes) < 1:

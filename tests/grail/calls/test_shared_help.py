@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import pytest
 from drivers.outside_wallet import OutsideWallet
+from sample_apps.liquidity_apps import open_range_with_fees
 from sample_apps.pawnshop import Pawnshop
 
 import grail
@@ -123,6 +124,7 @@ BEFORE = {
         ["reorg", "spell", "raw", "shares", "proof", "tx_status", "fate", "wait"], SWAP
     ),
     **dict.fromkeys(["check", "replay"], "sim = grail.simulate(); sim.wallet('a').issue(5)"),
+    **dict.fromkeys(["collect_fees", "liquidity_chart"], "v3 = open_range_with_fees(net, alice)"),
     "raise_fee": "receipt = alice.pay(5_000, bob)",
     "recover": "net.travel(300)",
     "place": ORDERS,
@@ -140,7 +142,7 @@ OPEN_A_BROWSER = {"backup", "page"}
 
 def run_examples(net, skipped=()):
     names = {**globals(), "net": net, "sim": net, "Bank": Bank, "Pawnshop": Pawnshop}
-    names["OutsideWallet"] = OutsideWallet
+    names |= {"OutsideWallet": OutsideWallet, "open_range_with_fees": open_range_with_fees}
     run(STAGE, names)
     examples = calls(type(names["alice"])) | calls(type(net))
     # These two choose names that the stage then takes.

@@ -1,5 +1,6 @@
 """Small pools for liquidity providers. Their `trick` says how they cheat."""
 
+from dataclasses import replace
 from typing import NamedTuple
 
 import grail
@@ -108,6 +109,42 @@ class Shelf(grail.PooledApp):
             self.slots[key + 1] = slot._replace(size=0)
         tx.pay_out(self.gold, size * (slot.high - 100))
         tx.pay_out(self.cash, size * (100 - slot.low) * 100)
+
+
+class FeeShelf(Shelf):
+    """Charges 10 cash for each trade. Its one provider collects these fees."""
+
+    fees: U64 = 0
+    liquidity_actions = replace(Shelf.liquidity_actions, collect="collect")
+
+    @action
+    def sell(self, tx: Call, token: Token, amount: U64) -> None:
+        super().sell(tx, token, amount)
+        tx.pay_in(self.cash, 10)
+        self.fees += 10
+
+    @action
+    def take(self, tx: Call, key: U64, size: U64) -> None:
+        super().take(tx, key, size)
+        self.collect(tx, key)
+
+    @action
+    def collect(self, tx: Call, key: U64) -> None:
+        tx.require(self.slots[key].holder == tx.sender, "not your slot")
+        tx.pay_out(self.cash, self.fees)
+        self.fees = 0
+
+
+def open_range_with_fees(net, wallet):
+    """Deploy a `FeeShelf`, in which the wallet's only range has earned fees."""
+    gold, cash = (wallet.issue(10**9, name).token for name in ("BARS", "CASH"))
+    net.mine()
+    pool = wallet.deploy(FeeShelf(gold=gold, cash=cash, trick=HONEST, slots={}))
+    for call in pool.put(90, 110, 100), pool.sell(gold, 5):
+        net.mine()
+        wallet.use(call)
+    net.mine()
+    return pool
 
 
 def fund(net):
