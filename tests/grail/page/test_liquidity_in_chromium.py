@@ -46,7 +46,7 @@ def preview_deposit(panel):
     return form
 
 
-@pytest.mark.parametrize(("version", "clicks"), [("v2", 8), ("v3", 11)])
+@pytest.mark.parametrize(("version", "clicks"), [("v2", 7), ("v3", 10)])
 def test_a_play_wallet_on_a_phone_adds_earns_and_leaves(net, new_tab, version, clicks):
     reserves = dict(play_provider.deploy_pool(net, version).state.holds)
     trader = play_provider.Trader(net)
