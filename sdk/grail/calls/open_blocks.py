@@ -134,7 +134,7 @@ class BlockOwner:
 
 def watch_call(owner: object, name: str, args: Sequence[object] = ()) -> Watch:
     """Return the `Watch` for a method of any object. It only watches a wallet's paying calls."""
-    if not isinstance(owner, BlockOwner) or not owner.open_blocks:
+    if not isinstance(owner, BlockOwner) or not vars(owner).get("open_blocks"):
         return UNWATCHED
     method: Any = getattr(type(owner), name, None)
     can_pay = getattr(method, "pays", False)

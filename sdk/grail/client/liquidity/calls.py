@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from decimal import Decimal
 from fractions import Fraction
 from typing import Any
 
@@ -15,6 +16,7 @@ from grail.client.apps import related_apps
 from grail.client.async_app import JUST_MOVED, ActionOperation, AppReceipt, AsyncDeployedApp
 from grail.client.call_options import read_slippage
 from grail.client.exchanges.known_classes import attach_known_class, record_handle_classes
+from grail.client.exchanges.liquidity import PART_HINT
 from grail.client.exchanges.on_chain import find_exchange
 from grail.client.liquidity import guards
 from grail.client.liquidity.arguments import split_quote
@@ -30,12 +32,19 @@ from grail.client.together.routes import check_deadline, reject_forked_pool
 from grail.client.trade_limits import NEXT_BLOCK_HINT
 from grail.display.amounts import replace_hint
 from grail.display.basis_points import PER_WHOLE
-from grail.display.user_input import is_max_word, limit
+from grail.display.user_input import is_max_word, limit, whole
 from grail.draft.app_call import AppOnChain, Planned
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import FeeLimit
-from grail.errors import ChainFull, GrailError, InsufficientFunds, LimitMissed, Refused
+from grail.errors import (
+    ChainFull,
+    GrailError,
+    InsufficientFunds,
+    InvalidInput,
+    LimitMissed,
+    Refused,
+)
 from grail.payments.operation import make_intent
 from grail.payments.prepared_store import FirstLimits
 from grail.payments.recovery import list_retryable
@@ -97,6 +106,19 @@ async def collect_fees(
     )
 
 
+def check_amount_types(request: Request) -> None:
+    """Reject a float or another wrong type, before any request to the network."""
+    for amount in request.amounts:
+        if isinstance(amount, str | Decimal | None):
+            continue  # these are read later, with their warnings
+        try:
+            whole(amount, "shares" if request.what == REMOVE else "units")
+        except InvalidInput as exc:
+            if request.what == REMOVE and isinstance(amount, float) and 0 < amount < 1:
+                exc.hint = PART_HINT
+            raise
+
+
 async def _open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
     reject_forked_pool(pool)
     await wallet.session.refresh()
@@ -107,6 +129,7 @@ async def _open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
 
 
 async def _quote(wallet: Payer, pool: Pool, request: Request) -> LiquidityQuote:
+    check_amount_types(request)
     call = _Call(wallet, await _open_pool(wallet, pool), request)
     return await run_yielding(quote_request(call.read_provider(), request))
 
