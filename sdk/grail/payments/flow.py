@@ -262,7 +262,7 @@ class Flow:
             for token, net in nets.items()
             for transfer in self._list_token_transfers(token, net)
         ]
-        carrier_note = "tied to the tokens" if all_transfers else "tied to the app's state"
+        carrier_note = "in the token output" if all_transfers else "in the app's state output"
         for transfer in transfers.infer_transfers(SATS, sats):
             is_carrier = transfer.units in {carriers[transfer.taker], -carriers[transfer.giver]}
             all_transfers.append(
@@ -433,8 +433,8 @@ def _format_amounts(net: Counter[str], tokens: Denominations) -> str:
     ]
     sats = net[SATS]
     if sats > 0:
-        carrier_note = " tied to them" if len(phrases) == 1 and sats == CARRIER else ""
-        phrases.append(f"{'the ' if carrier_note else ''}{amount(sats)}{carrier_note}")
+        carrier_note = " in the token output" if len(phrases) == 1 and sats == CARRIER else ""
+        phrases.append(f"{amount(sats)}{carrier_note}")
     return " and ".join(filter(None, [", ".join(phrases[:-1]), *phrases[-1:]]))
 
 

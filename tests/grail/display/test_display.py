@@ -249,7 +249,7 @@ MONEY, GOLD = coin(7, "alice", 10_000), coin(8, "alice", 1_000, GOLD=500)
                 coin(1, "alice", 1_000, GOLD=470),
                 coin(2, "alice", 8),
             ],
-            "alice paid bob 30 GOLD and the 1,000 sats tied to them",
+            "alice paid bob 30 GOLD and 1,000 sats in the token output",
             [1, 2],
         ),
         (
@@ -432,7 +432,7 @@ def test_units_in_no_block_are_shown() -> None:
 def test_people_read_other_names_than_programs_look_up() -> None:
     held = Holdings("alice", BALANCE, {TOKEN: "zkBTC"})
     for shown in (str(held), str(Balances([held]))):
-        assert "sats tied to tokens" in shown
+        assert "sats in token outputs" in shown
         assert "sats of zkBTC" in shown
     assert held.held() == {"sats": 5, "sats under charms": 1_000, "zkBTC": 7}
 

@@ -36,7 +36,7 @@ def _render_balance(read_balance: Callable[[], Holdings], address: str) -> Html:
     # The text's rows after the totals name unconfirmed, dropped and immature amounts.
     pending_rows = holdings._rows()[len(held) :]  # noqa: SLF001 -- `Renderable`'s protocol
     sats = held.pop("sats")
-    tied_sats = held.pop("sats under charms", None)  # a simulation has neither these nor fees
+    carrier_sats = held.pop("sats under charms", None)  # a simulation has neither these nor fees
     denominations = holdings.denominations.for_display(held)
     bitcoin_unit = ViewUnits(holdings.names, list(held)).of("zkBTC").label
 
@@ -52,10 +52,10 @@ def _render_balance(read_balance: Callable[[], Holdings], address: str) -> Html:
         card.figure(*describe_token(token), exact=token if "/" in token else "")
         for token in tokens[:MAX_TOKEN_FIGURES]
     ]
-    label = "Bitcoin" if tied_sats is None else "Bitcoin, for fees"
+    label = "Bitcoin" if carrier_sats is None else "Bitcoin, for fees"
     figures.append(card.figure(label, f"{sats:,}", "sats"))
-    if tied_sats:
-        figures.append(card.figure("Tied to tokens", f"{tied_sats:,}", "sats"))
+    if carrier_sats:
+        figures.append(card.figure("In token outputs", f"{carrier_sats:,}", "sats"))
     return join(
         card.figures(*figures),
         card.pad(card.pairs(pending_rows)),

@@ -33,7 +33,7 @@ class ListedTransaction(Renderable):
     - `action`, `summary`: text for people, such as `POOL.swap`, and who paid and got what.
     - `fee`: the miners' fee in sats; None if this machine has not read all of its inputs.
     - `balance_change`: in a wallet's history, its gain or loss by token. Unlike a receipt's `gets`,
-      it counts the fee and the sats tied to tokens.
+      it counts the fee and the sats in token outputs.
     """
 
     txid: Txid

@@ -13,7 +13,7 @@ from grail.web.api import ApiCall
 class WalletTransaction(Struct):
     """A transaction that paid a wallet or spent its coins. `height` is null if unconfirmed.
 
-    `balance_change` counts the fee and the sats tied to tokens. `fee` is null if it is unknown.
+    `balance_change` counts the fee and the sats in token outputs. `fee` is null if it is unknown.
     `action` and `summary` are text for people.
     """
 

@@ -153,7 +153,7 @@ class PlaySession(VisitorSession):
         own_queues = resources or {call.operation.name}
         if not self._queued_for.isdisjoint(own_queues):
             raise Unavailable(
-                f"{call.operation.name} not done: your earlier call is still in progress",
+                f"{call.operation.name} not sent: your earlier call is still in progress",
                 hint="wait until it has ended, and check its result before you send another",
             )
         with self._waits.track(f"Your call “{call.operation.name}”") as wait:
@@ -226,7 +226,7 @@ class PlaySession(VisitorSession):
             status = self.outbox.status(job, self.ledger)
             if status.cancelled:
                 raise Superseded(
-                    f"{job.what} not done: your transaction {status.by} has spent its coins",
+                    f"{job.what} not sent: your transaction {status.by} has spent its coins",
                     winner=str(status.by),
                     hint="send the same request again if you still want it: it pays only once",
                 )
