@@ -135,7 +135,7 @@ _PERFORMANCE_SECTIONS = {
 
 _OLDER_UPGRADES = "reference/older-upgrades.html"
 _UPGRADE_SECTIONS = {
-    **{f"to-0{minor}0": f"{_OLDER_UPGRADES}#to-0{minor}0" for minor in range(2, 13)},
+    **{f"to-0{minor}0": f"{_OLDER_UPGRADES}#to-0{minor}0" for minor in range(2, 14)},
     **{
         section: f"{_OLDER_UPGRADES}#{section}"
         for section in (

@@ -17,7 +17,7 @@ from grail.runtime.copying import Immutable
 
 C = TypeVar("C", bound=type)
 
-VERSION = 8
+VERSION = 9
 """Raise it in each release that pickles anything differently. Up to 0.5.0, pickles had none."""
 
 
