@@ -91,8 +91,8 @@ def report_coins_elsewhere(
         )
     if ledger.first:
         notebook.note(
-            f"this wallet does not see coins from before block {ledger.first:,}. If these words "
-            f"have some, pay them to {account.address} with another wallet program"
+            f"this wallet does not see coins from before block {ledger.first:,}. If this seed "
+            f"has any, send them to {account.address} with another wallet program"
         )
     coins = ledger.at(used_scripts - {account.script})
     if not coins:

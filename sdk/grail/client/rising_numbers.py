@@ -25,9 +25,9 @@ def warn_of_rises(
         if after.is_update:
             outcome = f"changes {name} by {after.change:+,} instead of {before.change:+,}"
         message = (
-            f"{action} now {outcome}, because the app's state has just changed. If that is a price "
-            "or a debt, it may be a loss: the default limit rejects only a lower number. To limit "
-            "both directions, send a preview: alice.use(app.preview(alice, ...))"
+            f"{action} now {outcome}, because the app's state has just changed. The default limit "
+            "rejects only a lower value, but a higher price or debt may be a loss for you. To "
+            "limit both directions, send a preview: alice.use(app.preview(alice, ...))"
         )
         if message not in seen_warnings:
             seen_warnings.add(message)

@@ -56,7 +56,7 @@ def list_bare_price_notes(name: str, type_: AbiType, value: object, scale: Price
         if isinstance(cell, int) and cell:
             note = (
                 f"{name}: {cell} has no unit, so as a price it is {scale.format_price(cell)}. "
-                f'If that is right, write "{cell} units"; or else write "{cell} {scale.symbol}"'
+                f'If that is right, write "{cell} units"; otherwise write "{cell} {scale.symbol}"'
             )
             return [note]
     return []

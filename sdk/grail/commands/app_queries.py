@@ -26,10 +26,10 @@ Limit = Annotated[
     int | None, typer.Option(min=1, metavar="N", help="Show only the latest N entries.")
 ]
 Since = Annotated[
-    int | None, typer.Option(min=0, metavar="HEIGHT", help="Only entries after this block.")
+    int | None, typer.Option(min=0, metavar="HEIGHT", help="Show only entries after this block.")
 ]
 Confirmations = Annotated[
-    int, typer.Option(min=0, metavar="N", help="Only entries with at least N confirmations.")
+    int, typer.Option(min=0, metavar="N", help="Show only entries with at least N confirmations.")
 ]
 
 
@@ -120,7 +120,7 @@ def list_history(
 def list_events(
     which: AppName,
     name: Annotated[
-        str | None, typer.Argument(metavar="[EVENT]", help="Only events with this name.")
+        str | None, typer.Argument(metavar="[EVENT]", help="Show only events with this name.")
     ] = None,
     *,
     limit: Limit = None,

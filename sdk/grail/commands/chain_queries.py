@@ -32,7 +32,9 @@ def balance(
     *,
     wallet: Annotated[
         str | None,
-        typer.Option("--wallet", "-w", metavar="NAME", help="One wallet; by default all."),
+        typer.Option(
+            "--wallet", "-w", metavar="NAME", help="Show only this wallet; by default all wallets."
+        ),
     ] = None,
     token: Annotated[
         str | None,
@@ -135,7 +137,10 @@ def mempool(*, network: Network = None, as_json: Json = False) -> None:
 @verbs.command(epilog=format_epilog("block 130 --json", READ_EXITS))
 def block(
     height: Annotated[
-        int | None, typer.Argument(min=0, metavar="[HEIGHT]", help="By default the latest block.")
+        int | None,
+        typer.Argument(
+            min=0, metavar="[HEIGHT]", help="The block's height; by default the latest block."
+        ),
     ] = None,
     *,
     network: Network = None,

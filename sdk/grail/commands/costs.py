@@ -25,7 +25,7 @@ MAX_FILE = 10_000_000
 """Maximum number of bytes in a file of costs."""
 
 Save = Annotated[bool, typer.Option("--save", help="Write constraints and vbytes to the file.")]
-Check = Annotated[bool, typer.Option("--check", help="Compare them with the file.")]
+Check = Annotated[bool, typer.Option("--check", help="Compare the current costs with the file.")]
 File = Annotated[
     Path, typer.Option("--file", metavar="FILE", help="The costs file; it can hold several apps.")
 ]

@@ -29,7 +29,7 @@ Target = Annotated[
     typer.Argument(
         metavar="NAME",
         help="The name of the app and its new folder: lowercase letters, digits and _. "
-        "Or . for the current folder.",
+        "Pass . to use the current folder.",
     ),
 ]
 AppName = Annotated[

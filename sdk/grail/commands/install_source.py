@@ -121,7 +121,7 @@ def _explain_unusable_url(url: str) -> str | None:
     elif "@" in parts.netloc or parts.query:
         source = "a URL with credentials or a query, which were removed and which CI may need"
     elif parts.path.endswith(".whl") and not re.search(r"manylinux\w*_x86_64", parts.path):
-        source = "a wheel for another platform than CI's"
+        source = "a wheel for a platform that CI does not use"
     elif _is_private_host(parts.hostname or ""):
         source = "a server on a private network, which GitHub's runners cannot reach"
     else:

@@ -35,7 +35,7 @@ Classes = Annotated[
     typer.Option(
         "--app",
         metavar="FILE:CLASS",
-        help="An app of your own; may be repeated. Without it: zkBTC, the token and the pool.",
+        help="An app of your own; by default zkBTC, the token and the pool. Repeatable.",
     ),
 ]
 Ptau = Annotated[

@@ -34,7 +34,7 @@ OnlyQuote = Annotated[bool, typer.Option("--quote", help="Show the result, and s
 Terms = Annotated[
     str | None,
     typer.Option(
-        metavar="TEXT", help="Instead of amounts: the terms that --quote --json has printed."
+        metavar="TEXT", help="The terms printed by --quote --json, to use instead of amounts."
     ),
 ]
 Slippage = Annotated[
@@ -84,7 +84,7 @@ def read_prices(
     if texts is None:
         return "full" if is_full else None
     if is_full:
-        raise InvalidInput("got --prices and --full-range, expected one", hint="omit the other")
+        raise InvalidInput("got --prices and --full-range, expected one", hint="omit one of them")
     return tuple(None if text.lower() == "none" else text for text in texts)
 
 
@@ -109,5 +109,7 @@ def read_terms(net: Connection, which: str, text: str | None) -> LiquidityTerms 
         return None
     terms = LiquidityTerms.decode(text)
     if terms.pool != net.contract(which):
-        raise InvalidInput(f"--terms: got a quote of another pool than {which}", hint="quote again")
+        raise InvalidInput(
+            f"--terms: the quote is for a different pool, not {which}", hint="quote again"
+        )
     return terms

@@ -72,7 +72,8 @@ def place(
     blocks: Annotated[
         int | None,
         typer.Option(
-            metavar="N", help="Blocks until it expires; by default 144, or 1,008 for a limit order."
+            metavar="N",
+            help="Blocks until the order expires; by default 144, or 1,008 for a limit order.",
         ),
     ] = None,
     tip: Annotated[
@@ -116,7 +117,7 @@ def list_orders(
     *,
     wallet: Annotated[
         str | None,
-        typer.Option("--wallet", "-w", metavar="NAME", help="Only this wallet's orders."),
+        typer.Option("--wallet", "-w", metavar="NAME", help="Show only this wallet's orders."),
     ] = None,
     with_finished: Annotated[bool, typer.Option("--all", help="Include finished orders.")] = False,
     network: Network = None,
@@ -159,7 +160,10 @@ def deploy(
     class_spec: ExchangeClass = None,
     name: Annotated[
         str | None,
-        typer.Option(metavar="DESK", help="The desk's name; by default POOL.orders, if that fits."),
+        typer.Option(
+            metavar="DESK",
+            help="The desk's name; by default POOL.orders, if that name is valid and free.",
+        ),
     ] = None,
     keys: KeysFolder = None,
     fee_rate: FeeRate = None,
@@ -213,7 +217,11 @@ def keep(
     ] = None,
     reserve: Annotated[
         int | None,
-        typer.Option(min=0, metavar="SATS", help="Below this balance, send nothing at a loss."),
+        typer.Option(
+            min=0,
+            metavar="SATS",
+            help="Send no unprofitable transactions while the balance is below this amount.",
+        ),
     ] = None,
     network: Network = None,
     as_json: Json = False,

@@ -221,7 +221,7 @@ def errors_in_one_line(*, may_pay: bool = True, as_json: bool = False) -> Iterat
             print_note(f"  hint: {hint}")
         elif may_pay:
             print_note(
-                "  hint: if the command was to pay something, the same command again pays it "
+                "  hint: if the command makes a payment, running the same command again pays it "
                 "once, not twice. This holds for 144 blocks (a day), or for ever with --once KEY. "
                 "To make sure that nothing is paid, run `grail give-up`"
             )

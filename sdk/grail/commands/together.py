@@ -65,7 +65,7 @@ def _resolve_step_reference(
         return value
     if not 1 <= int(reference["step"]) <= len(previews):
         raise InvalidInput(
-            f"{value} is used in step {len(previews) + 1}, expected a step before it",
+            f"{value} is used in step {len(previews) + 1}, but must refer to a step before it",
             hint="steps count from 1; write a step before those that use its amounts",
         )
     gets = previews[int(reference["step"]) - 1].gets

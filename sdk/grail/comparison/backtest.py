@@ -208,7 +208,7 @@ class Backtest:
             ):
                 self.warnings["limit"] = (
                     f"limits its trades, and {MAX_TRADES} in a row did not bring it to the "
-                    "market's price: its losses are too low. Use smaller steps of the price"
+                    "market's price: its losses are underestimated. Use smaller price steps"
                 )
         for side in (0, 1):
             if not arbitrageur.get_rate(side).units and self.venue.market.reserves[1 - side]:
@@ -298,7 +298,7 @@ class Backtest:
             self.warnings["estimate"] = (
                 "has too few units to show its fee exactly. Its fees, IL and LVR assume a fixed "
                 f"fee for both directions, which is then {share:z.4%} ± {error:.4%}, and no "
-                f"roundings: {fees.DECLARE_FEE_HINT}"
+                f"rounding: {fees.DECLARE_FEE_HINT}"
             )
         elif isinstance(self.fee, fees.MeasuredFee) and self.fee.is_assumed:
             self.warnings["fee"] = (

@@ -54,7 +54,7 @@ def describe_round_trip_mismatch(fee: StatedFee, venue: Venue, side: int, units:
         return ""
     return (
         f"declares fees of {stated_loss:.3%} for a trade and its reversal, "
-        f"which lose {actual_loss:.3%}"
+        f"but the actual loss is {actual_loss:.3%}"
     )
 
 

@@ -40,7 +40,8 @@ def guard_hook(on_step: OnStep, originals: Sequence[Running]) -> OnStep:
         on_step(sim, app, price)
         if read_progress() != progress:
             raise InvalidInput(
-                "on_step has changed your own simulation, and not the copy that it got", hint=HINT
+                "on_step has changed your own simulation instead of the copy that was passed to it",
+                hint=HINT,
             )
 
     return call_hook

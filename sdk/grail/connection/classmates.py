@@ -213,7 +213,7 @@ def post_to_teacher(
     except (httpx.HTTPError, httpx.InvalidURL) as exc:
         raise Unavailable(
             f"{url}: nobody answers",
-            hint="is `grail devnet share` still running there, and are you in the same network?",
+            hint="is `grail devnet share` still running there, and are you on the same network?",
         ) from exc
     except (ValueError, RecursionError) as exc:
         raise DecodeError(f"{url}: this is not a shared network") from exc

@@ -325,7 +325,8 @@ def _check_folder_free(folder: Path, charter: Charter) -> None:
     """Raise `InvalidInput` if a folder has the files of another network."""
     if _contains_network(folder, charter) is False:
         raise InvalidInput(
-            f"{folder} has another network, and perhaps its wallets", hint="choose another name"
+            f"{folder} already holds a different network, and may contain its wallets",
+            hint="choose another name",
         )
 
 

@@ -58,7 +58,7 @@ def _render_outage(answers: Mapping[str, bool], quorum: int) -> Html:
         return Html("")
     margin = len(answers) - len(silent) - quorum
     if margin < 0:
-        consequence = "The others are too few to sign."
+        consequence = "Too few operators remain to sign."
     elif margin == 0:
         consequence = "One more failure stops signing."
     else:

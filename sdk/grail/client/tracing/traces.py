@@ -27,7 +27,7 @@ from grail.types import Txid
 from grail.wallet.amount_formatter import AmountFormatter, collect_token_numbers
 from grail.wallet.named_values import TokenName
 
-FROM_CHAIN_NOTE = "read from the chain, which has no arguments and no lines"
+FROM_CHAIN_NOTE = "read from the chain, which does not record arguments or source lines"
 
 
 def is_unsent(subject: object) -> bool:
@@ -49,7 +49,7 @@ async def build_trace(session: Session, subject: Any = None) -> Trace:
     if calls := _list_previewed_calls(subject):
         return Trace(calls=[trace for call in calls for trace in _iter_call_traces(session, call)])
     if subject is None and not session.receipts:
-        raise InvalidInput("this connection has sent nothing", hint="give a receipt or a txid")
+        raise InvalidInput("this connection has sent nothing", hint="pass a receipt or a txid")
     txid = session.receipts[-1].txid if subject is None else txid_of(subject)
     if not (traces := await trace_transaction(session, txid)):
         raise make_no_trace_error(f"transaction {txid}")
@@ -81,7 +81,7 @@ def _iter_call_traces(
 
 def _make_tracer(session: Session, call: Recorded) -> CallTraceBuilder:
     if call.description is None or not isinstance(call.app, Contract):
-        raise InvalidInput("got a call of a simulation", hint="give it to sim.trace()")
+        raise InvalidInput("this call was made in a simulation", hint="pass it to sim.trace()")
     app = AppReader(session, call.description, call.app)
 
     def find_denomination(number: int) -> Denomination | None:

@@ -43,6 +43,6 @@ def make_escrow_error(action: str) -> InvalidInput:
 def reject_ambiguous_keys() -> NoReturn:
     """Raise `InvalidInput` for a dict of tokens that may be equal."""
     misused(
-        "this dict has tokens that may be equal, and would then lose an amount",
+        "two keys of this dict may be the same token, in which case one amount would be lost",
         "open the coin with one token, then call tx.pay_in(token, amount, to=coin)",
     )

@@ -103,7 +103,7 @@ def bind_deploy_arguments(
     initial_values = given_to(child) if isinstance(child, Pooled) else {}
     for name, value in initial_values.items():
         if arguments.setdefault(name, value) is not value:
-            misused(f"{label}: {name} is given twice", "give it once")
+            misused(f"{label}: {name} is given twice", "pass it once")
     for name, list_field in several_of(app).items():
         if name in arguments:
             arguments |= list_field.map_to_field_names(arguments.pop(name))
@@ -121,12 +121,13 @@ def bind_deploy_arguments(
     arguments = defaults | arguments
     if fixed := sorted((arguments.keys() - required.keys()) & defaults_of(app).keys()):
         misused(
-            f"{label}: {fixed[0]} has its first value in the class",
-            f"leave it out here, or declare {app.__name__}.{fixed[0]} without a value",
+            f"{label}: {fixed[0]} already has an initial value in the class",
+            f"omit it here, or declare {app.__name__}.{fixed[0]} without a value",
         )
     if mismatched := sorted(required.keys() ^ arguments.keys()):
         misused(
-            f"{label}: {', '.join(mismatched)} missing or unknown", f"give: {', '.join(required)}"
+            f"{label}: {', '.join(mismatched)} missing or unknown",
+            f"pass: {', '.join(required)}",
         )
     for name, other in get_app_fields(app).items():
         arguments[name] = _get_fixed_app_token(f"{label}: {name}", other, arguments[name])
