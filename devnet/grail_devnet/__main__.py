@@ -53,7 +53,7 @@ def main() -> int:
     parser.add_argument("--block-time", type=float)
     parser.add_argument("--no-deploy", dest="deploy", action="store_false")
     parser.add_argument("--rogue", help="the operator that runs a faulty build")
-    parser.add_argument("--containers", action="store_true", help="operators are containers")
+    parser.add_argument("--containers", action="store_true", help="run operators in containers")
     parser.add_argument("--salvage", action="store_true", help="restore a dead network's chain")
     parser.add_argument("--again", action="store_true", help="continue a stopped network")
     parser.add_argument("--upgrade", action="store_true", help="upgrade enclaves after the start")

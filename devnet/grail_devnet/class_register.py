@@ -108,7 +108,7 @@ class ClassRegister:
         if similar_name := taken_names.get(at_a_glance(name)):
             raise Refused(
                 "NameTaken",
-                f"somebody in this class is called {similar_name} already",
+                f"the name {similar_name} is already taken in this class",
                 hint="choose another name, for example with a letter of your surname",
             )
         if student is None:

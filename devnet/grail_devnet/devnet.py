@@ -561,7 +561,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         with hold_state_lock(path):
             if path.exists():
                 raise InvalidInput(
-                    f"a devnet {name!r} exists already",
+                    f"a devnet named {name!r} exists already",
                     hint="load the state under another name, or delete that devnet first",
                 )
             saved_states.restore(saved, path)

@@ -62,7 +62,8 @@ class Known(Serializable):
             raise
         except (GrailError, TypeError, ValueError) as exc:
             raise DecodeError(
-                f"{path} is damaged: {exc}", hint="delete it: other hosts have the notices"
+                f"{path} is damaged: {exc}",
+                hint="delete the file: other hosts have copies of the notices",
             ) from exc
 
     def save(self, folder: OperatorFolder) -> None:

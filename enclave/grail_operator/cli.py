@@ -127,7 +127,7 @@ def init(
     ] = None,
     zone: Annotated[
         list[str] | None,
-        typer.Option(metavar="NAME", help="A data centre with a machine of yours. Repeatable."),
+        typer.Option(metavar="NAME", help="A data centre where you run a machine. Repeatable."),
     ] = None,
     home: Home = None,
     as_json: Json = False,
@@ -150,7 +150,7 @@ def init(
         print_note(f"{card.name}'s folder is {folder.path}\ncard {card.fingerprint}")
         if account is not None:
             print_note(
-                "If you will create the charter or a proposal: "
+                "If you plan to create the charter or a proposal, "
                 f"{wallet.format_funding_hint(account)}."
             )
 
@@ -162,7 +162,9 @@ def found(
     keys: KeysFolder = None,
     quorum: Annotated[
         int | None,
-        typer.Option(min=1, metavar="N", help="How many must sign. By default just over 2/3."),
+        typer.Option(
+            min=1, metavar="N", help="How many operators must sign. By default just over 2/3."
+        ),
     ] = None,
     depth: Annotated[
         int,
@@ -179,7 +181,7 @@ def found(
             min=1,
             max=63,
             metavar="N",
-            help="Calls of one app per block. More than 24 need Bitcoin Core 31.",
+            help="Maximum calls of one app per block. More than 24 need Bitcoin Core 31.",
         ),
     ] = 24,
     builds: Builds = None,
@@ -211,7 +213,8 @@ def run(
     network: Annotated[
         str | None,
         typer.Argument(
-            metavar="[CHARTER|INVITE]", help="A file or a string. Needed at the first start only."
+            metavar="[CHARTER|INVITE]",
+            help="The charter or invite, as a file or a string. Needed at the first start only.",
         ),
     ] = None,
     cards: Cards = None,
@@ -219,7 +222,7 @@ def run(
     keys: KeysFolder = None,
     builds: Builds = None,
     trust_keys: Annotated[
-        bool, typer.Option("--trust-keys", help="Accept keys without a contribution of this user.")
+        bool, typer.Option("--trust-keys", help="Accept keys that you did not contribute to.")
     ] = False,
     trust_ptau: Annotated[
         bool, typer.Option("--trust-ptau", help="Accept powers of tau that are not Hermez's.")
@@ -291,7 +294,7 @@ def publish(*, fee_rate: FeeRate = None, home: Home = None, as_json: Json = Fals
 def status(
     *,
     wait: Annotated[
-        bool, typer.Option("--wait", help="Wait until nothing is missing, or it is your turn.")
+        bool, typer.Option("--wait", help="Wait until the operator is ready or needs you to act.")
     ] = False,
     timeout: Annotated[
         float | None, typer.Option(min=0, metavar="SECONDS", help="Wait at most this long.")
@@ -333,18 +336,19 @@ def propose(
     *,
     add: Annotated[
         list[Path] | None,
-        typer.Option(metavar="CARD", help="A newcomer, who runs the invite. Repeatable."),
+        typer.Option(metavar="CARD", help="The card of a new member. Repeatable."),
     ] = None,
     remove: Annotated[
         list[str] | None, typer.Option(metavar="NAME", help="A member to remove. Repeatable.")
     ] = None,
     quorum: Annotated[
-        int | None, typer.Option(min=1, metavar="N", help="How many must sign from then on.")
+        int | None,
+        typer.Option(min=1, metavar="N", help="How many operators must sign after the change."),
     ] = None,
     builds: Builds = None,
     add_build: Annotated[
         list[Path] | None,
-        typer.Option(metavar="FILE", help="An image that members may move to. Repeatable."),
+        typer.Option(metavar="FILE", help="An image that members may upgrade to. Repeatable."),
     ] = None,
     drop_build: Annotated[
         list[str] | None,
@@ -369,7 +373,9 @@ def propose(
 
 @verbs.command(epilog=format_epilog("operator agree proposal eve.card", READ_EXITS))
 def agree(
-    proposal: Annotated[str, typer.Argument(metavar="PROPOSAL", help="A file or a string.")],
+    proposal: Annotated[
+        str, typer.Argument(metavar="PROPOSAL", help="The proposal, as a file or a string.")
+    ],
     cards: Cards = None,
     *,
     builds: Builds = None,
@@ -438,7 +444,10 @@ def withdraw(
     *,
     abandon: Annotated[
         bool,
-        typer.Option("--abandon", help="Spend the charter's coin too: it can never be deployed."),
+        typer.Option(
+            "--abandon",
+            help="Also spend the charter's coin. The charter can then never be deployed.",
+        ),
     ] = False,
     fee_rate: FeeRate = None,
     home: Home = None,

@@ -106,7 +106,7 @@ class OperatorFolder:
         if not (folder / "card").exists():
             raise InvalidInput(
                 f"{folder.path} has no operator",
-                hint=f"make one with `grail operator init{folder.home_option}`, "
+                hint=f"create one with `grail operator init{folder.home_option}`, "
                 "or specify its folder with --home",
             )
         folder.read_config()

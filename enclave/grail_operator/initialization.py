@@ -146,7 +146,7 @@ def _find_existing_card(folder: OperatorFolder) -> Card | None:
             return card
     raise InvalidInput(
         f"{folder / 'card'} is missing, and this operator has accepted a charter",
-        hint="copy the card that the other operators got to that file",
+        hint="restore that file from the card that you sent to the other operators",
     )
 
 
@@ -177,7 +177,7 @@ def _check_card_change(
         raise InvalidInput(
             f"the charter has {old_card.name}'s card, "
             "so its URL and certificate cannot change before the deploy",
-            hint="finish the founding, and change them then. Or create a new card in another "
+            hint="change them after the network is founded. Or create a new card in another "
             "folder (--home), and a new charter with it",
         )
 

@@ -72,7 +72,7 @@ async def probe_host(host: Host) -> Probe:
     except GrailError as exc:
         return Probe(error=format_transport_error(exc))
     if not (status.seats and status.seats[-1].begun):
-        return Probe(status.best.height, "the enclave waits for its share of the group key")
+        return Probe(status.best.height, "the enclave is waiting for its share of the group key")
     return Probe(status.best.height)
 
 

@@ -86,7 +86,8 @@ async def accept_charter(
     if old_charter is not None and digest not in (None, old_charter.digest) and not options.afresh:
         raise InvalidInput(
             f"this operator has accepted another charter, {old_charter.fingerprint}",
-            hint="if it is not a member there, add --afresh; or specify another folder with --home",
+            hint="if this operator is not a member of that network, add --afresh; "
+            "or specify another folder with --home",
         )
     if options.afresh and not folder.read_config().emulated:
         raise InvalidInput(
@@ -197,7 +198,7 @@ def run_operator(
             max_bytes=2 * MAX_NOTICE,
         )
         notify(
-            f"{folder.read_card().name} starts. To see what is missing, run: "
+            f"{folder.read_card().name} is starting. To see what is missing, run: "
             f"grail operator status{folder.home_option}"
         )
         loops.append(partial(exchange.run, host.enclave, host.node))

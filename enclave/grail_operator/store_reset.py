@@ -64,7 +64,7 @@ def check_share_not_needed(board: Board, rosters: Sequence[Roster], final_count:
     if state.epoch is not None and state.epoch >= len(rosters):
         raise InvalidInput(
             f"the node is missing the roster of epoch {state.epoch}, "
-            "so it cannot tell who has a seat",
+            "so it cannot tell who is a member",
             hint="wait until the node is synced",
         )
     if any(key in roster.keys for roster in rosters[max(final_count - 1, 0) :]):
@@ -94,7 +94,7 @@ async def _check_key_unused_on_chain(board: Board, node: tuple[str, str]) -> Non
     ledger = session.ledger
     if any(coin.height is None for coin in ledger.holders(session.zkbtc.nft)):
         raise InvalidInput(
-            "a roster is waiting for a block, and may have this enclave's key",
+            "an unconfirmed roster may contain this enclave's key",
             hint=OMIT_AFRESH_HINT,
         )
     active_epoch = ledger.record.deciding(ledger.height + 1)

@@ -88,7 +88,8 @@ async def build_shortage_hint(node: Node, account: Account, home_option: str = "
         return format_funding_hint(account)
     return (
         f"the wallet has {sats:,} sats, but operators cannot check coins from before the founding. "
-        f"Renew them, and wait for a block: grail operator withdraw {account.address}{home_option}"
+        "Send them to the wallet's own address, and wait for a block: "
+        f"grail operator withdraw {account.address}{home_option}"
     )
 
 
@@ -125,7 +126,8 @@ async def sweep_plain_coins(
     """Pay all plain coins but `exclude` to `to`. Raises `InvalidInput`, `InsufficientFunds`."""
     if user_input.parse_bip21_amount(to) is not None:
         raise InvalidInput(
-            "got a link with an amount", hint="pass only the address: it receives all sats"
+            "a link with an amount is not supported",
+            hint="pass only the address: it receives all sats",
         )
     script = parse_address(user_input.address(to), account.chain.hrp)
     plain_coins = await _fetch_plain_coins(node, account)

@@ -134,7 +134,7 @@ def find_container_process(client: Any, container_id: str) -> tuple[int, int | N
         if time.monotonic() > deadline:
             raise Unavailable(
                 f"the container engine reports process {pid}, which is not in its container on "
-                "this machine: the engine has other process ids",
+                "this machine: the engine uses different process ids",
                 hint=UNSUITABLE_HINT,
             )
         time.sleep(0.05)

@@ -78,7 +78,8 @@ def partition(
     groups: Annotated[
         list[str],
         typer.Argument(
-            metavar="GROUP...", help="Operators that reach each other: operator-01,operator-02."
+            metavar="GROUP...",
+            help="Operators that stay connected, such as operator-01,operator-02.",
         ),
     ],
     *,

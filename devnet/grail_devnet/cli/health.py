@@ -21,7 +21,10 @@ def health(
     wait: Annotated[
         int,
         typer.Option(
-            min=0, max=86_400, metavar="SECONDS", help="Wait at most this long until it can sign."
+            min=0,
+            max=86_400,
+            metavar="SECONDS",
+            help="Wait at most this long until the devnet can sign.",
         ),
     ] = 0,
     env: Annotated[
@@ -70,7 +73,12 @@ def logs(
     lines: Annotated[
         int,
         typer.Option(
-            "--lines", "-n", min=1, max=100_000, metavar="N", help="How many lines of each log."
+            "--lines",
+            "-n",
+            min=1,
+            max=100_000,
+            metavar="N",
+            help="How many lines of each log to show.",
         ),
     ] = 40,
     name: NameOption = None,

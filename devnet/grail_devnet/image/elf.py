@@ -30,7 +30,7 @@ def soname(raw: bytes) -> str | None:
     try:
         return _parse_soname(raw)
     except (struct.error, ValueError) as exc:
-        raise DecodeError(f"shared library: damaged: {exc}") from exc
+        raise DecodeError(f"shared library: corrupt: {exc}") from exc
 
 
 def _parse_soname(raw: bytes) -> str | None:

@@ -17,7 +17,7 @@ def describe_exit(name: str, exit_code: int | None) -> str:
         return f"{name} has ended"
     number = -exit_code if exit_code < 0 else exit_code - WRAPPER_SIGNAL_OFFSET
     if number == signal.SIGKILL:
-        return f"{name} was killed by SIGKILL: by a person, a program, or for lack of memory"
+        return f"{name} was killed by SIGKILL, from a user, a program or the out-of-memory killer"
     if number in set(signal.Signals):
         return f"{name} was terminated by {signal.Signals(number).name}"
     return f"{name} stopped with exit code {exit_code}"

@@ -250,7 +250,7 @@ async def resume(
     if not StateFolder(old.folder).kms.is_dir():
         raise InvalidInput(
             f"devnet {old.name} cannot continue: its operators stored no keys",
-            hint="an earlier version made it; open its chain and wallets with: "
+            hint="an earlier version created it; open its chain and wallets with: "
             f"grail devnet salvage --name {old.name}",
         )
     urls = [operator.url for operator in old.operators]
@@ -343,7 +343,7 @@ def format_upgrade_advice(file: NetworkFile) -> str:
         )
         if is_in_use and not _is_installed_build(build):
             return (
-                f"the enclaves of devnet {file.name} run another build than this version's. Run "
+                f"the enclaves of devnet {file.name} do not run this version's build. Run "
                 f"`grail devnet upgrade --name {file.name}`, which keeps all keys and coins"
             )
     return ""

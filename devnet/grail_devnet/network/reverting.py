@@ -52,7 +52,7 @@ def revert_to_state(
     """
     if network_file.load(saved_states.check(state_name)).token != current.token:
         raise InvalidInput(
-            f"got a state of another network, expected one of devnet {current.name}",
+            f"the saved state is from another network, not from devnet {current.name}",
             hint=f"start it as a separate network: grail devnet load {state_name} --name another",
         )
 

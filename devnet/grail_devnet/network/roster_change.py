@@ -310,7 +310,7 @@ class RosterChange:
         matches = [image for image in state.images if image[0].hex().startswith(build.lower())]
         if len(matches) != 1:
             raise InvalidInput(
-                f"{len(matches)} accepted builds begin with {build[:24]!r}",
+                f"{len(matches)} accepted builds begin with {build[:24]!r}, expected one",
                 hint=", ".join(image[0].hex()[:12] for image in state.images),
             )
         # This uses the attestation documents that the other members have verified.

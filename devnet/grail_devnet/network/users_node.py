@@ -67,7 +67,7 @@ class UsersNode:
         """
         for label, file in {"cookie": self.cookie, "wallet": self.wallet}.items():
             if file is not None and self.url is None:
-                raise InvalidInput(f"got a {label}, but no node", hint="add --node URL")
+                raise InvalidInput(f"a {label} was specified, but no node", hint="add --node URL")
             check_outside_folder(folder, label, file)
         if self.url is None:
             return None

@@ -264,7 +264,7 @@ class Conflicts:
         try:
             raws = await self._node.getblock_transactions(block)
         except NodeError as exc:
-            log.warning("the reorganised block %s: %s", block, exc)
+            log.warning("could not read the reorganised block %s: %s", block, exc)
             return {}
         return {tx.txid: tx for tx in map(Tx.parse, raws[1:])}
 

@@ -146,7 +146,7 @@ class MetricsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise InvalidInput(
                 f"metrics.token: expected at least {MIN_TOKEN_LENGTH} characters, "
                 "different from the API's tokens",
-                hint="make one with `openssl rand -hex 16`",
+                hint="generate one with `openssl rand -hex 16`",
             )
 
 

@@ -179,7 +179,7 @@ class AccessMiddleware:
             return 421, "HostForbidden", "the Host header does not match this server"
         origins = [value.decode("latin-1").lower() for value in values.get(b"origin", [])]
         if any(origin not in self._origins for origin in origins):
-            return 403, "OriginForbidden", "another site's pages may not call this host"
+            return 403, "OriginForbidden", "cross-origin requests to this host are not allowed"
         return None if token_name else self._find_anonymous_rejection(scope)
 
     def _is_allowed_host(self, header: str) -> bool:

@@ -177,7 +177,7 @@ class Api:
             ),
             _make_post_endpoint(
                 "turn",
-                "Queue up for a pool's newest output, or ask how many users are ahead.",
+                "Join the queue for a pool's latest output, or ask how many users are ahead.",
                 self.handle_turn_request,
                 TurnAsked,
                 Callers.ANYBODY,
@@ -216,7 +216,7 @@ class Api:
             ),
             self._make_upload_endpoint(
                 files.KEEP,
-                "Store a piece of a proving key that the bundle of a stored app names.",
+                "Store a piece of a proving key that is listed in a stored app's bundle.",
                 self.service.files.receive_key_piece,
                 files.PIECE + 256,
             ),

@@ -148,7 +148,8 @@ class FileService:
         if size > quota.get_remaining_bytes(address):
             raise Refused(
                 "QuotaExceeded",
-                f"this IP address may add {area.share:,} bytes of {area.kind} in {QUOTA_DAYS} days",
+                f"upload quota exceeded: this IP address may add {area.share:,} bytes of "
+                f"{area.kind} in {QUOTA_DAYS} days",
                 hint="try again tomorrow, or ask the operator for an access token",
             )
         quota.charge(address, size)

@@ -84,7 +84,7 @@ class Metrics:
         )
         self._durations = Histogram(
             "grail_request_duration_seconds",
-            "Time from a request's head to the end of its response.",
+            "Time from a request's headers to the end of its response.",
             ("kind",),
             buckets=BUCKETS,
             registry=self._registry,
@@ -167,8 +167,8 @@ class Metrics:
             has_share, view = await asyncio.gather(
                 _await_or_none(self._has_share(seat)), _await_or_none(self._fetch_roster_view())
             )
-            set_gauge("epoch", "Number of the newest roster.", seat.epoch)
-            set_gauge("members", "Members of the newest roster.", len(seat.keys))
+            set_gauge("epoch", "Epoch of the latest roster.", seat.epoch)
+            set_gauge("members", "Members of the latest roster.", len(seat.keys))
             set_gauge("quorum", "Members that have to sign.", seat.quorum)
             set_gauge("seat_held", "1 if the enclave is a member.", seat.index is not None)
             set_gauge("voting", "1 if the enclave has begun to vote in this epoch.", seat.begun)

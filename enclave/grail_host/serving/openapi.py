@@ -18,7 +18,7 @@ FAILURES = {
     "400": "The body is malformed.",
     "401": "The bearer token is missing or wrong.",
     "403": "The request came from another website.",
-    "408": "The body came too slowly.",
+    "408": "Reading the body timed out.",
     "409": "Rejected: an input is spent or is missing the data that the quorum needs to sign, "
     "or only the operator may send this frame.",
     "413": "The body is too long.",

@@ -269,8 +269,7 @@ class TurnQueues:
             raise Refused(
                 "QueueFull",
                 f"{total} tickets are already queued, {own_count} of them are yours",
-                expected=f"fewer than {MAX_PLACES}, and {MAX_PLACES_PER_REQUESTER} of one "
-                "requester",
+                expected=f"fewer than {MAX_PLACES}, and {MAX_PLACES_PER_REQUESTER} per requester",
                 hint="send the transaction without queueing",
             )
 

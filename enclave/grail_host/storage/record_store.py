@@ -208,7 +208,7 @@ class RecordStore(ABC):
                 (machine,),
             )
         if not rows:
-            raise StoreTaken(f"store: another machine's enclave works in place of {machine}'s")
+            raise StoreTaken(f"store: another machine's enclave has taken over from {machine}'s")
 
     def put_frame(self, name: bytes, stored_at: int, frame: bytes) -> None:
         """Add a request (frame) to the journal of unfinished transactions, with its time."""
@@ -313,7 +313,7 @@ def _translate_sqlite_errors() -> Iterator[None]:
     except sqlite3.Error as exc:
         is_disk_full = getattr(exc, "sqlite_errorcode", 0) == sqlite3.SQLITE_FULL
         raise Unavailable(
-            f"store: SQLite says {exc}", hint="make room on the disk" if is_disk_full else ""
+            f"store: SQLite error: {exc}", hint="make room on the disk" if is_disk_full else ""
         ) from exc
 
 
@@ -369,7 +369,7 @@ class PostgresStore(RecordStore):
                     f"store: no connection to PostgreSQL ({type(exc).__name__})",
                     hint="test the address in the setting `store` with psql",
                 ) from None
-            raise Unavailable(f"store: PostgreSQL says {type(exc).__name__}: {exc}") from exc
+            raise Unavailable(f"store: PostgreSQL error: {type(exc).__name__}: {exc}") from exc
 
     def _open_connection(self) -> psycopg.Connection[tuple[Any, ...]]:
         conninfo = self._psycopg.conninfo

@@ -99,7 +99,7 @@ class ZoneLease:
                     self.acquired.set()
                     if not is_own:
                         log.warning(
-                            "%s works in place of %s, which stopped renewing the lease",
+                            "%s has taken over from %s, which stopped renewing the lease",
                             self._machine,
                             lease.holder,
                         )
@@ -182,7 +182,7 @@ class ZoneLease:
             return
         lease = await self._run_store_operation(RecordStore.read_lease)
         if lease.holder != self._machine:
-            raise StoreTaken(f"store: {lease.holder} works in place of {self._machine}")
+            raise StoreTaken(f"store: failover: {lease.holder} works in place of {self._machine}")
 
     async def _run_store_operation(self, operation: Callable[[RecordStore], T]) -> T:
         def run_operation() -> T:
