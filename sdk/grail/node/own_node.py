@@ -198,7 +198,7 @@ async def _find_whitelist_problems(node: Node, calls: tuple[str, ...]) -> list[_
         return []
     return [
         _NodeProblem(
-            "this RPC user is not allowed some required calls",
+            "this RPC user is not allowed to make some required calls",
             f"add {','.join(forbidden_calls)} to -rpcwhitelist",
         )
     ]

@@ -96,7 +96,8 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
     if ledger.is_skipped(txid) and (depth := await ledger.fetch_confirmations(txid)):
         raise InvalidInput(
             f"transaction {txid} has {depth:,} confirmations, but this page does not show it",
-            hint="the web UI skips third parties' plain payments, and blocks before the network",
+            hint="the web UI skips third parties' plain payments, "
+            "and blocks older than the network",
         )
     if tx is None:
         raise InvalidInput(

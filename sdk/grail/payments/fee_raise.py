@@ -50,8 +50,8 @@ INCREMENT = 1
 """A replacement pays at least this many sat/vB more than the replaced transaction (BIP 125)."""
 
 SPEND_GUARDED_OUTPUT_HINT = (
-    "spend its guarded output first, by a call of the same app or a peg-out. Then this call raises "
-    "the fee of both transactions"
+    "spend its guarded output first, with a call of the same app or a peg-out. Then this call "
+    "raises the fee of both transactions"
 )
 
 LINKED_COINS_WARNING = (
@@ -295,7 +295,7 @@ class _FeeBump:
                 )
         raise InsufficientFunds(
             f"the wallet's {len(spare_coins)} confirmed coins without tokens and its output of "
-            f"{amount(parent_output.sats)} do not pay {self.rate} sat/vB for "
+            f"{amount(parent_output.sats)} cannot cover {self.rate} sat/vB for "
             f"{self.entry.ancestor_vsize} vB and for the child transaction",
             hint="add sats to the wallet, or use a lower fee rate",
         )

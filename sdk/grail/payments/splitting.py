@@ -62,7 +62,7 @@ async def split_off_tokens(
         raise InvalidInput(
             f"the coins with this wallet's {names} hold many other tokens, and taking {names} out "
             f"of them costs {amount(total_fee)}, expected at most {cap:,}",
-            hint="nothing was paid. Use fewer units, or allow this fee and the call's own with "
+            hint="nothing was paid. Use fewer units, or allow this fee plus the call's fee with "
             "fee_limit=, or --fee-limit",
         ) from error
     receipts = list[Receipt]()

@@ -221,10 +221,10 @@ def _check_offer(
     commit.verify(scope)
     claimed = commit.head.sender, commit.round, commit.family, commit.outpoints
     if claimed != (operator, decision.round, proposal.family, proposal.outpoints):
-        raise SignatureInvalid("commit: it is from another operator, or for another ballot")
+        raise SignatureInvalid("commit: it is from the wrong operator, or for a different ballot")
     if offer.group.key != scope.internal_key or len(commit.nonces) != len(job.roots):
         raise SignatureInvalid(
-            "commit: it is for another group key, or is missing nonces for an input"
+            "commit: it is for a different group key, or is missing nonces for an input"
         )
     if commit.dealing != dealing_digest(offer.group):
         raise SignatureInvalid("commit: its dealing does not match the offer's group key")

@@ -168,9 +168,7 @@ class DecryptionRequest:
         parts = read_parts(self.reply.open(sealed, purpose))
         for dealing, part in parts:
             if (dealing.key, dealing.quorum) != (self.group, scope.quorum):
-                raise Incorrect(
-                    "the operator's share is for another key than the network's group key"
-                )
+                raise Incorrect("the operator's share is not for the network's group key")
             frost.check_part(dealing, operator + 1, owner, scope.network, part)
         return list(parts)
 

@@ -51,7 +51,7 @@ class Promises:
     def take(self, operator: int, told: Promised) -> None:
         """Add a promise. The caller has verified its signature. Raises `Incorrect` or `Refused`."""
         if told.promise.outpoints != self.wanted.outpoints:
-            raise SignatureInvalid("promise: the promise is for other outpoints")
+            raise SignatureInvalid("promise: the promise is for different outpoints")
         if len(told.decisions) != len({entry.lock for entry in told.promise.told} - {None}):
             raise SignatureInvalid(
                 "promise: the attached decisions do not match those listed in the promise"

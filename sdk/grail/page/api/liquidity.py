@@ -29,7 +29,7 @@ from grail.page.api.values import (
 from grail.web.api import ApiCall
 
 PriceUnit = Annotated[
-    str, Meta(description='The direction of the answer\'s prices, such as "USD per BTC".')
+    str, Meta(description='The unit of the prices in the response, such as "USD per BTC".')
 ]
 PositionId = Annotated[AmountInput | None, Meta(description="The `id` of one of the positions.")]
 PriceText = Annotated[str, Meta(max_length=400)]

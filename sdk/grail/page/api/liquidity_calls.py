@@ -130,7 +130,7 @@ def _read_amounts(app: AsyncDeployedApp, wish: DepositWish) -> tuple[Any, Any]:
     if isinstance(wish.amounts, str):
         return MAX, None
     if not wish.amounts and getattr(wish, "terms", None) is None:
-        raise InvalidInput("got no amount to add", hint="enter an amount of either token")
+        raise InvalidInput("the amount to add is missing", hint="enter an amount of either token")
     labels = app.labels
     texts = []
     for name, value in wish.amounts.items():
@@ -148,7 +148,10 @@ def _read_amounts(app: AsyncDeployedApp, wish: DepositWish) -> tuple[Any, Any]:
 def _read_part(wish: RemovalWish) -> Any:
     part = wish.part
     if part is None and getattr(wish, "terms", None) is None:
-        raise InvalidInput("got no part to remove", hint='send a "part" such as "50%", or "max"')
+        raise InvalidInput(
+            "the part of the liquidity to remove is missing",
+            hint='send a "part" such as "50%", or "max"',
+        )
     return int(part) if part and part.isascii() and part.isdecimal() else part
 
 

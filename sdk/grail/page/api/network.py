@@ -82,7 +82,9 @@ class Zones(Struct):
 
     quorum: int
     available: Annotated[int, Meta(description="The number of operators that can sign.")]
-    margin: Annotated[int, Meta(description="How many more may fail. Negative without a quorum.")]
+    margin: Annotated[
+        int, Meta(description="How many more operators may fail. Negative without a quorum.")
+    ]
     critical_zones: Annotated[list[str], Meta(description="Zones whose outage breaks the quorum.")]
     operators: list[OperatorReplicas]
 

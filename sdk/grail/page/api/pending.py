@@ -39,7 +39,7 @@ from grail.web.api import ApiCall
 STATUS_TEXTS = {
     CallState.RUNNING: "In progress.",
     CallState.PAID: "Paid, although it was interrupted or cancelled.",
-    CallState.PENDING: "Interrupted, and may still pay.",
+    CallState.PENDING: "Interrupted, and may still pay from your wallet.",
     CallState.DROPPED: "Dropped by the node, and may still pay: the wallet keeps sending it.",
     CallState.CANCELLATION_DROPPED: (
         "May still pay: the node dropped the transaction that cancels it. The wallet keeps sending "
@@ -64,8 +64,8 @@ PEG_IN_STATUS_TEXTS = STATUS_TEXTS | dict.fromkeys(
 )
 
 RETRY_LATER_HINT = (
-    "the call may still pay. Look at its state under Pending calls; then retry it when enough "
-    "operators can sign, or cancel it"
+    "the call may still pay from your wallet. Check its state under Pending calls; then retry it "
+    "when enough operators can sign, or cancel it"
 )
 
 TOO_OLD_HINT = "this transaction is too old for a retry. Cancel it, and then send a new call"

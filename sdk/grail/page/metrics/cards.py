@@ -171,7 +171,7 @@ def render_coin_table(kind: str, positions: Sequence[PositionRow], limit: int) -
     for position in sort_worst_first(reversed(positions))[:limit]:
         owner = position.owner and tag("small", f"of {format_inline(position.owner)}")
         rows.append((join(position.coin, owner, separator=" "), select_columns(position)))
-    count = f"These are {len(rows):,} of {len(positions):,}."
+    count = f"Showing {len(rows):,} of {len(positions):,}."
     return join(
         _render_table(kind, [value.label for value in rows[0][1]], rows),
         tag("p", count, class_="metric-note") if len(positions) > limit else "",

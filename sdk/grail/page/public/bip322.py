@@ -64,7 +64,7 @@ class MessageToSign:
     def _verify(self, witness: object, script: bytes) -> None:
         # No stranger's script is run.
         if not isinstance(witness, Witness) or len(witness.stack) != 1:
-            raise Incorrect("the signature is not one for a taproot key")
+            raise Incorrect("the signature is not a taproot key-path signature")
         address = addresses.to_address(script, self.account.chain.hrp)
         try:
             bip322.assert_as_valid(self.text.encode(), address, bip322.Sig(witness))

@@ -31,7 +31,7 @@ RESTORE_HINT = web_wording.advice(
 )
 
 _PAY_ANYWAY_HINT = web_wording.advice(
-    f"{RESTORE_HINT}. To pay in anyway, as to repay a loan: net.app(id, own_copy=True)",
+    f"{RESTORE_HINT}. To pay the app anyway, e.g. to repay a loan: net.app(id, own_copy=True)",
     web="ask the app's author to upload it again, and then repeat the call",
 )
 
@@ -50,7 +50,7 @@ async def check_storage_capacity(session: SendContext, apps: Sequence[AppFiles])
     if len(answers.succeeded) < min_copies and answers.errors:
         raise Refused(
             FULL,
-            f"{len(answers.succeeded)} hosts have room for {apps[0].name}, expected {min_copies}: "
+            f"{len(answers.succeeded)} hosts have space for {apps[0].name}, expected {min_copies}: "
             f"nothing was paid. {files.format_host_errors(hosts, answers.errors)}",
             hint="the operators must raise their storage quota for apps, or free disk space",
         )
@@ -71,7 +71,7 @@ async def upload_apps(
     answers = await session.known_apps.uploader.upload(hosts, apps, min_copies)
     if len(answers.succeeded) < min_copies and (is_new or answers.errors):
         shortfall = _format_shortfall(apps[0].name, hosts, answers, min_copies)
-        advice = f"Keep its class, keys and first entries: {RESTORE_HINT}"
+        advice = f"Keep its class, keys and initial entries: {RESTORE_HINT}"
         warnings.warn(f"{shortfall}. {advice}", stacklevel=2)
     return len(answers.succeeded) >= min_copies or bool(answers.errors)
 
@@ -123,7 +123,7 @@ async def ensure_apps_stored(session: SendContext, contracts: Iterable[Contract]
     # the next steps report silent operators
     if len(answers.succeeded) < min_copies and answers.errors:
         raise Unavailable(
-            f"nothing was paid, since you might be unable to withdraw it from another machine: "
+            f"nothing was paid, since you might be unable to withdraw from another machine: "
             f"{_format_shortfall(apps[0].name, hosts, answers, min_copies)}",
             hint=_PAY_ANYWAY_HINT,
         )

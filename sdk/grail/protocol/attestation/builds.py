@@ -38,7 +38,7 @@ def read_build(path: Path) -> Measurement:
                 return Measurement(dict(enumerate(registers(sections(raw)))))
         return Measurement(_parse_json_pcrs(head))
     except OSError as exc:
-        raise InvalidInput(f"{path}: {exc.strerror}", hint="give a file that can be read") from exc
+        raise InvalidInput(f"{path}: {exc.strerror}", hint="pass a readable file") from exc
     except (DecodeError, InvalidInput) as exc:
         raise InvalidInput(f"{path}: {exc}", hint=exc.hint) from exc
 
@@ -53,5 +53,5 @@ def _parse_json_pcrs(raw: bytes) -> dict[int, bytes]:
     except (ValueError, AttributeError, TypeError, RecursionError) as exc:
         raise InvalidInput(
             "got neither an image file nor PCRs",
-            hint="give a file that `make eif` wrote, or measurement.json from a devnet's folder",
+            hint="pass a file that `make eif` wrote, or measurement.json from a devnet's folder",
         ) from exc

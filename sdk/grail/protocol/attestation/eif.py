@@ -61,7 +61,7 @@ def sections(raw: Raw) -> tuple[Section, ...]:
             f"image file: version {version} with flags {flags}, expected {VERSION} with 0 (x86_64)"
         )
     if zlib.crc32(raw[FIRST:], zlib.crc32(raw[: HEAD.size])) != CRC.unpack_from(raw, HEAD.size)[0]:
-        raise DecodeError("image file: its checksum is wrong: it was damaged or cut")
+        raise DecodeError("image file: its checksum is wrong: it is corrupt or truncated")
     parsed, position = list[Section](), FIRST
     for offset, size in zip(tables[:count], tables[MOST : MOST + count], strict=False):
         begin = offset + SECTION.size
@@ -77,7 +77,7 @@ def sections(raw: Raw) -> tuple[Section, ...]:
         position = begin + size
         parsed.append(Section(kind, raw[begin:position]))
     if position != len(raw) or len(parsed) != count:
-        raise DecodeError("image file: it has bytes that are in no section")
+        raise DecodeError("image file: it has bytes outside its sections")
     return tuple(parsed)
 
 

@@ -49,7 +49,7 @@ def port_of(url: str) -> int:
         redacted = url.rpartition("@")[2][:80]  # without a password
         raise InvalidInput(
             f"host's URL: got {redacted!r}, expected https://NAME or https://NAME:PORT",
-            hint="give the name or address at which others reach the host, without a path",
+            hint="use the name or address at which others reach the host, without a path",
         )
     return port
 

@@ -33,7 +33,7 @@ def check_distinct(cards: Sequence[Card]) -> None:
                     "CardTwice",
                     f"the cards of {seen[getattr(card, what)].name} and {card.name} have the "
                     f"same {what}",
-                    hint="give one card for each operator",
+                    hint="pass one card for each operator",
                 )
             seen[getattr(card, what)] = card
 
@@ -69,10 +69,10 @@ class Charter(Document):
         if builds != accepted:
             raise FoundingInvalid(
                 "BuildWrong",
-                "the charter accepts other builds than those on its cards",
+                "the charter's accepted builds do not match those on its cards",
                 got=", ".join(sorted(build[0].hex()[:12] for build in accepted)),
                 expected=", ".join(sorted(build[0].hex()[:12] for build in builds)),
-                hint="make the charter again: grail operator found",
+                hint="create the charter again: grail operator found",
             )
 
     @cached_property
@@ -96,10 +96,10 @@ class Charter(Document):
 def _mismatch_error(what: str, got: object, expected: object) -> FoundingInvalid:
     return FoundingInvalid(
         "CharterInvalid",
-        f"the charter's {what} does not fit its configuration",
+        f"the charter's {what} does not match its configuration",
         got=str(got),
         expected=str(expected),
-        hint="make the charter again: grail operator found",
+        hint="create the charter again: grail operator found",
     )
 
 

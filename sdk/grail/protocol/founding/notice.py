@@ -66,18 +66,20 @@ class Notice(Serializable):
         if self.charter != charter:
             raise FoundingInvalid(
                 "CharterDiffers",
-                f"{name} runs another charter",
+                f"{name} runs a different charter",
                 got=self.charter[:16].hex(" ", 2),
                 expected=charter[:16].hex(" ", 2),
             )
         if self.statement.seat != self.card.seat(self.enclave):
-            raise FoundingInvalid("CardSwapped", f"the seat in {name}'s notice is not his card's")
+            raise FoundingInvalid(
+                "CardSwapped", f"the seat in {name}'s notice does not match its card"
+            )
         try:
             schnorr.verify(self.card.key, self.digest, self.signature)
             schnorr.verify(self.enclave, vouch_digest(network, self.digest), self.vouch)
         except SignatureInvalid:
             raise FoundingInvalid(
-                "NoticeForged", f"the notice of {name} is not signed by his card key and enclave"
+                "NoticeForged", f"the notice of {name} is not signed by its card key and enclave"
             ) from None
 
     def serialize(self) -> bytes:

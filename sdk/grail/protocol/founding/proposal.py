@@ -34,7 +34,7 @@ class Proposal(Document):
         if len(self.cards) != len(self.joining) or any(c.seat(s.key) != s for c, s in pairs):
             raise FoundingInvalid(
                 "CardSwapped",
-                "the proposal's cards are not those of its new seats",
+                "the proposal's cards do not match its new seats",
                 got=", ".join(card.name for card in self.cards) or "none",
                 expected=", ".join(seat.owner for seat in self.joining) or "none",
             )

@@ -76,7 +76,7 @@ class Document(Serializable):
             raw = b""
         if hashlib.sha256(raw[:-CHECKSUM]).digest()[:CHECKSUM] != raw[-CHECKSUM:]:
             raise DecodeError(
-                f"the {kind} is cut short or changed: its checksum is wrong",
+                f"the {kind} is truncated or modified: its checksum is wrong",
                 hint=f"copy all of the {kind}, and nothing else",
             )
         return cls.parse(raw[:-CHECKSUM])

@@ -83,7 +83,9 @@ def read_keep(body: bytes) -> Upload:
     match codec.decode(body, max_items=7):
         case [bytes() as id_, bytes() as vk, bytes() as digest, int() as size, at, bytes() as data]:
             if size > MAX_FILE:
-                raise TooLarge(f"files: got a file of {size:,} bytes, expected {MAX_FILE:,}")
+                raise TooLarge(
+                    f"files: got a file of {size:,} bytes, expected at most {MAX_FILE:,}"
+                )
             has_ids = (len(id_), len(vk), len(digest)) == (UPLOAD_ID, 32, 32)
             if has_ids and data and _is_count(size) and _is_count(at) and _is_full(data, at, size):
                 return Upload(id_, vk, digest, size, at, data)

@@ -96,7 +96,7 @@ def quorum_roots(psbt: Psbt, prevouts: Sequence[TxOut]) -> dict[int, bytes]:
         if key is None or root is None:
             raise InvalidInput(
                 f"request: input {index} has no witness, and no key and Merkle root for the quorum",
-                hint="give PSBT_IN_TAP_INTERNAL_KEY and PSBT_IN_TAP_MERKLE_ROOT for each guarded "
+                hint="set PSBT_IN_TAP_INTERNAL_KEY and PSBT_IN_TAP_MERKLE_ROOT for each guarded "
                 "input",
             )
         if prevouts[index].script != p2tr(schnorr.tweaked_key(key, tweak(key, root))):
@@ -138,7 +138,7 @@ def spent_outputs(psbt: Psbt, request: SigningRequest) -> tuple[TxOut, ...]:
         if previous is None or previous.txid != outpoint.txid:
             raise InvalidInput(
                 f"request: the transaction that made {outpoint} is missing",
-                hint="give the whole transaction as PSBT_IN_NON_WITNESS_UTXO, or in the evidence",
+                hint="pass the whole transaction as PSBT_IN_NON_WITNESS_UTXO, or in the evidence",
             )
         if outpoint.vout >= len(previous.outputs):
             raise InvalidInput(f"request: {outpoint} does not exist")
