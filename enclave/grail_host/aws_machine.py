@@ -202,7 +202,9 @@ def _check_node() -> None:
     if index is None:
         raise Unavailable("the node has no transaction index: start it with -txindex")
     if not index["synced"]:
-        raise Unavailable(f"the node's index has {index['best_block_height']} blocks")
+        raise Unavailable(
+            f"the node's index is still syncing, at block {index['best_block_height']}"
+        )
 
 
 def _check_systemd_unit(name: str) -> None:

@@ -133,7 +133,7 @@ class AppCopier:
             raise Unavailable(
                 f"the apps of the roster before epoch {epoch} are not all copied: "
                 f"{min(errors.values())}",
-                hint="keep the operators that left running until this host has their apps",
+                hint="keep the outgoing operators running until this host has their apps",
             )
         if self._epoch_file is not None:
             write_private(self._epoch_file, str(epoch).encode())

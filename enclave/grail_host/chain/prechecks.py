@@ -296,7 +296,7 @@ def _make_input_spent_error(outpoint: OutPoint) -> Refused:
 def _make_outpoint_taken_error(outpoint: OutPoint, conflicting_tx: Tx) -> Refused:
     return Refused(
         "OutpointTaken",
-        f"{conflicting_tx.txid} spends {outpoint}, and waits for a block",
+        f"{conflicting_tx.txid} already spends {outpoint}, and is unconfirmed",
         got=str(conflicting_tx.txid),
         expected="an output that no transaction in the mempool spends",
     )

@@ -63,7 +63,8 @@ STAGES: Final = {
 """The fields of a statement in the order of the steps, and what to say while some lack them."""
 
 START_AFRESH_HINT: Final = (
-    "unless the network's deploy is published, ask each to start its enclave with an empty store"
+    "unless the network's deploy is published, ask each of them to start its enclave with an "
+    "empty store"
 )
 
 
@@ -144,7 +145,7 @@ class _Founders:
             )
             or (statement.restarted and statement.keys != self.keys)
         )
-        reason = "a founder has a new key or has begun again, and these enclaves cannot follow"
+        reason = "a founder has a new key or has restarted, and these enclaves cannot continue"
         return FoundingBlocker(reason, owners, START_AFRESH_HINT, is_stuck=True) if owners else None
 
     def reject_invalid_statements(
@@ -396,9 +397,7 @@ async def _finish_key_generation(
             own, group=read(bytes, await call_enclave(enclave, frames.KEY_FINISH, parts), "key")
         )
     except Refused as exc:
-        _raise_for_invalid_seats(
-            founders, exc, "the part of the key does not match the first message"
-        )
+        _raise_for_invalid_seats(founders, exc, "the key share does not match the first message")
     first_messages = [statement.first for statement in founders.statements]
     session = session_digest(founders.configuration.network.id, first_messages)
 
@@ -474,5 +473,5 @@ async def _call_uncommitted_enclave(
     except Refused as exc:
         if exc.rule != "RosterFixed":
             raise
-        what = "this enclave has signed another first roster"
+        what = "this enclave has signed a different first roster"
         raise StartAfresh([own.seat.owner], what, hint=START_AFRESH_HINT) from exc

@@ -18,7 +18,7 @@ from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
 
 HANDOVER_PENDING_MESSAGE = (
-    "members still fetch their share of the key, apps, or users' stored secrets"
+    "members are still fetching their share of the key, apps, or users' stored secrets"
 )
 
 
@@ -58,7 +58,7 @@ def find_handover_blocker(
     keys = find_late_members(newest.epoch, newest.keys, newest.quorum, statements)
     owners = tuple(sorted({seat.owner for seat in newest.seats if seat.key in keys}))
     return (
-        FoundingBlocker(HANDOVER_PENDING_MESSAGE, owners, "keep the operators that left running")
+        FoundingBlocker(HANDOVER_PENDING_MESSAGE, owners, "keep the outgoing operators running")
         if owners
         else None
     )

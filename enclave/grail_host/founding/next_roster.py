@@ -171,8 +171,8 @@ def find_proposal_blocker(
         return FoundingBlocker(
             "these newcomers have restarted, and too few members are linked with them",
             restarted_owners,
-            "members that had agreed before the restart link again within a minute. If too few do, "
-            "each of these newcomers starts with an empty store, and a member proposes again",
+            "wait a minute for the members that agreed before the restart to reconnect. If too few "
+            "do, start each of these newcomers with an empty store, and create a new proposal",
             is_stuck=len(agreed_keys & set(last.keys)) < last.quorum,
         )
     if len(supporters) >= last.quorum and (
@@ -180,7 +180,7 @@ def find_proposal_blocker(
     ):
         return link_blocker
     late_owners = {seat.owner for seat in last.seats if by_key.get(seat.key) not in supporters}
-    reason = f"{len(supporters)} members have agreed, and {last.quorum} must; not yet"
+    reason = f"{len(supporters)} members have agreed, but {last.quorum} must; waiting for"
     return FoundingBlocker(reason, tuple(sorted(late_owners)))
 
 

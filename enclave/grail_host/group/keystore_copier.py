@@ -162,7 +162,7 @@ class EntryCopier:
             raise Unavailable(
                 f"{answer_count} members of the previous roster listed their entries, expected "
                 f"{previous_seat.quorum}; {missing_count} listed entries are not copied yet",
-                hint="keep the operators that left running until this host has their entries",
+                hint="keep the outgoing operators running until this host has their entries",
             )
 
     async def _compare_with_random_member(self, status: Status) -> None:

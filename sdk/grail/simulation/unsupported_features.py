@@ -7,7 +7,7 @@ from typing import NoReturn, Self
 from grail.errors import NotOnThisNetwork
 
 REAL_NETWORK_HINT = (
-    "open grail.local(automine=True) in place of grail.simulate(), or try sim.replay(net)"
+    "open grail.local(automine=True) instead of grail.simulate(), or try sim.replay(net)"
 )
 
 

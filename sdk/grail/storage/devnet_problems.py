@@ -60,7 +60,7 @@ def _find_ended_devnet(file: NetworkFile) -> Problem | None:
         return Problem(f"devnet {name!r} is not running", hint)
     if current_file.node_url != file.node_url:
         reason = f"the node of devnet {name!r} is at {current_file.node_url}"
-        return Problem(reason, "connect again by its name")
+        return Problem(reason, "connect again, using the devnet's name")
     return None
 
 

@@ -35,7 +35,7 @@ def _check_version(version: int) -> _Version:
     if version > VERSION:
         raise InvalidInput(
             f"got a pickle of version {version}, expected at most {VERSION}: a later release of "
-            "Grail Pro has written it",
+            "Grail Pro wrote it",
             hint="upgrade Grail Pro to that release, and load it again",
         )
     return _VERSION

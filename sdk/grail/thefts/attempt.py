@@ -266,4 +266,4 @@ async def _attempt_unsigned_spend(
         if exc.code != VERIFY_REJECTED or not any(reason in str(exc) for reason in BAD_WITNESS):
             raise
         return Theft(title, {BITCOIN: "WitnessInvalid"}, quorum)
-    raise AssertionError("a Bitcoin node took a coin without its owner's signature")
+    raise AssertionError("a Bitcoin node accepted a spend without the owner's signature")

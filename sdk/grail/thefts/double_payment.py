@@ -35,7 +35,7 @@ async def spend_payment_twice(session: Session, account: Account, txid: Txid) ->
     total = sum(output.sats for output in coins.values())
     if total - fee < dust_limit(account.script):
         raise InsufficientFunds(
-            f"the coins of {txid} have {total:,} sats, and a conflict needs a fee of {fee:,}",
+            f"the coins of {txid} have {total:,} sats, but a double-spend needs a fee of {fee:,}",
             hint="try a payment from a larger coin",
         )
     refund = _build_refund(account, coins, fee)
@@ -75,7 +75,9 @@ async def _fetch_plain_inputs(
         if not charms_at(session, txin.outpoint):
             coins[txin.outpoint] = output
     if not coins:
-        raise InvalidInput(f"all coins of {txid} have tokens", hint="try a payment of sats")
+        raise InvalidInput(
+            f"cannot double-spend: all coins of {txid} have tokens", hint="try a payment of sats"
+        )
     return coins
 
 

@@ -69,7 +69,8 @@ def verify(
     if not isinstance(app, type) or not issubclass(app, Pooled):
         raise InvalidInput(
             f"got a {type(app).__name__}, expected the class of an app",
-            hint="write grail.verify(Shop); to compare a deployed app with a class, net.verify_app",
+            hint="write grail.verify(Shop); to compare a deployed app with a class, "
+            "use net.verify_app",
         )
     with prefix_errors("depth"):
         depth = whole(depth, "calls")
@@ -271,8 +272,9 @@ def _add_failing_state(proof: Induction, verdict: Verdict, outcome: Outcome) -> 
             advice = "If the app cannot reach them, add an invariant that excludes them"
             if verdict.name not in proof.state_invariants:
                 advice += (
-                    ". If this one does, split it: move its part about the state to an invariant "
-                    "that does not read `step`, which the proof can then assume"
+                    ". If this invariant already excludes them, split it: move its conditions on "
+                    "the state to an invariant that does not read `step`, so that the proof can "
+                    "assume them"
                 )
             note = Reworded(
                 f"{action or 'waiting'} fails as below; {hint}",

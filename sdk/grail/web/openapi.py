@@ -21,7 +21,7 @@ ERRORS = {
     400: "The input is invalid, or the wallet's balance is insufficient.",
     403: "The request comes from a website that is not allowed.",
     404: "The access token is wrong, or the name was not found.",
-    409: "A rule of the app, a limit of the caller or the operators refused.",
+    409: "The call was rejected by an app's rule, the caller's limit or the operators.",
     429: "Too many requests. Try again after Retry-After seconds.",
     503: "The node or too many operators are not responding. Repeat the call with the same key.",
 }
@@ -34,7 +34,7 @@ POST_ERRORS = {
 IDEMPOTENCY_PARAMETER = {
     "name": IDEMPOTENCY_HEADER,
     "in": "header",
-    "description": "A repeat with this key returns the first receipt, and pays nothing more.",
+    "description": "A retry with this key returns the first receipt, and does not pay again.",
     "schema": {"type": "string", "minLength": 1, "maxLength": MAX_KEY_LENGTH},
 }
 

@@ -38,7 +38,7 @@ _OVERDRAFT_HINT = "insufficient balance: the call takes more out of the app than
 
 _PRICE_AGE_HINT = (
     "a price is valid from the block height at which it was signed, for as many blocks as the "
-    "app's within= allows. The numbers are heights. Let the oracle sign the price again"
+    "app's within= allows. The numbers are heights. Ask the oracle to sign the price again"
 )
 
 WIDE_PRODUCT_HINT = (
