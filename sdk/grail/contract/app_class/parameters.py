@@ -190,7 +190,7 @@ def resolve_parameter_type(method: Callable[..., object], app: type[Pooled], nam
     if not _is_coin_type(hint):
         return _resolve_value_type(label, hint, lengths)
     if lengths:
-        raise InvalidInput(f"{label} is a list of coins, which takes no Length")
+        raise InvalidInput(f"{label} is a list of coins, which does not support Length")
     if method.__name__ == "start" and not find_app_field_for_coin(app, hint):
         raise InvalidInput(
             f"{place(method)}: start takes {name}, but a new app has no coins or orders yet",
@@ -241,7 +241,7 @@ def _resolve_group(label: str, hint: Any, lengths: Sequence[Length]) -> Paramete
         items *= maximum
     if not is_fixed:
         raise InvalidInput(
-            f"{label} has prices or signed messages, expected a fixed number of them and no "
+            f"{label} has prices or signed messages, so it must have a fixed length and no "
             "other values",
             hint="write tuple[Price, Price], or Annotated[list[Price], Length(2)]",
         )

@@ -35,13 +35,13 @@ def _split_by_supply_field(tx: Any, token: object, units: Any) -> tuple[Any, dic
     own_tokens = {name: getattr(tx.pool, name) for name in get_own_tokens(tx._class_of(tx.pool))}
     if not own_tokens:
         misused(
-            "got token=, but the app has no token beside its shares",
-            "leave token= out, or declare one more token: option: Token = grail.OwnToken()",
+            "got token=, but the app has no token other than its shares",
+            "omit token=, or declare another token: option: Token = grail.OwnToken()",
         )
     if not tx.in_action:
         misused(
             "`start` and `before` can mint and burn only the app's shares",
-            "mint the other tokens in an action; a bool field can keep it to one call",
+            "mint the other tokens in an action; use a bool field to allow only one call",
         )
     ref = tx._ref(token)
     tx._counted(units, ref)

@@ -124,7 +124,7 @@ def _write_body(search: Search, name: str, actions: Sequence[str], seed: int) ->
     yield f"if step.action in {_format_list(actions)}:"
     yield f"    return {_write_limit(search, name, actions)}"
     if harmless := [action for action in flagged if action not in suspects]:
-        yield "# These raised no alarm of their own, but the simpler check below flags them."
+        yield "# The audit did not flag these actions, but the simpler check below does."
         yield f"if step.action in {_format_list(harmless)}:"
         yield "    return True"
     yield code

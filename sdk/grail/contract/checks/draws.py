@@ -117,7 +117,7 @@ class ValueGenerator:
             return 0
         if isinstance(class_, type) and issubclass(class_, AppId):
             return FIRST_TOKEN - pick((3, 3, 4))
-        raise NoSample(f"no sample of a {getattr(class_, '__name__', class_)} can be made up")
+        raise NoSample(f"cannot generate a sample {getattr(class_, '__name__', class_)}")
 
     def mutate_genes(
         self, genes: Genes, hints: Sequence[ComparisonHint], hashes: Sequence[int]

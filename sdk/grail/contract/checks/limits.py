@@ -70,7 +70,7 @@ def _check_field_count(utxo_class: type[Held]) -> None:
         parts = [f"{name} takes {length:,}" for name, length in list_lengths.items()]
         raise InvalidInput(
             f"{utxo_class.__name__} has {count_text} fields, expected at most {MAX_FIELDS}: "
-            + ", ".join([*parts, f"the SDK takes {sdk_field_count}"]),
+            + ", ".join([*parts, f"the SDK uses {sdk_field_count}"]),
             hint="move some data to guarded coins. Each list item counts as one field; a Bytes32 "
             "counts as two, as does every 32 bytes of a long text",
         )
@@ -108,7 +108,7 @@ def check_identity_capacity(layout: Layout) -> None:
     if layout.identity and count > MAX_FIELDS:
         raise InvalidInput(
             f"{layout.app.__name__} has {count} fields, expected at most {MAX_FIELDS}: "
-            f"the SDK takes one for its {' and one for its '.join(layout.identity)}",
+            f"the SDK uses one for its {' and one for its '.join(layout.identity)}",
             hint="move some data to guarded coins",
         )
 

@@ -19,7 +19,7 @@ _DICT_WRITES = frozenset({"update", "__setitem__"})
 _COPIES = frozenset({"copy", "deepcopy", "replace", "__new__"})
 
 _PROBLEM = "a stored record may lose a write through `{}`"
-_HINT = "assign the part; for a frozen record, store dataclasses.replace(record, ..)"
+_HINT = "assign the part; for a frozen record, store dataclasses.replace(record, ...)"
 
 
 def check_methods(layout: Layout) -> None:

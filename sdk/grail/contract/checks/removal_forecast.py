@@ -57,7 +57,8 @@ def forecast_removal(layout: Layout, methods: Mapping[str, str]) -> None:
     if undecided:
         notebook.note(
             f"{app.__name__} is too large to check whether `del` removes keys from "
-            f"{', '.join(sorted(undecided))} on a network. Here it does. Write Map(removes=True)"
+            f"{', '.join(sorted(undecided))} on a network. In this simulation, it does. "
+            "Write Map(removes=True)"
         )
 
 

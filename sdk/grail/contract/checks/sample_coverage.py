@@ -98,8 +98,8 @@ class SampleCoverage:
     ) -> tuple[int, int]:
         """Add a branch's goals, and return their bits: if its claim holds, and if not."""
         line = (claim.file, claim.line)
-        true_bit = self._register_goal(CoverageGoal("the side True", line, occurrence))
-        false_bit = self._register_goal(CoverageGoal("the side False", line, occurrence))
+        true_bit = self._register_goal(CoverageGoal("the True branch", line, occurrence))
+        false_bit = self._register_goal(CoverageGoal("the False branch", line, occurrence))
         self.branch_goals |= true_bit | false_bit
         if claim.message == BRANCH_MESSAGE:
             self.has_merged_branches = True

@@ -393,7 +393,7 @@ class SampleGenerator:
             return _make_sealed_secret(self._draw_secret_number())[0]
         if issubclass(hint, Note):
             return {NOTE_PART: draw_choice(name, (1, 2))}
-        raise NoSample(f"no sample of a {hint.__name__} can be made up")
+        raise NoSample(f"cannot generate a sample {hint.__name__}")
 
     def _draw_secret_number(self) -> int:
         """Return the number that all secrets of the sample share."""

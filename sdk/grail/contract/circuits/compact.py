@@ -140,7 +140,7 @@ def _iter_distinct_sums(raw: bytes, max_count: int) -> Iterator[bytes]:
         end = offset + 4 + TERM_BYTES * int.from_bytes(raw[offset : offset + 4], "little")
         if end > len(raw) or (max_count := max_count - 1) < 0:
             raise DecodeError(
-                "a circuit's data is corrupt: its sums are cut short, or not all used"
+                "a circuit's data is corrupt: its sums are truncated, or not all used"
             )
         yield raw[offset:end]
         offset = end

@@ -48,7 +48,7 @@ _KEY_BYTES_PER_CONSTRAINT = 750
 LARGE_CIRCUIT_BYTES = 10_000_000
 """From this size of a constraint system on, its proving key takes seconds to make."""
 
-_LARGE_KEY_NOTICE = "making a large proving key, once; grail.local(proofs=False) needs none"
+_LARGE_KEY_NOTICE = "making a large proving key (only once); grail.local(proofs=False) skips this"
 
 Private = Mapping[str, int | Sequence[int]]
 """Private inputs by name. The value is a list if the action declares several inputs under one name.
@@ -353,7 +353,7 @@ class CompiledApp(Table, Immutable):
         """Describe the bundle as text: each action's size, and the facts without a constraint."""
         lines = [f"{self.name} {self.vk.hex()}"]
         if self.bundle.setup.single_party:
-            lines.append("keys of one party: the party that made them can forge proofs")
+            lines.append("single-party keys: the party that created them can forge proofs")
         for circuit in self.circuits.values():
             lines.append(
                 f"{circuit.name}: {circuit.constraints} constraints, {len(circuit.facts)} facts, "

@@ -306,7 +306,9 @@ def read_path(value: Any, circuit: CompiledCircuit, journal: Journal | None) -> 
 def parse(raw: bytes, bundle: Bundle) -> Description:
     """Read the description of this bundle's app. Raises `DecodeError`."""
     if hashlib.sha256(raw).digest() != bundle.about:
-        raise DecodeError("an app's description is not the one that its bundle names")
+        raise DecodeError(
+            "hash mismatch: an app's description is not the one that its bundle names"
+        )
     try:
         value = codec.decode(raw, max_bytes=compression.MAX_UNPACKED, max_items=codec.MAX_ITEMS)
         value, trades = _split_off_trades(value)
@@ -516,7 +518,7 @@ def _read_identifier(value: Any) -> str:
     text that a wallet shows, such as the list of what a coin holds.
     """
     if not isinstance(value, str) or not value.isidentifier() or value == "holds":
-        raise DecodeError(f"got a name that no class can have: {value!r:.40}")
+        raise DecodeError(f"invalid identifier, a name that no class can have: {value!r:.40}")
     return value
 
 

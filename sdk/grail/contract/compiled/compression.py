@@ -140,7 +140,7 @@ def _decompress_chunks(packed: bytes) -> Iterator[bytes]:
             packed = b""
             size += len(chunk)
             if (not chunk and reader.needs_input) or size > MAX_UNPACKED:
-                raise DecodeError("an app's description is cut short, or too long")
+                raise DecodeError("an app's description is truncated or too long")
             yield chunk
     except (lzma.LZMAError, zstd.ZstdError) as exc:
         raise DecodeError(f"an app's description: {exc}") from exc

@@ -322,7 +322,7 @@ class Cells(MutableSequence[Any]):
     def __eq__(self, _: object) -> NoReturn:
         misused(
             "a list field cannot be compared as a whole",
-            "compare its items one by one: all(a == b for a, b in zip(..))",
+            "compare its items one by one: all(a == b for a, b in zip(...))",
         )
 
     __hash__ = None  # type: ignore[assignment]

@@ -141,7 +141,7 @@ class OperandChecker:
         if isinstance(items, dict):
             kind = kinds.classify_value(self._chain, next(filter(None, items), None))
             if kind in (kinds.OWNER, kinds.TOKEN):
-                self._report(site, "this adds the keys of a map", "add its .values()")
+                self._report(site, "this adds the keys of a map", "sum its .values() instead")
         return sum(items, start)
 
     def _check_none_test(self, site: HookSite, owner: object, _key: object = None) -> None:
@@ -262,7 +262,7 @@ class OperandChecker:
         parts = key if len(types) > 1 and isinstance(key, tuple) else (key,)
         if len(parts) != len(types):
             problem = f"the keys of this map have {len(types)} parts, got {len(parts)}"
-            self._report(site, problem, "give all parts of the key, as a tuple")
+            self._report(site, problem, "pass all parts of the key, as a tuple")
             return
         chain = self._chain
         examples = {Owner: chain.owner, Token: chain.token}

@@ -64,7 +64,7 @@ def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
                 yield Doubt(
                     locate_function(function),
                     f"{owner.__name__}.{name} is not checked: only an app's class has invariants",
-                    f"move it into {app.__name__}; step.coins(..) returns the coins of a class",
+                    f"move it into {app.__name__}; step.coins(...) returns the coins of a class",
                 )
 
 

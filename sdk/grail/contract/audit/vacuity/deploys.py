@@ -16,8 +16,8 @@ from grail.contract.audit.steps import AuditState, StepInput, StepResult
 from grail.contract.reflection.instructions import summarize_bytecode
 
 PROBLEM = (
-    "`start` can open, mint, pay or emit what it forbids, which is not checked "
-    "because the deploy is no step"
+    "`start` can open, mint, pay or emit what the invariant forbids, which is not checked "
+    "because deployment is not a step"
 )
 HINT = (
     "add the rule to `start`; if `start` may do this, begin the invariant with `not step.action or`"

@@ -96,7 +96,7 @@ class InvariantMonitor:
         for action in used.find_unknown_actions(self._actions):
             hint = f"name one of its actions: {', '.join(actions_of(self._app))}"
             if action in {"start", "deploy"}:
-                hint = "the deploy is no step; state the condition for every state, or in `start`"
+                hint = "deployment is not a step; check the condition in every state, or in `start`"
             yield f"{self._app.__name__} has no action {action!r}", hint
         # Tracing the circuits is slow, so only an event that no sample has emitted needs them.
         for event in used.events - self.emitted:

@@ -80,7 +80,7 @@ def _check_forks(flows: Sequence[Dataflow]) -> None:
                 cause = "whether a value is None"
                 hint = "instead of `X | None`, take an X and a bool"
             raise PrivacyError(
-                f"{position}: {_format_subject(shown)}, but decides on {cause}. "
+                f"{position}: {_format_subject(shown)}, but determines {cause}. "
                 "That takes two circuits, and the chain shows which one a call uses",
                 hint=hint,
             )

@@ -264,7 +264,7 @@ def _stage_folder(folder: Path) -> Iterator[Path]:
         exists = os.path.lexists(folder)
         if exists and (not folder.is_dir() or any(folder.iterdir())):
             raise InvalidInput(
-                f"{folder}: it exists, expected a new or empty folder",
+                f"{folder}: already exists, expected a new or empty folder",
                 hint="choose another name; to continue a ceremony, run `grail keys contribute`",
             )
         # an existing folder stays, since it may be a mount point or the working directory

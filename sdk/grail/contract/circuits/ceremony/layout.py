@@ -146,7 +146,7 @@ def load_manifest(folder: Path, circuits: Sequence[ActionCircuit]) -> Manifest:
                 "ExtraFile",
                 "this key does not belong to any action",
                 file=str(path),
-                hint="if snarkjs wrote it, move it over the key that it was made from",
+                hint="if snarkjs wrote it, rename it to replace the key that it was derived from",
             )
     return manifest
 

@@ -22,7 +22,7 @@ def check_description(app: Description) -> None:
     for coin in app.coins[1:]:
         _require_valid(("serial", "u64") in coin.fields, "a coin has no serial number")
     _require_valid(
-        all(_is_token_ref(app, ref) for ref in app.tokens), "a token is stored in no field"
+        all(_is_token_ref(app, ref) for ref in app.tokens), "a token is not stored in any field"
     )
     for circuit in app.compiled.circuits.values():
         _require_valid(
@@ -34,7 +34,7 @@ def check_description(app: Description) -> None:
         )
     for method in app.methods.values():
         are_tokens = (ref == SATS or _is_token_ref(app, ref) for ref in method.counts.values())
-        _require_valid(all(are_tokens), "an amount of a token refers to no field")
+        _require_valid(all(are_tokens), "a token amount refers to an unknown field")
         for path in method.ways:
             _require_valid(_are_of_type(bool, *path.answers), "a branch's result is not a bool")
             if isinstance(path, ExecutionPath):
@@ -80,7 +80,7 @@ def _check_path(app: Description, method: Method, path: ExecutionPath) -> None:
             refs += [ref for ref, _ in output.units if not isinstance(ref, TokenOf)]
     _require_valid(
         all(_is_token_ref(app, ref) for ref in refs),
-        "an output's units of a token refer to no field",
+        "an output's token amount refers to an unknown field",
     )
     fields = [name for name, _ in app.main_utxo.fields]
     app_fields = {fields.index(name) for name in app.apps}

@@ -46,7 +46,7 @@ It serves handles that were opened without their app's class.
 """
 
 _RECORD_FORMS = advice(
-    "give a {title}({fields}), a tuple or a dict", web="give an object with {fields}"
+    "pass a {title}({fields}), a tuple or a dict", web="enter an object with {fields}"
 )
 
 
@@ -99,7 +99,7 @@ class EnumType(Defined):
                 with suppress(ValueError):
                     return self.from_python(enum_classes[self.name](value))
         if number is None:
-            raise self.make_value_error(value, f"give a member of {self.written}, or its name")
+            raise self.make_value_error(value, f"pass a member of {self.written}, or its name")
         return number
 
     def _parse_member(self, text: str) -> int | None:
@@ -438,7 +438,7 @@ def _build_type(definition: object, lookup: TypeLookup, depth: int) -> Scalar:
             compound = make_type(title, types)
             if 0 < compound.pieces <= MAX_WORDS:
                 return compound
-    raise InvalidInput("got no definition of a type")
+    raise InvalidInput("invalid type definition")
 
 
 def are_valid_names(names: Sequence[str]) -> bool:

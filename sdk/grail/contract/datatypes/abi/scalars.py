@@ -35,8 +35,8 @@ _INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
 _HEX = re.compile(r"(?:0x)?([0-9a-f]{64})", re.IGNORECASE)
 _SIZED_TEXT_NAME = re.compile(r"Text([1-9][0-9]{0,2})")
 _UNDECLARED_PRICE_HINT = (
-    "pass this price as an integer, in the app's own scale; only a number that declares a PriceOf "
-    "takes a written price, and not from a file"
+    "pass this price as an integer, in the app's own scale; a price string is accepted only "
+    "for a number that declares a PriceOf, and not from a file"
 )
 _BOOLS = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
 

@@ -28,7 +28,7 @@ def constant_number(value: object) -> int:
         actual = f"{len(value)} bytes" if isinstance(value, bytes) else described(value)
         misused(
             f"got {actual}, expected Bytes32",
-            "pass a Bytes32, or a constant such as bytes(32) or bytes.fromhex(..)",
+            "pass a Bytes32, or a constant such as bytes(32) or bytes.fromhex(...)",
         )
     return int.from_bytes(value)
 

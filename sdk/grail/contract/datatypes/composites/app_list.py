@@ -41,7 +41,7 @@ class AppListField:
     def wrap_stored_value(self, _stored: object) -> NoReturn:  # noqa: D102
         misused(
             f"{self.name} has the app fields of another app, which only that app can use",
-            "name those apps in fields of your own",
+            "declare your own fields for those apps",
         )
 
 

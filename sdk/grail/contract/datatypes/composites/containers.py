@@ -220,7 +220,7 @@ class PackedList(MutableSequence[Any]):
         call = current_traced_call.get(None)
         if len(self) > length and call is not None:
             problem = (
-                f"{self._of.name} grows in this loop, which unlike in Python "
+                f"{self._of.name} grows in this loop, but unlike in Python, the loop "
                 f"still ends after {length} items"
             )
             hint = "`break` after the insertion, or loop over a copy of the list"
@@ -370,7 +370,7 @@ class FormedMap:
         parts = key if isinstance(key, tuple) and len(types) > 1 else (key,)
         if len(parts) != len(types):
             name = self._of.shape.name
-            misused(f"{name}: got a key of {len(parts)} parts", f"give {len(types)} parts")
+            misused(f"{name}: got a key of {len(parts)} parts", f"pass {len(types)} parts")
         return *self._outer_key, *map(runs.convert_for_field, types, parts)
 
     def _flatten_key(self, key: object, operation: str) -> Any:

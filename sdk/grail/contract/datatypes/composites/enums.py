@@ -74,7 +74,7 @@ class Choice(Id):
             example = f"{cls.ABI.written}.{next(iter(cls.ABI.members))}"
             misused(
                 f"got {described(member)}, expected a {cls.ABI.written}",
-                f"give a member, such as {example}; {cls.ABI.written}(value) finds one",
+                f"pass a member, such as {example}, or look one up with {cls.ABI.written}(value)",
             )
         return cls.ABI.from_python(member)
 
@@ -298,7 +298,9 @@ class Flags(Choice):
         if not isinstance(value, Number):
             return cls.assigned(value)
         if getattr(cls.ENUM._boundary_, "name", "") != "STRICT":
-            misused(f"{cls.ABI.written} takes any number", "take the flags as a parameter")
+            misused(
+                f"{cls.ABI.written}(number) needs boundary=STRICT", "take the flags as a parameter"
+            )
         bits = as_number(value) & cls.ABI.mask
         state_that(bits == value, format_no_member(cls.ABI.written))
         guard = get_branch_guard()
@@ -313,7 +315,9 @@ class Flags(Choice):
 
     def __invert__(self) -> Self:
         if (~self.ENUM(0)).value != self.ABI.mask:
-            misused(f"`~` would set bits that {self.ABI.written} lacks", "write a ^ (a & b)")
+            misused(
+                f"`~` would set bits that {self.ABI.written} does not define", "write a ^ (a & b)"
+            )
         return type(self)(self.ABI.mask - self.field)
 
     def __contains__(self, other: object) -> Any:

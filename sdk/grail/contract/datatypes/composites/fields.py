@@ -105,9 +105,9 @@ def check_changeable(held: str, name: str, type_: Any, is_pool: bool) -> None:
     if is_pool:
         hint = "keep it in a guarded coin, which an action can close and open again"
     elif type_ is Owner and name.isidentifier():
-        hint = f"transfer the coin with tx.give(coin, {name}=..)"
+        hint = f"transfer the coin with tx.give(coin, {name}=...)"
     if not is_pool:
-        hint += "; in an `__init__`, pass it to super().__init__(..). A coin needs no @dataclass"
+        hint += "; in an `__init__`, pass it to super().__init__(...). A coin needs no @dataclass"
     misused(
         f"{held}.{name} is fixed when its coin is made, because anybody who could change it "
         "could take what the coin holds",

@@ -376,7 +376,7 @@ def resolve_structured_type(hint: Any, classes: Mapping[object, Any]) -> Any:
 
 def _resolve_record_type(hint: Any, classes: Mapping[object, Any]) -> type[Packed]:
     if hint in _records_in_progress.get():
-        raise InvalidInput(f"a {hint.__name__} contains itself", hint="keep a key of a map instead")
+        raise InvalidInput(f"a {hint.__name__} contains itself", hint="store a map key instead")
     annotations = read_record_annotations(hint)
     token = _records_in_progress.set((*_records_in_progress.get(), hint))
     try:
@@ -409,7 +409,8 @@ def _make_stored_class(record: Any, parts: Mapping[str, Any]) -> type[Packed]:
     if not 0 < class_.COUNT <= MAX_WORDS:
         raise InvalidInput(
             f"a {class_.ABI.written} takes {class_.COUNT} words, expected 1 to {MAX_WORDS}",
-            hint="a number, a bool or an enum takes one word; an owner, a text or a hash two",
+            hint="a number, a bool or an enum takes one word; an owner, a string or a hash "
+            "takes two",
         )
     return class_
 
@@ -439,8 +440,8 @@ def _check_dataclass(record: Any, *, is_mutable: bool) -> None:
         if getattr(record, name) is not getattr(object, name):
             raise InvalidInput(f"{label} defines {name}", hint="use a property")
     if record.__eq__ is object.__eq__:
-        message = f"{label} compares identity, which a chain does not store"
-        raise InvalidInput(message, hint="leave out eq=False")
+        message = f"{label} is compared by object identity, which is not stored on chain"
+        raise InvalidInput(message, hint="remove eq=False")
     if any(isinstance(getattr(record, name, None), cached_property) for name in dir(record)):
         raise InvalidInput(f"{label} has a cached_property", hint="use a property")
 
@@ -473,7 +474,7 @@ def check_record_constructors(types: Iterable[Any]) -> None:
     """Raise `InvalidInput` if a record's constructor has logic that a caller could skip."""
 
     def reject_constructor(label: str) -> NoReturn:
-        raise InvalidInput(f"a caller need not run {label}", hint=_POST_INIT_HINT)
+        raise InvalidInput(f"a caller can bypass {label}", hint=_POST_INIT_HINT)
 
     for record in _iter_record_classes(types):
         class_names = tuple(base.__name__ for base in record.__mro__)

@@ -97,7 +97,7 @@ def app_in(value: object, wanted: type) -> Any:
     if wanted.__qualname__ not in {base.__qualname__ for base in declared.__mro__}:
         misused(
             f"got an app of {declared.__name__}, expected one of {wanted.__name__}",
-            f"let {declared.__name__} derive from {wanted.__name__}, or change one of the types",
+            f"derive {declared.__name__} from {wanted.__name__}, or change one of the types",
         )
     return app_id
 

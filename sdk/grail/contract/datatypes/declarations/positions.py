@@ -85,13 +85,13 @@ REJECTIONS = (
     Rejection(
         {Position.MESSAGE_FIELD},
         _is_mutable,
-        "a method could change it after the signature's check",
+        "a method could change it after the signature is verified",
         FREEZE_HINT,
     ),
     Rejection(
         {Position.MAP_KEY},
         _at_any_depth(lambda class_: _is_mutable(class_) or _has_custom_equality(class_)),
-        "it can change or has its own `==`, so it is no key",
+        "it is mutable or has its own `==`, so no key can have this type",
         "use a tuple, a plain NamedTuple, or a plain @dataclass(frozen=True)",
     ),
     Rejection(
@@ -103,37 +103,37 @@ REJECTIONS = (
     Rejection(
         {Position.MAP_KEY, Position.MAP_VALUE},
         lambda class_: class_ is OracleKey,
-        "an oracle's key is fixed when its coin is made",
+        "an oracle's key is fixed when its coin is created",
         "keep it in a field, or in a list field",
     ),
     Rejection(
         {Position.LIST_ITEM},
         lambda class_: not class_.ABI.in_lists,
-        "wallets read no list of oracles or seals",
+        "wallets do not support lists of oracles or seals",
         "take a parameter for each",
     ),
     Rejection(
         {Position.MESSAGE_FIELD},
         _at_any_depth(lambda class_: issubclass(class_, LongText)),
-        "a text with MaxBytes cannot be signed",
+        "a string with MaxBytes cannot be signed",
         "use a plain str, or sign the text's hash",
     ),
     Rejection(
         {Position.INTERFACE_PARAMETER, Position.INTERFACE_RESULT},
         lambda class_: isinstance(class_.ABI, Defined),
-        "an interface has no records, enums or None",
+        "interfaces do not support records, enums or None",
         "use single values, such as U64, bool, str, Owner, Token or an app",
     ),
     Rejection(
         {Position.INTERFACE_RESULT},
         lambda class_: issubclass(class_, Split),
-        "a result has 253 bits",
+        "a result is limited to 253 bits",
         "return single values or a tuple of them, without a Bytes32 or a long text",
     ),
 )
 
 _INTERFACE_PROBLEM = (
-    "{label} takes or returns something that no call through an interface can pass, a {type}"
+    "{label} takes or returns a {type}, which no call through an interface can pass"
 )
 _PROBLEMS = {
     Position.FIELD: "{label} is a {type}",

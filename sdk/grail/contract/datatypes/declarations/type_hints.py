@@ -96,7 +96,7 @@ def _resolve_sized_texts(hint: Any) -> Any:
             raise InvalidInput(
                 f"got MaxBytes({size!r:.20}) for a {getattr(inner, '__name__', inner)}, expected "
                 f"1 to {MAX_LONG_TEXT} for a str",
-                hint="write Annotated[str, MaxBytes(100)]; of a longer text, keep its hash",
+                hint="write Annotated[str, MaxBytes(100)]; for a longer string, store its hash",
             )
         return make_text_class(size)
     return _resolve_sized_texts(inner)
@@ -140,7 +140,7 @@ def _make_unknown_name_error(annotated: object, error: NameError | AttributeErro
     suggestion = nearest(name, sys.modules["grail"].__all__) or "is it misspelt?"
     return InvalidInput(
         f"{label}: {error}",
-        hint=f"{suggestion} Else define or import it at the top level of the file. If this class "
-        "was pickled, as for Dask or joblib, import it from a module, "
-        "or leave out `from __future__ import annotations`",
+        hint=f"{suggestion} Otherwise, define or import it at the top level of the file. "
+        "If this class was pickled, as for Dask or joblib, import it from a module, "
+        "or remove `from __future__ import annotations`",
     )

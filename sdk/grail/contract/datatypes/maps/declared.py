@@ -56,8 +56,8 @@ class _Default(FieldDeclaration):
         """`capacity` is rounded up to 8^n - 1 keys. Proofs take time in proportion to n."""
         if entries is not None and entries is not ...:
             raise InvalidInput(
-                f"got {entries!r:.40}, but a map starts empty, or is given at the deployment",
-                hint="write Map(capacity=500), or Map(..., capacity=500) and give it to deploy",
+                f"got {entries!r:.40}, but a map must start empty or be passed to deploy",
+                hint="write Map(capacity=500), or Map(..., capacity=500) and pass it to deploy",
             )
         self.is_given = entries is ...
         self.removes = removes
@@ -70,7 +70,7 @@ class _Default(FieldDeclaration):
         def __setitem__(self, _key: object, _value: object) -> None:
             raise InvalidInput(
                 "a map has no entries before its app is deployed",
-                hint="write them in `start`; or declare it with Map(...), and give them to deploy",
+                hint="write them in `start`; or declare it with Map(...), and pass them to deploy",
             )
 
 
@@ -323,7 +323,7 @@ def _get_tree_depth(label: str, default: object) -> int:
         return default.depth
     if default is not ABSENT and (not isinstance(default, dict | set | tuple) or default):
         raise InvalidInput(
-            f"{label}: got {default!r:.40}, but a map starts empty, or is given at the deployment",
+            f"{label}: got {default!r:.40}, but a map must start empty or be passed to deploy",
             hint="write `= {}` and fill it in `start`; or omit the value, and pass it to deploy",
         )
     return MAX_DEPTH

@@ -128,7 +128,7 @@ class Entries:
         types = self._of.keys
         parts = key if isinstance(key, tuple) and len(types) > 1 else (key,)
         if len(parts) != len(types):
-            misused(f"{self._name}: got a key of {len(parts)} parts", f"give {len(types)} parts")
+            misused(f"{self._name}: got a key of {len(parts)} parts", f"pass {len(types)} parts")
         fields = to_checked_elements(t.assigned(part) for t, part in zip(types, parts, strict=True))
         key_terms: list[object] = [element.terms for element in fields]
         entry = self._open_entry
@@ -188,8 +188,8 @@ class Entries:
     def _check_writable_in_start(self, declaration: Declared) -> None:
         if declaration.is_given:
             misused(
-                f"{self._name} is given at the deployment, so `start` cannot write it",
-                f"give all entries to deploy, or let it start empty: {self._name}: .. = {{}}",
+                f"{self._name} is given at deployment, so `start` cannot write it",
+                f"pass all entries to deploy, or let it start empty: {self._name}: ... = {{}}",
             )
 
     def _set(self, key: object, values: Sequence[object], *, stays: bool = True) -> None:
@@ -240,7 +240,7 @@ class Entries:
 
     def _reject_len(self) -> NoReturn:
         misused(
-            f"len() does not work on {self._name}, because keys can leave it",
+            f"len() does not work on {self._name}, because its keys can be removed",
             "count its keys in a field",
         )
 

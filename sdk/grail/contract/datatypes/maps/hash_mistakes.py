@@ -30,13 +30,13 @@ def warn_of_strings(values: Sequence[object]) -> None:
         message = (
             "grail.hash got a string that looks like an amount, and hashes it as text. An action "
             "reads such a string as a number, so its hash would differ. For an amount, write "
-            "grail.hash(net.parse_units(amount), ..)"
+            "grail.hash(net.parse_units(amount), ...)"
         )
         warn(UserWarning(message))
     if any(hasattr(type(value), "_grail_stored_number") for value in values):
         message = (
             "grail.hash got the name of an owner or a token, and hashes it as text, so an "
-            "action's hash would differ. Give the wallet or the token itself, or write "
+            "action's hash would differ. Pass the wallet or the token itself, or write "
             "name.number for an owner, name.token for a token, and str(name) for the text"
         )
         warn(UserWarning(message))
@@ -75,7 +75,7 @@ def check_record_fields(value: object) -> None:
             misused(
                 "grail.hash got a record without its class, so it cannot tell a string in it "
                 "from the name of an enum's member",
-                "build it with its class, as in Order(*record), or give tuple(record) if all its "
+                "build it with its class, as in Order(*record), or pass tuple(record) if all its "
                 "strings are text",
             )
         return
@@ -88,7 +88,7 @@ def check_record_fields(value: object) -> None:
             misused(
                 f"grail.hash got a string or a number in {class_.__name__}.{name}, "
                 "which is declared as another type, so an action's hash would differ",
-                "give the value itself: a wallet, a token, an enum's member, bytes or an integer. "
+                "pass the value itself: a wallet, a token, an enum's member, bytes or an integer. "
                 "For a key, write int(key, 16)",
             )
 

@@ -166,7 +166,7 @@ def hash(*parts: object) -> Any:  # noqa: A001 -- used as `grail.hash`
         if not 1 <= len(pieces) < MAX_INPUTS:
             misused(
                 f"grail.hash got {len(pieces)} values",
-                f"give 1 to {MAX_INPUTS - 1}; a Bytes32 counts twice",
+                f"pass 1 to {MAX_INPUTS - 1} values; a Bytes32 counts twice",
             )
     else:
         get_items = list_items if is_in_method else _list_checked_items
@@ -267,6 +267,6 @@ def _to_hash_element(part: Any) -> Field | int:
     if not isinstance(part, int) or not -BIAS <= part < 1 << ID_BITS:
         misused(
             f"grail.hash got {described(part)}, which it cannot hash",
-            "give integers, bools, strings, owners, notes or hashes, or records or lists of them",
+            "pass integers, bools, strings, owners, notes or hashes, or records or lists of them",
         )
     return int(part)

@@ -148,12 +148,14 @@ class MapShape:
         ends = list(accumulate((column.size for column in self.columns), initial=0))
         width = ends[-1]
         if len(raw) % width or len(raw) // width > self.capacity:
-            raise DecodeError(f"{self.name}: the first entries are cut short, or too many")
+            raise DecodeError(
+                f"{self.name}: the initial entries are truncated or exceed the capacity"
+            )
         spans = list(pairwise(ends))
         for offset in range(0, len(raw), width):
             row = [int.from_bytes(raw[offset + start : offset + end]) for start, end in spans]
             if any(number >> max_bits for number, max_bits in zip(row, bits, strict=True)):
-                raise DecodeError(f"{self.name}: a first entry does not fit its type")
+                raise DecodeError(f"{self.name}: an initial entry does not fit its type")
             yield tuple(row[:key_count]), tuple(row[key_count:])
 
 

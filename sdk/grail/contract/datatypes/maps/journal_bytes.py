@@ -147,7 +147,7 @@ def read_accesses(
             len(numbers) - count_elements(parts) in {0, 1}, "a key or a value has the wrong length"
         )
         _require_valid(
-            all(len(terms) <= MAX_TERMS for terms in numbers), "got a key of too many wires"
+            all(len(terms) <= MAX_TERMS for terms in numbers), "a key refers to too many wires"
         )
     return tuple(
         Access(map_index, is_write is True, tuple(map(read_terms, numbers)))

@@ -258,7 +258,7 @@ def reject_event_value(name: str, value: object) -> NoReturn:
     """Raise `InvalidInput` for a value of a type that no event can have."""
     misused(
         f"the event's value {name} is a {type(value).__name__}",
-        "emit numbers, bools, strings, owners, tokens and hashes; of a note only grail.hash(..)",
+        "emit numbers, bools, strings, owners, tokens or hashes; for a note, emit its hash",
     )
 
 
@@ -324,7 +324,7 @@ def build_journal(
         raise InvalidInput(
             f"{action} publishes {len(run.words)} words in {run.count} writes and events "
             f"({parts}), but the pool has room for {MAX_FIELDS_V3 - other_fields - 1} words in "
-            f"{MAX_ENTRIES}",
+            f"{MAX_ENTRIES} writes and events",
             hint="write and emit less in one action; shorten a list with Annotated[list[..], "
             "grail.Length(1, 4)]. A number or a bool takes one word; an owner, a string, a hash or "
             "a Bytes32 takes two",

@@ -94,7 +94,7 @@ class Signed(SharedByCopies, Generic[M]):
         if is_dataclass(message) and is_dataclass(other):
             return message == other
         if is_dataclass(message) or not isinstance(other, tuple) or len(other) != len(message):
-            misused("a message is compared with something else", "compare one of its fields")
+            misused("a message cannot be compared with this value", "compare one of its fields")
         return reduce(operator.and_, map(_compare_fields, message, other))  # without a branch
 
     def __ne__(self, other: object) -> Any:
@@ -223,7 +223,7 @@ def build_message_type(label: str, hint: object, classes: Mapping[object, Any]) 
         check_record_constructors([form] if is_dataclass(record) else fields.values())
     if form.IS_MUTABLE:
         raise InvalidInput(
-            f"{label}: a method could change a {record.__name__} after the signature's check",
+            f"{label}: a method could change a {record.__name__} after its signature is verified",
             hint=FREEZE_HINT,
         )
     parts = tuple(list_leaf_classes(form))
@@ -251,6 +251,7 @@ def _describe_message(label: str, record: Compound) -> MessageShape:
             raise InvalidInput(
                 f"{label}: the names of the message's fields are ambiguous: "
                 f"{', '.join(shape.names)}",
-                hint=f"rename those that begin with _, have __, or are {PRESENCE_FLAG} or item0",
+                hint=f"rename fields that begin with _, contain __, or are named "
+                f"{PRESENCE_FLAG} or item0",
             )
     return shape
