@@ -142,7 +142,7 @@ witness = Exercise(
 
 forge = Exercise(
     "10b forge",
-    "Open a locker whose maker forgot a line.",
+    "Open a locker whose designer forgot a line.",
     partial(_opened, Locker(1_000, forgotten=2)),
     (
         "No line connects b with a any more.",

@@ -100,7 +100,7 @@ dark = Exercise(
     _dark,
     (
         'net.network.kill("operator-02/host") switches one off; restart switches it on again.',
-        "12 of the 16 must sign. With how many off are there only 11 left?",
+        "12 of the 16 must sign. How many must be off so that only 11 are left?",
     ),
     """
     for number in range(1, 6):
@@ -182,7 +182,7 @@ def _designs(design: Callable[[int, int], tuple[int, int]]) -> Iterator[Tried]:
         if is_stolen:
             problem = f"{choice}: {thieves} thieves emptied the vault"
         elif is_stopped:
-            problem = f"{choice}: with {off} off nothing was signed"
+            problem = f"{choice}: with {off} switched off, nothing was signed"
         elif count > max(thieves + 1, 2 * off + 1) + off:
             problem = f"{choice}: fewer operators are enough"
         yield Tried(label, problem)

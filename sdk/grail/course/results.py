@@ -264,7 +264,7 @@ def collect(folder: str | Path) -> ClassResults:
     if not students and not unread:
         raise InvalidInput(
             f"no {RESULTS_FILE} below {str(folder)!r:.200}",
-            hint="put the files of course.hand_in there, or each student's folder",
+            hint="copy the files from course.hand_in, or the students' folders, into this folder",
         )
     if is_own:
         return ClassResults(students, unread)

@@ -69,9 +69,7 @@ def _lied(liars: Callable[[int, int], int]) -> Iterator[Tried]:
         if type(answer) is not int or not 0 <= answer <= count:
             problem = f"{describe_return_value(answer)}, expected 0 to {count}"
         elif not _can_both_reach_quorum(count, quorum, answer):
-            problem = (
-                f"with {answer} who vote for both, one of the two transactions has too few votes"
-            )
+            problem = f"if {answer} vote for both transactions, one of the two has too few votes"
         elif answer and _can_both_reach_quorum(count, quorum, answer - 1):
             problem = f"your function returns {answer}, but {answer - 1} are enough"
         yield Tried(label, problem)

@@ -71,7 +71,7 @@ def render_listing(
 
 def describe_gap(omitted: int, full_list: str) -> str:
     """Say how many rows a table omits, if any, and which code shows them."""
-    return card.prose(f"{omitted:,} more: `{full_list}` has all") if omitted else ""
+    return card.prose(f"{omitted:,} more: `{full_list}` has all of them") if omitted else ""
 
 
 def format_preview(items: Iterable[str], max_length: int = MAX_PREVIEW_LENGTH) -> str:

@@ -97,7 +97,7 @@ def _compute_link_elements(app: AppLike, link: Fact, coins: Sequence[Coin] = ())
     bundle = other.description.compiled.bundle
     if bundle.class_id != link.args[1]:
         raise InvalidInput(
-            f"{app.description.name} refers to an app of another class than it expects, so "
+            f"{app.description.name} refers to an app of the wrong class, so "
             "the operators sign no action that uses that app",
             hint="deploy the app again, with an app of the field's class",
         )

@@ -34,7 +34,7 @@ async def follow_node(index: ChainIndex, node: Node) -> None:
                 raise
     raise Unavailable(
         f"the chain changed during each of {MAX_ATTEMPTS} attempts to read it",
-        hint="try again when fewer blocks are mined",
+        hint="try again when blocks are mined less often",
     )
 
 

@@ -221,7 +221,7 @@ class Subscription:
             raise Reorganised(
                 f"the call {call} of {self.feed.name} was read in block {height:,}, and "
                 f"is now reverted. The handler reads again from block {cursor.height + 1:,}",
-                hint="check what it has paid for reverted events, and raise confirmations=",
+                hint="check what the handler paid for reverted events, and increase confirmations=",
             )
 
     def iter_due_events(self, tip: int) -> Iterator[Delivery]:

@@ -459,7 +459,9 @@ class Keeper(StaysHere, Renderable):
         rounds = f"{self._rounds:,} round{'s' * (self._rounds != 1)}"
         note = self._outage if self._handlers else "add a handler: @keeper.on_block"
         if not (note or self._log or self._is_stopped) and self._backend.others_can_mine:
-            note = "it acts only when this program mines; for timed blocks, call keeper.run()"
+            note = (
+                "the keeper acts only when this program mines; for timed blocks, call keeper.run()"
+            )
         return f"keeper of {self.wallet.name}: {state}, {rounds}\n{note}".rstrip()
 
     def _head(self) -> Sequence[str]:

@@ -45,7 +45,7 @@ def load_setup_function(module: ModuleType, file: str, raw_arguments: Sequence[s
         except Exception as exc:
             raise InvalidInput(Failure("setup", 0, locate_error(exc), exc).message) from exc
         if not keeper.handlers:
-            hint = "put @keeper.on_block or @keeper.on_event(...) above a function inside it"
+            hint = "put @keeper.on_block or @keeper.on_event(...) above a function inside setup"
             raise InvalidInput(f"{file}: setup has added no handler", hint=hint)
 
     return run_setup
@@ -57,7 +57,9 @@ def _parse_named_arguments(raw_arguments: Sequence[str]) -> Mapping[str, str]:
         name, equals, value = argument.partition("=")
         if not equals or name in arguments:
             hint = "pass each argument of setup once, as in market=SWAPS"
-            raise InvalidInput(f"got {argument!r:.60}, expected a new NAME=VALUE", hint=hint)
+            raise InvalidInput(
+                f"got {argument!r:.60}, expected NAME=VALUE with a unique name", hint=hint
+            )
         arguments[name] = value
     return arguments
 

@@ -66,7 +66,7 @@ class KeeperProgress:
             raise DecodeError(
                 f"{path}: the file is not a valid keeper progress file",
                 hint="delete it, and pass since=HEIGHT to the event handlers. "
-                "Under the same names, they pay for no event twice",
+                "If their names stay the same, they will not pay for an event twice",
             ) from exc
 
 

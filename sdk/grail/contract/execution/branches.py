@@ -749,7 +749,7 @@ def _explore_paths(
         if len(calls) > MAX_ACTIONS:
             raise TooManyWays(
                 f"{place(_get_method(layout, name))}: {name} has more than {MAX_ACTIONS} execution "
-                "paths for all lengths of its lists",
+                "paths across all lengths of its lists",
                 hint="allow fewer lengths with grail.Length",
             )
         calls = [other for other in calls if other.lengths == call.lengths]
@@ -766,8 +766,8 @@ def _report_too_many_paths(method: str, last_call: TracedCall) -> None:
     if last_call.plan is not None:
         raise make_too_many_paths_error(message, [last_call])
     warnings.warn(
-        f"{message}, and nearly all refuse. Each further `if` doubles the time to compile it. "
-        "Check each condition with tx.require at once, or count with where(condition, 1, 0)",
+        f"{message}, and nearly all refuse the call. Each further `if` doubles the compile time. "
+        "Check each condition immediately with tx.require, or count with where(condition, 1, 0)",
         stacklevel=1,
     )
 

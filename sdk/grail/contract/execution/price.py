@@ -281,7 +281,9 @@ class Signer:
         try:
             value = whole(value, "units")
         except InvalidInput as error:
-            error.hint = 'write "2000.5 USD per ETH", or an int: the worth of 10^8 units, in units'
+            error.hint = (
+                'write "2000.5 USD per ETH", or an int: the price of 10^8 units, in smallest units'
+            )
             raise
         token_id = 0 if of is None else of.fe
         if not 0 < value < 1 << 64:
@@ -309,8 +311,8 @@ class _OracleSigningKey(babyjub.SigningKey):
     def __reduce__(self) -> str:
         raise WrongArguments(
             "a secret key is never pickled",
-            hint="leave the Oracle out of the pickle. Deploy with a wallet as the oracle, or keep "
-            "32 secret bytes yourself and make it again with grail.Oracle(secret)",
+            hint="exclude the Oracle from the pickle. Deploy with a wallet as the oracle, or keep "
+            "32 secret bytes yourself and recreate the Oracle with grail.Oracle(secret)",
         )
 
 

@@ -145,7 +145,7 @@ def _find_precedence_mistakes(function: FunctionType, tree: source.FunctionNode)
                 yield Doubt(
                     (function.__code__.co_filename, node.lineno),
                     f"Python computes `{ast.unparse(side)}` first, and then both comparisons",
-                    "put each comparison in parentheses; or give that number a name first",
+                    "put each comparison in parentheses; or assign that value to a variable first",
                 )
 
 
@@ -165,7 +165,7 @@ def _find_missing_source_risks(function: FunctionType) -> Iterator[Doubt]:
         yield Doubt(
             position,
             f"{prefix}, and may use the time or randomness: {RUNS_ONLY_ONCE}",
-            "take a parameter",
+            "take the value as a parameter",
         )
 
 

@@ -37,7 +37,7 @@ ATTRIBUTE_HINTS: Mapping[str, str] = {
     **dict.fromkeys(BIT_METHODS, "call it in a function of the app that has source, and no `try`"),
     **dict.fromkeys(("real", "conjugate"), "write the number itself"),
     **dict.fromkeys(("numerator", "denominator", "as_integer_ratio"), _RATIO_HINT),
-    "imag": "it is always 0: leave it out",
+    "imag": "the value is always 0: remove it",
     "is_integer": "it is always true; to test a division, write a % b == 0",
     "to_bytes": "to hash numbers, write grail.hash(a, b); byte i of n is (n >> 8 * i) & 255",
     "from_bytes": "take the number as a parameter; or add up its bytes: high * 256 + low",

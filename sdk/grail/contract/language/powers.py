@@ -127,8 +127,8 @@ def _compute_power_of_two(bits: object, operator: str, require_below: RequireBel
 def _require_constant_exponent(value: object, operator: str) -> int:
     if isinstance(value, float):
         misused(
-            f"`{operator}` takes a whole number, got {value}",
-            "for the whole part of a square root, write grail.isqrt(n)",
+            f"`{operator}` takes an integer, got {value}",
+            "for the integer part of a square root, write grail.isqrt(n)",
         )
     if not _is_constant_int(value):
         reject_symbolic_exponent()
@@ -140,4 +140,4 @@ def _require_constant_exponent(value: object, operator: str) -> int:
 def suggest_isqrt() -> str:
     """Return a suggestion if the app's line takes a square root with `math`, or else ""."""
     line = read_line(*location.app_line())
-    return "write grail.isqrt(n) for the whole part of a square root" if "sqrt(" in line else ""
+    return "write grail.isqrt(n) for the integer part of a square root" if "sqrt(" in line else ""

@@ -42,7 +42,7 @@ _SAMPLE_INPUTS = (
 """What the search gives a circuit: unsigned numbers, and signed ones as they are stored."""
 
 _HINT = (
-    "`max`, `min` and `if` give one of their values as it is: write "
+    "`max`, `min` and `if` return one of their values with its type unchanged: write "
     "I64(max(a, 0)) - b, or U64(max(a, 0)) - b if it must never be negative"
 )
 
@@ -126,7 +126,7 @@ def check_consistent_signs(runs: Iterable[tuple[Notes, Circuit, int]]) -> Iterat
             doubt = Doubt(
                 site[0][0],
                 "this difference is signed on one execution path and unsigned on another, where "
-                "a negative result would refuse the call",
+                "a negative result would reject the call",
                 _HINT,
             )
             if any(_can_be_negative(*difference) for difference in unsigned[site, nth]):

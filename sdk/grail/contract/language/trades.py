@@ -78,8 +78,8 @@ class Trades:
             )
         if not _is_valid_fee(fee):
             raise InvalidInput(
-                f"fee: got {fee!r:.40}, expected a share below 1, a field with its scale, or the "
-                "name of a method",
+                f"fee: got {fee!r:.40}, expected a fraction below 1, a field with its scale, or "
+                "the name of a method",
                 hint='write fee=0.003, fee=("fee", 10_000) or fee="fee_of"',
             )
         if fee_on not in ("input", "output"):

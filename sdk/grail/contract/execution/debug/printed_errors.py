@@ -39,7 +39,7 @@ def blame_print(code: AppCode, error: InvalidInput, helper: FunctionType | None 
                 f"{_PREFIX}{location.place(file, node.lineno)} makes `{ast.unparse(node):.60}` "
                 f"part of the app, because `{ast.unparse(check):.60}` at "
                 f"{location.place(owner.__code__.co_filename, check.lineno)} may reject or change "
-                "a call. Move that into the action, or delete it: a print without it may use any "
-                f"Python. Otherwise, {error.hint}"
+                "a call. Move that check into the action, or delete it: a print without checks "
+                f"may use any Python. Otherwise, {error.hint}"
             )
             return

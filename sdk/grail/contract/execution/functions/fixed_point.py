@@ -55,9 +55,7 @@ def _apply_fixed_point(
         misused("round_up must be True or False", "for a condition, choose a result with where()")
     for argument in arguments:
         if isinstance(argument, float):
-            misused(
-                f"{argument} is a float", "give an integer, with 18 decimals: 0.5 is 5 * 10**17"
-            )
+            misused(f"{argument} is a float", "pass an integer with 18 decimals: 0.5 is 5 * 10**17")
     is_plain = current_plain_call.get() is not None
     operands = [
         int(numbers.to_signed(argument)) if is_plain else _convert_operand(argument)

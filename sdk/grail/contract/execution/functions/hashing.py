@@ -33,7 +33,7 @@ def sha256(*parts: Any) -> Any:
         return HexBytes(_hash_parts(parts))
     size = sum(len(part) if isinstance(part, bytes) else 32 for part in parts)
     if size > MAX_BYTES:
-        misused(f"grail.sha256 got {size:,} bytes", f"give at most {MAX_BYTES}")
+        misused(f"grail.sha256 got {size:,} bytes", f"pass at most {MAX_BYTES} bytes")
     if is_plain:
         return PlainBytes.assigned(_hash_parts(parts))
     message: list[Field | bytes] = []

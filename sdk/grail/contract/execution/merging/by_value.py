@@ -72,7 +72,7 @@ def arithmetic(name: str, left: Any, right: Any) -> Any:
     """Apply the function of `operator` with this name."""
     if may_be_bool(left) and isinstance(right, Number) and list(split_by_kind(right)) != [Kind.INT]:
         misused(  # `bool.__mul__` would compute it in a simulation, without the app's checks
-            "the bool of `in`, `not` or bool() cannot come before a number of the app",
+            "the result of `in`, `not` or bool() cannot be the left operand with an app's number",
             "convert it first, as in int(not done) * amount",
         )
     if isinstance(left, str | bytes):
@@ -118,7 +118,7 @@ def look_up_symbolic_key(
     if len(table) > MAX_TABLE_SIZE:
         misused(
             f"the table has {len(table):,} items, expected at most {MAX_TABLE_SIZE:,}",
-            "keep them in a Map, and give its entries to deploy",
+            "store the items in a Map, and pass its entries to deploy()",
         )
     keys = list(table)
     flow = get_flow()

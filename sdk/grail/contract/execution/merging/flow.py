@@ -177,7 +177,9 @@ class MergedFlow:
             states.restore_heap(state.heap)
         except states.LoopDisturbed:
             sites = (site for guard in (self.guard, state.guard) if guard for site in guard.sites)
-            raise CannotMerge(sites, "a side that changes the keys of a dict in its loop") from None
+            raise CannotMerge(
+                sites, "a branch that changes a dict's keys in a loop over it"
+            ) from None
         self._enter_guard(state.guard if self._suspended_states else None)
         if state.guard is not None and not self._suspended_states:
             self.log.taken.append(state.guard)
@@ -265,7 +267,7 @@ class MergedFlow:
     def check_formattable(self, value: object) -> None:
         """Fork where a merged constant is formatted as a string, except in a rule's message."""
         if self._finds_leaks and not self.in_message and (origins := get_merge_origins(value)):
-            raise CannotMerge(origins, "a text made of a constant that depends on a condition")
+            raise CannotMerge(origins, "a string built from a constant that depends on a condition")
 
     def is_unguarded(self, value: object) -> bool:
         """Return whether a number was computed without a guard. Else it may be out of range."""

@@ -25,7 +25,7 @@ _COMPUTED = "a computed int"
 """The merge origin of these results. No fork makes one a constant, so a use as one is an error."""
 
 _TOO_LARGE = "this number may have too many bits to become a Python int"
-_TOO_LARGE_HINT = "convert it first with U128(..), or leave it a number of the app"
+_TOO_LARGE_HINT = "convert it first with U128(..), or do not convert it to an int"
 
 
 def _read_number(value: object) -> Number:

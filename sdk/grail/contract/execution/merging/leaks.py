@@ -60,7 +60,7 @@ class Cached(Unmergeable):
 
     def force_fork(self, *_: object, **__: object) -> NoReturn:
         """Raise `CannotMerge`."""
-        raise CannotMerge(self.sites, "a cached_property that only one side reads first")
+        raise CannotMerge(self.sites, "a cached_property that is first read in only one branch")
 
     __getattr__ = force_fork
 

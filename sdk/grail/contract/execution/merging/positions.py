@@ -102,14 +102,14 @@ def read_slice(
     if len(items) > by_value.MAX_TABLE_SIZE:
         misused(
             f"the table has {len(items):,} items, expected at most {by_value.MAX_TABLE_SIZE:,}",
-            "keep them in a Map, and give its entries to deploy",
+            "store the items in a Map, and pass its entries to deploy()",
         )
     starts = _Position(start, len(items))
     stops = _Position(stop, len(items))
     case_count = len(starts.cases) * len(stops.cases)
     if min(len(starts.cases), len(stops.cases)) > 1 and case_count > by_value.MAX_TABLE_SIZE:
         misused(
-            f"this slice has {case_count:,} pairs of ends, expected at most "
+            f"this slice has {case_count:,} (start, stop) pairs, expected at most "
             f"{by_value.MAX_TABLE_SIZE:,}",
             _LOOP_HINT,
         )

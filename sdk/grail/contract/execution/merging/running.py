@@ -69,13 +69,13 @@ def make_too_many_paths_error(problem: str, runs: Sequence[ForkedRun]) -> TooMan
         )
         cause_texts.append(f"{cause or 'a branch of another app'} ({locations})")
     hint = (
-        "do it once and outside the `if`, with values that the `if` chooses; or split the "
-        "action. Other branches cost no circuit"
+        "move each listed operation outside the `if`, and let the `if` choose only its values; "
+        "or split the action. Other branches need no extra circuit"
     )
     if any(cause.endswith(NONE_FORKS) for cause in lines_by_cause):
         hint += (
-            ". A field of the app that may be None costs none either, if you use it only under a "
-            "test such as `if self.best is not None:`"
+            ". A field of the app that may be None needs no extra circuit, if you use it only "
+            "under a test such as `if self.best is not None:`"
         )
     if HUGE_CONSTANT in lines_by_cause:
         hint = f"a result may exceed 252 bits: {location.WIDE_PRODUCT_HINT}"
@@ -102,7 +102,7 @@ def trace_without_leaks(plan: Plan, trace: Callable[[], _Result]) -> _Result:
                 raise
         if not plan.leaks:
             return result
-    raise CannotMerge(plan.leaks, "a side that changes a cache, or another thing outside the call")
+    raise CannotMerge(plan.leaks, "a branch that changes a cache or other state outside the call")
 
 
 def call_app_function(
@@ -130,8 +130,8 @@ def call_app_function(
         raise
     except RecursionError as error:
         raise InvalidInput(
-            f"{location.place(*location.raised_at(error))}: this recursion is too deep, or only "
-            "the app's numbers end it",
+            f"{location.place(*location.raised_at(error))}: this recursion is too deep, or its "
+            "depth depends on the app's numbers",
             hint="write `for _ in range(32):` with its maximum iteration count, and `break`",
         ) from None
     except Exception as error:

@@ -235,7 +235,7 @@ class HeapMerger:
     def _merge_frozen_records(self, a: Any, b: Any) -> Any:
         names = [part.name for part in dataclasses.fields(a)]
         if any(getattr(side, "__dict__", {}).keys() - names for side in (a, b)):
-            raise Differs("a choice between records that have attributes beside their fields")
+            raise Differs("a choice between records that have attributes other than their fields")
         record = object.__new__(type(a))
         for name in names:
             object.__setattr__(record, name, self.value(getattr(a, name), getattr(b, name)))
@@ -278,12 +278,12 @@ class HeapMerger:
             or not issubclass(kind, Id)
             or (kind is Token and not self._merges_tokens)
         ):
-            raise Differs("a choice between tokens, long texts, or values of two types")
+            raise Differs("a choice between tokens, long strings, or values of two types")
         try:
             x = kind.assigned(a)
             y = kind.assigned(b)
         except InvalidInput:
-            raise Differs("a choice between texts or bytes that no field can hold") from None
+            raise Differs("a choice between strings or bytes that no field can hold") from None
         if isinstance(x, Split):
             return x.proven(*map(self._select_field, x.pieces, y.pieces))
         merged_id: Id = kind(self._select_field(x.field, y.field))

@@ -157,6 +157,6 @@ def _to_field_element(part: object) -> int:
     if not isinstance(part, int) or (type(part) is int and not -BIAS <= part < 1 << ID_BITS):
         misused(
             f"grail.hash got {described(part)}, which it cannot hash",
-            "give integers, bools, strings, owners, notes or hashes, or records or lists of them",
+            "pass integers, bools, strings, owners, notes or hashes, or records or lists of them",
         )
     return int(finalize_number(part)) % MODULUS

@@ -71,7 +71,7 @@ class Places(dict[object, int]):
             return slot
         if not isinstance(token, PlainToken):
             misused(
-                f"{token!r:.40} is not a token that a field of the app names",
+                f"{token!r:.40} is not a token from one of the app's fields",
                 "add a field of type Token to the app, and pass that field",
             )
         raise Refusal(f"{token} is none of the app's tokens")
@@ -223,7 +223,7 @@ class PlainHeld:
         if mismatched_names := sorted(set(kind.names) ^ set(fields)):
             misused(
                 f"{type(self).__name__}: {', '.join(mismatched_names)} missing or unknown",
-                f"give exactly these fields: {', '.join(kind.names)}",
+                f"pass exactly these fields: {', '.join(kind.names)}",
             )
         for name, value in fields.items():
             kind.set(self, name, value)

@@ -51,7 +51,7 @@ class Divisions:
             misused(
                 "this mul_div exceeds 64 bits, and plain Python cannot tell whether its circuit "
                 "allows that",
-                "give the mul_div a line of its own; or give the app a U128, which lifts the limit",
+                "put the mul_div on its own line; or use a U128 in the app, which lifts the limit",
             )
         return line not in wide
 

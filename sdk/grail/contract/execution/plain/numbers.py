@@ -287,7 +287,7 @@ def _raise_not_a_number(value: object) -> NoReturn:
     if isinstance(getattr(value, "TYPE", None), str) and hasattr(value, "number"):
         values.misused(*mistyped(value, "a number"))
     values.as_number(bool(value) if isinstance(value, Truth) else value)
-    values.misused("got a number of a circuit", "make numbers inside the method")
+    values.misused("got a circuit value in plain Python", "create numbers inside the method")
 
 
 def is_signed(number: Any) -> bool:

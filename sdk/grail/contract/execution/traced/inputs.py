@@ -110,7 +110,7 @@ class TracedInputs(Call):
                 side = OUT if self._deploys else IN
                 element = self.fact(Name.STATE, side, 0, 0, layout.main_kind.index(name))
             else:
-                misused(f"this app does not know its {name}", "deploy its class again")
+                misused(f"this app does not know its {name}", "deploy the app's class again")
             self._own[name] = Token(element.named(name.replace(" ", "_")), OWN)
         return self._own[name].field
 

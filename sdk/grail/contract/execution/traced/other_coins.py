@@ -53,7 +53,7 @@ class OtherCoin:
             return self._read_list(name)
         if name not in fields_of(self._held):
             fields = ", ".join(fields_of(self._held))
-            misused(f"{self._name}.{name} is no field of this coin", f"read one of: {fields}")
+            misused(f"{self._name}.{name} is not a field of this coin", f"read one of: {fields}")
         if change := self._find_change(name):
             return strip_token_ref(get_raw_attribute(change[1], name))
         vars(self).setdefault("_read_at", location.app_line())

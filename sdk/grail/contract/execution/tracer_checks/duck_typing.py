@@ -173,7 +173,7 @@ class _Probe:
         return None if caller is None or get_line(caller) in self._ignored_lines else caller
 
     def _record(self, caller: FrameType, difference: str) -> None:
-        message = f"{difference}, so the circuit may take another branch than Python"
+        message = f"{difference}, so the circuit may take a different branch than Python"
         doubt = _FallbackDoubt(get_line(caller), message, _HINT)
         doubt.constants = summarize_own_bytecode(caller.f_code).constants
         self.differences.setdefault(doubt.line, doubt)

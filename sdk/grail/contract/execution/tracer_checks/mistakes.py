@@ -43,11 +43,11 @@ _SOLIDITY_HINTS = {
 
 _HINTS_BY_MESSAGE = {
     "not supported between": "only numbers have an order: compare other values with == and !=",
-    "is not callable": "it is a value: leave out the brackets, as in tx.sender",
+    "is not callable": "this is a value, not a function: omit the parentheses, as in tx.sender",
     "support item assignment": "a map's key may be a tuple: Map[tuple[Owner, Owner], U64]",
     "coin.__init__": "name each field: self.Locker(owner=tx.sender)",
     "tx.emit(": 'name each value: tx.emit("Voted", who=tx.sender)',
-    "tx.pay_in() got an unexpected keyword argument 'allow_zero'": "leave allow_zero out: "
+    "tx.pay_in() got an unexpected keyword argument 'allow_zero'": "omit allow_zero: "
     "tx.pay_in always accepts 0",
     "tx.open(": "write tx.open(coin, {token: amount})",
     "'Hash'": "a hash can be compared, stored and hashed, but it is not a number",
@@ -104,7 +104,7 @@ def _diagnose_error(error: Exception) -> tuple[str, str]:
             names = (p.name if p.default is p.empty else f"{p.name}=.." for p in parameters)
             hint = f"its parameters are {call[2]}({', '.join(names)})"
         subject = "the coin's class" if call[2] == "__init__" else f"{call[2]}()"
-        return f"{subject} got other arguments than it takes", hint
+        return f"{subject} was called with the wrong arguments", hint
     is_about_values = message != str(error) or re.search("'(Owner|Token|Hash|Bytes32)'", message)
     return (message, hint) if is_about_values else ("", _suggest_fix(error))
 
@@ -113,7 +113,7 @@ def _suggest_fix(error: Exception) -> str:
     """Return the hint for an error of correct Python that only an app gets, or ""."""
     if isinstance(error, StopIteration):
         return (
-            "next() finds nothing in some calls. Give it a default, and reject that: "
+            "next() finds nothing in some calls. Pass a default, and reject that case: "
             '`i = next((..), None)`, then `assert i is not None, "why not"`'
         )
     # The second text is that of Python 3.15.
@@ -166,4 +166,4 @@ def _suggest_replace_call(file: str, line: int) -> str:
                 return format_hint(record_node, field_name, value)
             case [ast.AugAssign(ast.Attribute(record_node, field_name) as target, op, operand)]:
                 return format_hint(record_node, field_name, ast.BinOp(target, op, operand))
-    return "make a new one with _replace, and write it back"
+    return "create a new NamedTuple with _replace, and write it back"
