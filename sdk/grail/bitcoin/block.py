@@ -20,7 +20,7 @@ def transactions(block: bytes) -> list[bytes]:
     except IndexError:
         at = len(block) + 1
     if at > len(block):
-        raise Truncated(f"block: its {len(block)} bytes end within transaction {len(found) + 1}")
+        raise Truncated(f"block: truncated at {len(block)} bytes, in transaction {len(found) + 1}")
     if at < len(block):
         raise TrailingBytes(f"block: {len(block) - at} bytes after its last transaction")
     return found

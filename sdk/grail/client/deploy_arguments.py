@@ -86,7 +86,8 @@ def split_deploy_keywords(
     for name in sorted(fixed_fields & options.keys() & {"fee_rate", "fee_limit"}):
         message = (
             f"{DEPLOY}: {name}= is the wallet's option here, so {description.name}.{name} keeps "
-            "its value from the class. To set the field, remove that value; else rename the field"
+            "its value from the class. To set the field, remove that value; "
+            "otherwise, rename the field"
         )
         warn(AppWarning(message))
     return options, {**(constructor_values or {}), **values}

@@ -18,8 +18,8 @@ from grail.runtime.web_wording import advice
 CAUSE_SINCE_FIRST_PSBT = "the terms have changed since the call's first PSBT"
 
 _DAMAGED_LIMITS_HINT = advice(
-    "nothing was sent. To forget them, call wallet.give_up(), or `grail give-up`",
-    web="nothing was sent. To forget them, revoke all PSBTs (POST give-up)",
+    "nothing was sent. To reset the limits, call wallet.give_up(), or `grail give-up`",
+    web="nothing was sent. To reset the limits, revoke all PSBTs (POST give-up)",
 )
 
 

@@ -46,8 +46,8 @@ def warn_of_child_ids(session: Session, planned: Planned, label: str) -> None:
             warn(ChildIdWarning(text))
         elif planned_children.get(child.contract) not in (None, terms):
             text = (
-                f"{label} gives its new {name} the id that an unsent call had, with another app or "
-                "other owners. Do not pay into an id from that call's preview"
+                f"{label} gives its new {name} the same id as an unsent call, but with a different "
+                "app or owners. Do not pay into an id from that call's preview"
             )
             warn(ChildIdWarning(text))
         planned_children.put(child.contract, terms)

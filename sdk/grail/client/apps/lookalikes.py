@@ -102,7 +102,7 @@ def _find_minter_problem(app: AppOnChain, field: str, minter: AppOnChain | None)
         return "has weaker keys than its app"
     names = [name for name, _ in minter.description.main_utxo.fields]
     is_owned = minter.pool_fields[names.index("owner")] == script_fe(app.script)
-    return "" if is_owned else "has another owner"
+    return "" if is_owned else "has the wrong owner"
 
 
 def iter_lookalike_warnings(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]:
@@ -137,6 +137,6 @@ def has_unchecked_keys(session: Session, app: Description, contract: Contract) -
 def format_unchecked_keys_warning(name: str, expected: str, risk: str) -> str:
     """Return the warning that unverified ceremony keys may belong to other rules."""
     return (
-        f"{name} has keys from a ceremony, which only its folder can show to be those of "
-        f"{expected}; else {risk}. Check it with net.verify_app(), or `grail app verify`"
+        f"{name} has keys from a ceremony. Only its folder can prove that they are those of "
+        f"{expected}; otherwise, {risk}. Check it with net.verify_app(), or `grail app verify`"
     )

@@ -48,7 +48,7 @@ async def rebuild_app(
             keys, entries["keys"] = None, keys
         if entries and entries.keys() != maps:
             raise WrongArguments(
-                f"{app.__name__}: got first entries for {', '.join(sorted(entries))}, expected "
+                f"{app.__name__}: got initial entries for {', '.join(sorted(entries))}, expected "
                 f"{', '.join(sorted(maps)) or 'none'}",
                 hint="pass only the maps and sets that the deploy got. Fields are on the chain",
             )
@@ -63,7 +63,7 @@ async def rebuild_app(
                 local_trust.record_verified(session, member.compiled.vk)
             return
     raise InvalidInput(
-        f"{app.__name__} with these keys and first entries is not the app "
+        f"{app.__name__} with these keys and initial entries does not match the app "
         f"{session.labels.show(contract.token)}",
         hint="pass the unchanged class, the folder as it was at the deploy, and the same entries",
     )

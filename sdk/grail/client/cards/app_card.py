@@ -141,7 +141,7 @@ def render_app_card(app: AppSource) -> list[Html]:
 
 def _describe_error(error: Exception, full_call: str) -> str:
     if isinstance(error, OverBudget):
-        return card.prose(f"It takes too long for a display. `{full_call}` computes it.")
+        return card.prose(f"Too slow to compute for this card: call `{full_call}`.")
     return str(error) if isinstance(error, GrailError) else card.describe_failure(error)
 
 

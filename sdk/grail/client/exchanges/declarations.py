@@ -140,7 +140,7 @@ class StatedFee:
         if [*roles.values()].count("amount") > 1:
             raise InvalidInput(
                 f"{self._name} declares a fee with {name}({', '.join(roles)}), expected one amount",
-                hint="it may also take tx, and the Token that is paid or a bool: annotate these",
+                hint="annotate its other parameters, which may be tx, and the paid Token or a bool",
             )
         return roles
 

@@ -100,7 +100,7 @@ class DryRuns:
             if {
                 self._is_quote_honored(hop, fill, sender) for sender in self._list_sender_scripts()
             } == {True, False}:
-                self._record_skip_reason(hop, "not to every wallet of this machine")
+                self._record_skip_reason(hop, "not to every wallet on this machine")
             return False
         results = _proof_results.setdefault(self._session, {})
         keys = tuple((act.contract.vk, act.action) for act in built.acts)

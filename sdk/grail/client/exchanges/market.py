@@ -306,7 +306,7 @@ class Market:
                 )
         return (
             "its action takes nothing now. If it only moves the price, as across a gap between "
-            "ranges, send it once with wallet.use(...); else try another exchange"
+            "ranges, send it once with wallet.use(...); otherwise, try another exchange"
         )
 
     def tried(self, side: int, units: int) -> Fill | None:

@@ -139,7 +139,7 @@ def check_order(
             )
             warn(
                 UserWarning(
-                    f"{message}: nobody fills it before the price is more than twice as good"
+                    f"{message}: nobody fills it until the price is more than twice as good"
                 )
             )
     if sats > MUCH:

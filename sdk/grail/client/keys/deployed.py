@@ -28,7 +28,7 @@ _HIDDEN_SEED_WARNING = (
 )
 _SINGLE_PARTY_WARNING = "One party generated them, and can forge proofs."
 _UNVERIFIED_CEREMONY_WARNING = (
-    "The contributors are as the files list them. Together they can forge proofs, and so can an "
+    "The list of contributors is unverified. Together they can forge proofs, and so can an "
     "author who made up the list.\nTo check it, get the author's class and folder, and "
     "run net.verify_app(), or `grail app verify`."
 )

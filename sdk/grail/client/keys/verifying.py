@@ -266,7 +266,9 @@ def _format_bundle_difference(actual: Bundle, expected: Bundle) -> str:
         action.name for action in actual.actions.values() if keys.get(action.name) != action.vk
     ]
     return (
-        f"other keys for {', '.join(differing_actions)}" if differing_actions else "another bundle"
+        f"different keys for {', '.join(differing_actions)}"
+        if differing_actions
+        else "another bundle"
     )
 
 

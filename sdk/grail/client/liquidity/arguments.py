@@ -47,7 +47,7 @@ def split_quote(pool: Any, request: Request) -> tuple[Any, LiquidityTerms | None
         )
     if any(word is not None for word in (*request.amounts, request.prices, request.position)):
         raise InvalidInput(
-            "a quote has its amounts, prices and position already", hint="pass only the quote"
+            "a quote already includes its amounts, prices and position", hint="pass only the quote"
         )
     return terms.pool, terms
 
@@ -64,7 +64,9 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
     market = provider.market
     example = f'"2 {provider.direction.scale.base.symbol}"'
     if all(value is None for value in values):
-        raise WrongArguments("add_liquidity: the amount is missing", hint=f"pass one, as {example}")
+        raise WrongArguments(
+            "add_liquidity: the amount is missing", hint=f"pass an amount, such as {example}"
+        )
     typed: list[int | None] = [None, None]
     for index, value in enumerate(values):
         if value is None or is_max_word(value):
@@ -103,7 +105,9 @@ def read_range(provider: Provider, prices: Any) -> tuple[tuple[int, ...], PriceD
     market, direction = provider.market, provider.direction
     if not provider.has_ranges:
         if prices is not None:
-            raise InvalidInput(f"{market.name} has shares, and no ranges", hint="omit prices=")
+            raise InvalidInput(
+                f"{market.name} uses shares, and does not support price ranges", hint="omit prices="
+            )
         return (), direction
     if isinstance(prices, str) and prices == "full":
         return (provider.to_bound(0.0), provider.to_bound(math.inf)), direction
@@ -132,11 +136,11 @@ def read_range(provider: Provider, prices: Any) -> tuple[tuple[int, ...], PriceD
 def choose_stake(provider: Provider, position: Any) -> Stake:
     """Return the wallet's position with an id, or its only one. Raises `InvalidInput`."""
     name = provider.market.name
-    hint = "pass position= one of wallet.liquidity(pool), or its id"
+    hint = "set position= to an item of wallet.liquidity(pool), or to its id"
     listed_rates = None
     if isinstance(position, LiquidityPosition):
         if position.pool != provider.market.contract:
-            raise InvalidInput(f"this position is in another pool than {name}", hint=hint)
+            raise InvalidInput(f"this position is in another pool, not in {name}", hint=hint)
         position, listed_rates = position.id, position._rates  # noqa: SLF001 -- in no direction
     if position is not None and (isinstance(position, bool) or not isinstance(position, Integral)):
         raise InvalidInput(f"position: got {as_given(position)}, expected a position", hint=hint)
@@ -154,7 +158,9 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
             hint="list its positions: wallet.liquidity(pool)",
         )
     if listed_rates and listed_rates != provider.to_rates(stakes[0].bounds):  # a reorg reuses ids
-        raise InvalidInput(f"position {position} of {name} is another range now", hint=hint)
+        raise InvalidInput(
+            f"position {position} of {name} now has a different price range", hint=hint
+        )
     return stakes[0]
 
 

@@ -36,7 +36,7 @@ def build_liquidity_chart(
         chosen_bounds, direction = read_range(provider, prices)
     if isinstance(position, LiquidityPosition):
         if position.pool != provider.market.contract:
-            raise InvalidInput(f"this position is in another pool than {name}", hint="omit it")
+            raise InvalidInput(f"this position is in another pool, not in {name}", hint="omit it")
         position = position.id
     ranges = []
     for stake in provider.list_stakes(of_all=True):

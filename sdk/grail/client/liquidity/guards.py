@@ -88,7 +88,7 @@ def check_terms(
         verb = "pay" if shown.what == ADD else "get"
         change = f"you would {verb} {_describe(provider, now)}, not {_describe(provider, shown)}"
     elif not _keeps_exit(shown, now, tolerance):
-        change = f"leaving at once would return {now.kept or 0:.1%}, not {shown.kept:.1%}"
+        change = f"withdrawing immediately would return {now.kept or 0:.1%}, not {shown.kept:.1%}"
     else:
         return
     message = f"not sent: {provider.market.name} has changed: {change}"
@@ -161,7 +161,7 @@ def check_unseen_deposit(provider: Provider, quote: LiquidityQuote, typed: Caps)
     paid = [-units for units in terms.gets]
     payment = f"{provider.describe_price()}, where you would pay {provider.format_pair(paid)}"
     if quote.returns is None:
-        message = f"not sent: {payment}, and could not leave at once"
+        message = f"not sent: {payment}, and could not leave the pool immediately"
         raise Refused("PriceUnfair", message, hint=_QUOTE_HINT)
     if typed[0] and typed[1]:
         if paid[0] < MIN_USED * typed[0] or paid[1] < MIN_USED * typed[1]:
@@ -190,7 +190,10 @@ def check_unseen_deposit(provider: Provider, quote: LiquidityQuote, typed: Caps)
             if _is_confirmed_by_deploy(rates, terms.price, provider.read_price_at(deploy)):
                 if provider.sender in deploy.payers or 0 in paid:
                     return ""
-                return f"{payment}. It has little liquidity, so only its deployer vouches for that"
+                return (
+                    f"{payment}. It has little liquidity, "
+                    "so only its deployer vouches for that price"
+                )
     message = f"not sent: the pool has too little liquidity to confirm its price. {payment}"
     raise Refused("PriceUnfair", message, hint=hint)
 

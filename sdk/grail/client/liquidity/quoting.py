@@ -45,7 +45,7 @@ def describe_position(provider: Provider, stake: Stake) -> Steps[LiquidityPositi
     try:
         amounts = _subtract((yield from provider.remove(stake, stake.size)).gets, fees or (0, 0))
     except (Unsatisfied, Refused) as error:
-        problem = f"leaving is rejected now: {error.args[0]}"
+        problem = f"a withdrawal would be rejected now: {error.args[0]}"
     return LiquidityPosition(
         id=stake.id,
         amounts=amounts and _label(provider, amounts),
@@ -101,7 +101,9 @@ def requote(provider: Provider, shown: LiquidityTerms, slippage: int) -> Steps[L
     if shown.sender != provider.sender:
         raise InvalidInput("this quote was made for another wallet", hint="make a new quote")
     if bool(shown.bounds) != provider.has_ranges or (shown.what == ADD and not any(shown.gets)):
-        raise InvalidInput(f"this quote does not fit {provider.market.name}", hint="make a new one")
+        raise InvalidInput(
+            f"this quote is not valid for {provider.market.name}", hint="make a new one"
+        )
     tolerance = Fraction(slippage, PER_WHOLE)
     try:
         if shown.what == ADD:
@@ -126,7 +128,7 @@ def check_same_part(provider: Provider, request: Request, first: LiquidityTerms)
         if read_part(provider, stake, *request.amounts) == first.size:
             return
     message = "not sent: this wallet's liquidity has changed since the first attempt of this call"
-    raise stale(message, 0, first.size, "repeat the call, to remove from its present liquidity")
+    raise stale(message, 0, first.size, "repeat the call, to remove from its current liquidity")
 
 
 def _limit_payment(quoted: int, cap: int | None, tolerance: Fraction) -> int:
@@ -155,7 +157,7 @@ def _quote_deposit(
     new = _check_deposited(provider, trial, old or Stake(None, terms.bounds, 0), size)
 
     returns = kept = None
-    warning = f"{provider.market.name} would not let you leave at once"
+    warning = f"{provider.market.name} would not let you leave the pool immediately"
     with suppress(Unsatisfied):
         returns = (yield from sized.after.remove(new, new.size)).gets
         if old is not None:
@@ -164,7 +166,9 @@ def _quote_deposit(
         kept = guards.compute_kept(provider.price, paid, returns)
         if provider.has_ranges:  # shares may rightly return another mix
             kept = min(kept, guards.compute_kept_of_each(paid, returns))
-        loss = f"leaving {provider.market.name} at once would cost {1 - kept:.1%} of the deposit"
+        loss = (
+            f"exiting {provider.market.name} immediately would cost {1 - kept:.1%} of the deposit"
+        )
         warning = loss if kept < guards.FAIR_KEPT else ""
         if kept < guards.MIN_KEPT:
             raise Refused(

@@ -42,7 +42,7 @@ def _offer_amounts(provider: Provider, action: str, caps: Caps, *, follows: bool
         reserves = provider.market.provider_reserves
         if not all(reserves):
             raise InvalidInput(
-                f"{provider.market.name} lacks a token, so no amount follows from its reserves",
+                f"{provider.market.name} has an empty reserve, so the other amount is unknown",
                 hint="pass an amount of each token",
             )
         pairs = zip(caps, reserves, strict=True)

@@ -200,7 +200,7 @@ def check_split_numbers(
             is_suspect = len(cells) > shortest or ",0" in joined
             if is_suspect and re.fullmatch(r"-?\d{1,3},\d{3}", joined):
                 raise InvalidInput(
-                    f"{location}: {joined} can be one number, or two values",
+                    f"{location}: {joined} is ambiguous: it can be one number, or two values",
                     hint="write a number without commas; or fill in every cell of each row",
                 )
 
@@ -219,7 +219,7 @@ def _extract_columns(
     if is_unnamed and [*map(str, keys)] == [*map(str, range(len(keys)))]:
         warnings.append(
             f"{head.location}: the keys are the row numbers, whose column has no name. If that is "
-            "meant, call their column key. Else add a column of keys"
+            'intended, name that column "key". Otherwise, add a column of keys'
         )
     for index in sorted({*range(len(names))} - {*indices}):
         check_ignored_column(schema, names[index], index, indices, rows)
@@ -295,7 +295,7 @@ def check_ignored_column(
         is_split = re.fullmatch(r"-?\d{1,3},\d{3}", joined) and not is_numbers
         if is_split or re.fullmatch(r"[-$€£]?\d{1,3},0\d\d(\.\d+)?", joined):
             raise InvalidInput(
-                f"{row.location}: {joined} can be one number, or two values",
+                f"{row.location}: {joined} is ambiguous: it can be one number, or two values",
                 hint=f"write a number without commas, or delete the column {as_given(name, 40)}",
             )
 
@@ -354,7 +354,7 @@ def _choose_columns(
         if is_same_kind and _score_as_value_name(key) > _score_as_value_name(value):
             warnings.append(
                 f"{head.location}: the keys come from {as_given(key, 40)}, and the values from "
-                f"{as_given(value, 40)}. To say which is which, call the columns key and value"
+                f"{as_given(value, 40)}. To choose, name the columns 'key' and 'value'"
             )
     for part in unmatched:
         # as the only column after the keys, it is where the author has put the values
@@ -424,7 +424,7 @@ def _check_guessed_amount_column(
         raise InvalidInput(
             f"{head.location}: {part} would come from the column {as_given(name, 40)}, "
             "which does not look like amounts",
-            hint=f"add a column of amounts, or fill it in; if this is the one, call it {part}",
+            hint=f"add a column of amounts, or fill it in; if this column is right, name it {part}",
         )
     if words & NON_AMOUNT_WORDS and not is_field_name(name, schema.name):
         message = (

@@ -78,8 +78,8 @@ def list_row_number_warnings(
         is_likely = isinstance(key.abi, TextType) or split_words(str(name)) & KEY_WORDS
         if is_likely and all(reader.can_read(key, cell) for cell in cells[:SAMPLE_ROWS]):
             message = (
-                f"the keys are the rows' labels, and not the column {as_given(name, 40)}. If that "
-                'column has the keys, save the table with orient="records"; else delete the column'
+                f"the keys are the row labels, not the column {as_given(name, 40)}. If that "
+                'column has the keys, save the table with orient="records"; otherwise, delete it'
             )
             return [message]
     return []

@@ -120,7 +120,7 @@ def _iter_header_warnings(schema: RowSchema, head: InputRow) -> Iterator[str]:
             yield (
                 f"{head.location}, {as_given(','.join(head.cells), 60)}, is read as the header. "
                 f"If it is an entry, correct {as_given(cell, 40)} to {type_.expected}; "
-                f"else write {','.join(schema.names)} there"
+                f"otherwise, write {','.join(schema.names)} there"
             )
             return
 
@@ -274,7 +274,9 @@ def _describe_missing_header(
     message = f"{location}, {as_given(','.join(cells), 60)}, is read as an entry"
     if len(cells) > 1 and cells == [*map(str, range(len(cells)))]:
         header = ",".join(schema.names)
-        advice = f"If it is the header that pandas writes, delete it; else write {header} above it"
+        advice = (
+            f"If it is the header that pandas writes, delete it; otherwise, write {header} above it"
+        )
         return [], [f"{message}. {advice}"]
     if cells != ["0"] and any(
         not isinstance(column.value_type, TextType) for column in schema.columns

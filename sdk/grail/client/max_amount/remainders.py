@@ -15,8 +15,8 @@ MAX_NAMED = 8
 NOT_TAKEN = "that the swap does not take"
 
 _BALANCE_HINT = advice(
-    "look at wallet.balance(): nothing was paid",
-    web="look at the wallet's balance: nothing was paid",
+    "check wallet.balance(): nothing was paid",
+    web="check the wallet's balance: nothing was paid",
 )
 
 

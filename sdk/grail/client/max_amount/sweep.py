@@ -22,7 +22,7 @@ from grail.runtime.web_wording import advice
 from grail.wallet.coins import INPUT_VSIZE, MOST_COINS, Coin, plain
 
 _MERGE_HINT = advice(
-    "merge the coins by wallet.merge(), or `grail merge`",
+    "merge the coins with wallet.merge(), or `grail merge`",
     web="merge the coins by paying that amount to your own address",
 )
 

@@ -84,7 +84,10 @@ class Metrics(Table, Mapping[str, Any]):
 
     def _read_source(self, function: Callable[[MetricSource], T]) -> T:
         if self._read is None:
-            raise InvalidInput("a copy of metrics has no network", hint="call app.metrics() again")
+            raise InvalidInput(
+                "this copy of the metrics is not connected to a network",
+                hint="call app.metrics() again",
+            )
         return self._read(function)
 
     @property
@@ -117,8 +120,8 @@ class Metrics(Table, Mapping[str, Any]):
         if self._note or self._values:
             return self._note
         if self._owner:
-            return f"none here: {self._wallet} has no position, and the app has no @grail.metric"
-        return "none here: declare one with @grail.metric, or give a wallet for its position"
+            return f"no metrics: {self._wallet} has no position, and the app has no @grail.metric"
+        return "no metrics: declare one with @grail.metric, or give a wallet for its position"
 
     def _title(self) -> str:
         problems = (f"unknown: {text}" for text in tables.list_problems(self._values.values()))

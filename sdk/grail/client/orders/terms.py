@@ -77,7 +77,9 @@ class OrderRequest:
             _check_range("blocks", self.lifetime, 1, MAX_RECOVERY - DEFAULT_RECOVERY_DELAY - 1)
         else:
             check_delay(self.delay)
-            hint = f"the delay must exceed the order's blocks by at least {REFUND_MARGIN}"
+            hint = (
+                f"the delay must exceed the order's lifetime in blocks by at least {REFUND_MARGIN}"
+            )
             _check_range("blocks", self.lifetime, 1, self.delay - REFUND_MARGIN, hint)
 
     @classmethod
@@ -198,7 +200,8 @@ class OrderTerms(Renderable):
         """Apply the further arguments of `place`. Raises `InvalidInput` for all but `delay`."""
         if holding is not None or fields:
             raise WrongArguments(
-                f"got {', '.join(fields) or as_given(holding, 40)}, but the order has its terms",
+                f"got {', '.join(fields) or as_given(holding, 40)}, "
+                "but the order already includes its terms",
                 hint="pass the amount and the limit to desk.sell(...)",
             )
         if delay is None:

@@ -95,6 +95,6 @@ def decode_changes(raw: bytes, location: str) -> list[PriceChange]:
         return msgspec.json.decode(raw, type=_PriceFile).changes
     except (msgspec.DecodeError, UnicodeError, RecursionError) as exc:
         raise DecodeError(
-            f"{location}: the file of the standing prices is damaged: {exc}",
+            f"{location}: the file of standing prices is damaged: {exc}",
             hint="delete the file, and set the prices again",
         ) from None

@@ -69,6 +69,6 @@ def sign_standing_price(
             token = price.token if names_token else 0
             return cache.sign_price(signer, price.value, height, (token, *scope))
     raise InvalidInput(
-        f"the wallet {price.wallet} has another key than the oracle that set this price",
+        f"the wallet {price.wallet} has a different key from the oracle that set this price",
         hint="restore the oracle's wallet, and set the price again with it",
     )
