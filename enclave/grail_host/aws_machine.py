@@ -203,7 +203,7 @@ def _check_node() -> None:
         raise Unavailable("the node has no transaction index: start it with -txindex")
     if not index["synced"]:
         raise Unavailable(
-            f"the node's index is still syncing, at block {index['best_block_height']}"
+            f"the node's index is still syncing: it has {index['best_block_height']} blocks"
         )
 
 

@@ -38,7 +38,9 @@ def make_events_method(
                 hint='write app.events("Paid"), or app.events(limit=5) for the latest five',
             )
         if limit is not None and (limit := whole(limit, "events")) < 1:
-            raise InvalidInput(f"limit: got {limit}, expected at least 1", hint="or omit it")
+            raise InvalidInput(
+                f"limit: got {limit}, expected at least 1", hint="omit limit to get all events"
+            )
         selected = []
         heights = {}
         for call in read_history(since=since, confirmations=confirmations):

@@ -262,7 +262,7 @@ class Flow:
             for token, net in nets.items()
             for transfer in self._list_token_transfers(token, net)
         ]
-        carrier_note = "in the token output" if all_transfers else "in the app's state output"
+        carrier_note = "in token outputs" if all_transfers else "in the app's state output"
         for transfer in transfers.infer_transfers(SATS, sats):
             is_carrier = transfer.units in {carriers[transfer.taker], -carriers[transfer.giver]}
             all_transfers.append(
@@ -433,7 +433,7 @@ def _format_amounts(net: Counter[str], tokens: Denominations) -> str:
     ]
     sats = net[SATS]
     if sats > 0:
-        carrier_note = " in the token output" if len(phrases) == 1 and sats == CARRIER else ""
+        carrier_note = " in token outputs" if len(phrases) == 1 and sats == CARRIER else ""
         phrases.append(f"{amount(sats)}{carrier_note}")
     return " and ".join(filter(None, [", ".join(phrases[:-1]), *phrases[-1:]]))
 

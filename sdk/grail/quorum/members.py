@@ -267,7 +267,7 @@ class _Findings:
             return Member(key, name, card, answer.rule, one_line(answer.detail[:200]))
         if (key, card) in self._documents:
             return Member(
-                key, name, card, SILENT, "no host provided the text of the chain's roster"
+                key, name, card, SILENT, "no host provided the on-chain roster's document"
             )
         reason = str(answer or "no answer in time").removeprefix(f"host {card.url}: ")
         return Member(key, name, card, SILENT, one_line(reason[:200]))

@@ -452,7 +452,7 @@ def test_what_is_no_action_of_the_app(w: SimpleNamespace) -> None:
 
 def test_a_new_app_is_listed_by_the_name_that_it_was_given(w: SimpleNamespace) -> None:
     [deployed] = [str(each) for each in w.net.receipts if each.what == "Shop deploy"]
-    assert deployed.startswith("Shop deploy: alice paid SHOP 50,000 TEA and 1,000 sats in the")
+    assert deployed.startswith("Shop deploy: alice paid SHOP 50,000 TEA and 1,000 sats in token")
     with pytest.warns(RuntimeWarning, match="never sent.*alice.use") as called:
         w.shop.buy(1_000)
     assert called[0].filename == __file__

@@ -249,7 +249,7 @@ MONEY, GOLD = coin(7, "alice", 10_000), coin(8, "alice", 1_000, GOLD=500)
                 coin(1, "alice", 1_000, GOLD=470),
                 coin(2, "alice", 8),
             ],
-            "alice paid bob 30 GOLD and 1,000 sats in the token output",
+            "alice paid bob 30 GOLD and 1,000 sats in token outputs",
             [1, 2],
         ),
         (

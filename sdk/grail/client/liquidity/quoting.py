@@ -229,7 +229,7 @@ def _quote_removal(provider: Provider, terms: LiquidityTerms) -> Steps[Liquidity
             due = [units * terms.size for units in whole]
             kept = guards.compute_kept(provider.price, due, [n * stake.size for n in trial.gets])
             if kept < guards.FAIR_KEPT:
-                loss = f"this part pays {1 - kept:.1%} less per share than removing all shares"
+                loss = f"a partial removal pays {1 - kept:.1%} less per share than a full one"
                 return replace(quote, warning=loss)
     return quote
 

@@ -46,7 +46,7 @@ It serves handles that were opened without their app's class.
 """
 
 _RECORD_FORMS = advice(
-    "pass a {title}({fields}), a tuple or a dict", web="enter an object with {fields}"
+    "give a {title}({fields}), a tuple or a dict", web="give an object with {fields}"
 )
 
 
