@@ -61,7 +61,7 @@ def _reject_unusable_owner(world: World, text: str) -> None:
         except InvalidInput:
             continue
         raise InvalidInput(
-            f"got an address of {chain}, expected a {_CHAINS[own_hrp]} address ({own_hrp}1...)",
+            f"got an address of {chain}, expected one for {_CHAINS[own_hrp]} ({own_hrp}1...)",
             hint=f"use the same owner's address here: {addresses.to_address(script, own_hrp)}",
         )
     if address.lower().startswith(tuple(f"{hrp}1" for hrp in _CHAINS)):
