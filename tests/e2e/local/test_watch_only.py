@@ -213,7 +213,7 @@ def read_sats(prepared, label):
 def test_a_swaps_rows_name_the_sats_that_it_ties_to_new_tokens(carol, keys):
     prepared, before = carol.prepare.swap("POOL", "USD", 1_000), carol.balance().sats
     carol.submit(keys.sign(prepared.psbt))
-    tied = read_sats(prepared, "into your token outputs")
+    tied = read_sats(prepared, "newly tied to your tokens")
     assert before - carol.balance().sats == tied + prepared.fee
 
 
@@ -226,7 +226,7 @@ def test_a_peg_outs_rows_agree_with_its_receipt_and_its_output(net, carol, keys)
     assert dict(prepared.rows)["you get"] in str(receipt)
     outputs = psbt_file.read(prepared.psbt).tx.outputs
     [payout] = (output.sats for output in outputs if output.script == carol.script)
-    assert payout == read_sats(prepared, "you get") + read_sats(prepared, "from your token outputs")
+    assert payout == read_sats(prepared, "you get") + read_sats(prepared, "freed from your tokens")
 
 
 def test_the_wallet_view_and_the_command_name_deposits_positions_and_orders(
