@@ -79,7 +79,8 @@ def list_row_number_warnings(
         if is_likely and all(reader.can_read(key, cell) for cell in cells[:SAMPLE_ROWS]):
             message = (
                 f"the keys are the row labels, not the column {as_given(name, 40)}. If that "
-                'column has the keys, save the table with orient="records"; otherwise, delete it'
+                'column has the keys, save the table with orient="records"; otherwise, delete '
+                "the column"
             )
             return [message]
     return []

@@ -150,7 +150,7 @@ class PlacedOrder(Renderable):
         if self.state != "open":
             return self.state
         if self.take_back_at is None:
-            return "open, unconfirmed"
+            return "open, in no block yet"
         if self.is_expired:
             return "open, expired"
         return "open" if self.is_well_formed else "open, but it does not sell exactly one token"
@@ -167,7 +167,7 @@ class PlacedOrder(Renderable):
         if self.quote < self.least:
             return "waits for a better price"
         if self.take_back_at is None:
-            return "the price is good, but the order is not confirmed yet"
+            return "the price is good, but it waits for a block"
         if self.tip < MIN_TIP:
             return f"the price is good, but keepers usually ignore a tip under {MIN_TIP} sats"
         keeper = "keeper of its earlier desk" if self.is_at_earlier_desk else "keeper"

@@ -27,7 +27,7 @@ from grail.types import Txid
 from grail.wallet.amount_formatter import AmountFormatter, collect_token_numbers
 from grail.wallet.named_values import TokenName
 
-FROM_CHAIN_NOTE = "read from the chain, which does not record arguments or source lines"
+FROM_CHAIN_NOTE = "read from the chain, which has no arguments and no lines"
 
 
 def is_unsent(subject: object) -> bool:

@@ -101,7 +101,7 @@ class Circuits:
             try:
                 outcome = self._run_circuit(step, before)
             except Unsatisfied as exc:
-                return f"the circuit of {step.action} rejects the call: {exc.args[0]}"
+                return f"the circuit of {step.action} refuses: {exc.args[0]}"
             if not self._has_same_effects(outcome, step, before, result):
                 return f"the circuit of {step.action} has another result"
         return ""

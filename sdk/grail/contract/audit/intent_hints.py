@@ -40,7 +40,7 @@ _INTENTS = {
     "owners_keep_their_coins": "others may take a coin, as in a liquidation or after a deadline",
     "owners_keep_the_pool": "others may be paid, as with a reward or a prize",
     "owners_keep_their_role": "others may replace an owner, as after a vote or a timeout",
-    "shares_keep_their_worth": "a share may lose value, as with a bad debt or a fee paid in shares",
+    "shares_keep_their_worth": "a share may lose worth, as with a bad debt or a fee paid in shares",
     "prices_are_signed": "older prices or other oracles are acceptable",
     "messages_are_signed": "anybody's key may sign",
     "messages_work_once": "a message may be used again, as an order that is filled in parts",

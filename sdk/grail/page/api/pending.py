@@ -39,7 +39,7 @@ from grail.web.api import ApiCall
 STATUS_TEXTS = {
     CallState.RUNNING: "In progress.",
     CallState.PAID: "Paid, although it was interrupted or cancelled.",
-    CallState.PENDING: "Interrupted, and may still pay from your wallet.",
+    CallState.PENDING: "Interrupted, and may still pay.",
     CallState.DROPPED: "Dropped by the node, and may still pay: the wallet keeps sending it.",
     CallState.CANCELLATION_DROPPED: (
         "May still pay: the node dropped the transaction that cancels it. The wallet keeps sending "

@@ -309,7 +309,7 @@ class CallTraceBuilder:
         lines = [_build_trace_line(statement) for statement in run.statements] if run else []
         if call.private and call.arguments:
             lines = []
-            no_lines_reason = "no lines: showing the executed lines could reveal a private argument"
+            no_lines_reason = "no lines: which of them ran may show a private argument"
         elif not lines and call.python is None:
             no_lines_reason = (
                 no_lines_reason
@@ -317,7 +317,7 @@ class CallTraceBuilder:
             )
         elif run and not lines and not run.has_source:
             no_lines_reason = (
-                "no lines: the source of the app's methods is missing or has been edited"
+                "no lines: Python has no source of the app's methods, or it has been edited"
             )
         if effects is None:
             types = self._description.methods[call.name].types
@@ -392,7 +392,7 @@ class CallTraceBuilder:
         trace = replace(self.build_trace(call, no_lines_reason=no_lines_reason), is_called=True)
         if not user_call.has_secrets:
             return trace
-        no_lines_reason = "arguments and lines are hidden: they may depend on a secret"
+        no_lines_reason = "no arguments and no lines: they may come from a secret"
         return replace(
             trace,
             arguments={},

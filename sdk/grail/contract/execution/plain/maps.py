@@ -62,10 +62,7 @@ class PlainEntries(Entries):
             return (encode(coerce(key)),)
         parts = key if isinstance(key, tuple) else (key,)
         if len(parts) != len(types):
-            misused(
-                f"{self._name}: got a key of {len(parts)} parts",
-                f"pass a key of {len(types)} parts",
-            )
+            misused(f"{self._name}: got a key of {len(parts)} parts", f"pass {len(types)} parts")
         return tuple(t.stored(t.assigned(part)) for t, part in zip(types, parts, strict=True))
 
     def _find_row(self, key: Numbers) -> Numbers | None:
