@@ -122,7 +122,7 @@ class RosterControls(DevnetHandle):
         """
         if measure(self.folder.builds[-1]).pcrs[0].hex().startswith(build.lower()):
             raise InvalidInput(
-                "the latest build cannot be dropped, because new operators run it",
+                "the newest build cannot be dropped, because new operators run it",
                 hint="accept another build first",
             )
         change = self._make_roster_change()
