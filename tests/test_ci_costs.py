@@ -130,3 +130,21 @@ def test_a_run_replaces_the_recorded_times_with_those_of_its_workers(tmp_path):
     command += ["-pharness.cpu_report", "-pharness.times", "--costliest-first=heavy"]
     subprocess.run([*command, "--dist=loadfile"], cwd=tmp_path, env=env, check=True)
     assert json.loads((tmp_path / "times.jsonl").read_text())["test"] == "test_moves.py::test_it"
+
+
+def test_a_workers_last_test_is_not_charged_for_the_end_of_shared_fixtures(tmp_path):
+    (tmp_path / "test_last.py").write_text(
+        "import pytest\n"
+        "from harness import cpu_report\n"
+        "@pytest.fixture(scope='session')\n"
+        "def devnet():\n"
+        "    yield\n"
+        "    read = cpu_report.read_cpu_seconds\n"
+        "    cpu_report.read_cpu_seconds = lambda: read() + 600\n"
+        "def test_it(devnet): pass\n"
+    )
+    env = os.environ | {"PYTHONPATH": str(ROOT / "tests/support")}
+    env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+    command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "-pharness.cpu_report"]
+    subprocess.run([*command, "--record-times=times.jsonl"], cwd=tmp_path, env=env, check=True)
+    assert json.loads((tmp_path / "times.jsonl").read_text())["seconds"] < 600

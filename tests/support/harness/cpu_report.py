@@ -104,6 +104,7 @@ class TimeRecorder:
     def __init__(self, path):
         self.path = path
         self.setup_seconds = 0.0
+        self.shared_seconds = 0.0
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_setup(self):
@@ -114,6 +115,16 @@ class TimeRecorder:
             self.setup_seconds = read_cpu_seconds() - start
 
     @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_teardown(self, item, nextitem):
+        """A worker's last teardown ends the devnet that all its files have used."""
+        start = read_cpu_seconds()
+        try:
+            return (yield)
+        finally:
+            is_shared = nextitem is None and hasattr(item.config, "workerinput")
+            self.shared_seconds = read_cpu_seconds() - start if is_shared else 0.0
+
+    @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item):
         start = read_cpu_seconds()
         try:
@@ -121,7 +132,7 @@ class TimeRecorder:
         finally:
             record = {
                 "test": item.nodeid,
-                "seconds": round(read_cpu_seconds() - start, 3),
+                "seconds": round(read_cpu_seconds() - start - self.shared_seconds, 3),
                 "setup": round(self.setup_seconds, 3),
             }
             with self.path.open("a", encoding="utf-8") as file:
