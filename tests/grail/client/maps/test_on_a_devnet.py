@@ -58,7 +58,8 @@ def test_the_shell_deploys_uses_and_shows_maps_and_notes(running, tmp_path):
     assert (state["winners"], state["claimed"]) == ({"ben": 70, far: 1}, ["ben"])
     assert "winners: 2 entries" in shell("app", "show", "DROP").stdout
     told("app", "use", "MIX", "deposit", "ann:0", *by_ann)
-    paid = told("app", "use", "MIX", "withdraw", "note=ann:0", "--wallet", "ben")
+    running.wallet("unseen")  # a withdrawal to a known address would warn
+    paid = told("app", "use", "MIX", "withdraw", "note=ann:0", "--wallet", "unseen")
     assert paid["gets"] == {"sats": SIZE}
     refused = shell("app", "use", "MIX", "withdraw", "987654321", *by_ann)
     assert refused.returncode
