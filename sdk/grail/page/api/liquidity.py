@@ -16,6 +16,7 @@ from grail.client.liquidity.steps import run_yielding
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.page.api.values import (
+    PAIR,
     Amount,
     AmountInput,
     Decimals,
@@ -38,7 +39,7 @@ RangeInput = Annotated[
     Meta(description='Two prices such as "60000 USD", where null is an open end; or "full".'),
 ]
 PriceRange = Annotated[
-    tuple[float | None, float | None] | None,
+    Annotated[tuple[float | None, ...], PAIR] | None,
     Meta(description="The lowest and the highest price. An open end is null."),
 ]
 
