@@ -74,6 +74,14 @@ def test_the_api_places_once_lists_and_cancels(chain, api):
     assert chain.states(limit) == ["cancelled"]
 
 
+def test_a_repeat_names_its_order_also_when_the_transaction_is_final(chain, api):
+    wish = {"wallet": "bob", "give": "X", "amount": "100000", "price": "1.5 Y"}
+    first = api.post(f"{ORDERS}/place", key="limit", **wish)
+    chain.net.mine(12)
+    repeat = api.post(f"{ORDERS}/place", key="limit", **wish)
+    assert (repeat["earlier"], repeat.get("escrow")) == (True, first["escrow"])
+
+
 def test_a_preview_warns_of_a_far_limit_and_rejects_bad_input(chain, api):
     wish = {"give": "X", "amount": "100000"}
     preview = api.post(f"{ORDERS}/preview", **wish, price="0.1 Y per X")
