@@ -222,7 +222,7 @@ async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
             bought = amount(order.least, terms.direction.bought)
             api_receipt.summary = f"an order to sell {sold} for at least {bought}"
             expiry = f"with block {order.expires:,}"
-            api_receipt.rows[:0] = [("expires", expiry), ("tip", amount(order.tip))]
+            api_receipt.rows = [("expires", expiry), ("tip", amount(order.tip)), *api_receipt.rows]
     return api_receipt
 
 

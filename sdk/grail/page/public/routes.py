@@ -172,7 +172,7 @@ def use_faucet(call: ApiCall) -> Receipt:
     api_receipt.gets = {"sats": str(visitor.faucet.offer.sats)}  # the visitor has paid no fee
     if visitor.faucet.offer.tokens and not warnings:  # each token has a transaction of its own
         offer = visitor.faucet.offer.describe(call.session.labels)
-        api_receipt.rows.insert(0, ("total play money", offer))
+        api_receipt.rows = [("total play money", offer), *api_receipt.rows]
     return api_receipt
 
 
