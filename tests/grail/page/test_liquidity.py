@@ -2,6 +2,7 @@
 
 import re
 from contextlib import closing, nullcontext
+from functools import cache
 
 import play_provider
 import pytest
@@ -13,6 +14,7 @@ from uniswap_v3 import PoolV3
 
 import grail
 from grail.client.together import routes
+from grail.commands import pool as pool_commands
 from grail.errors import InvalidInput
 
 V3, SHARES = "apps/POOL/liquidity", "apps/SHARES/liquidity"
@@ -184,7 +186,9 @@ def test_a_visitor_quotes_without_a_wallet_and_signs_again_within_the_first_term
         assert len(visitor.get(V3, wallet="my-wallet")["positions"]) == 1
 
 
-def test_the_shell_quotes_adds_lists_collects_and_removes(served):
+def test_the_shell_quotes_adds_lists_collects_and_removes(served, monkeypatch):
+    # The commands share one connection, so they can share the handle: each opening traces PoolV3.
+    monkeypatch.setattr(pool_commands, "open_pool", cache(pool_commands.open_pool))
     options = "--wallet", "tom", "--class", "uniswap_v3:PoolV3"
     quote = told("pool", "add", "POOL", "0.1 BTC", "--prices", *RANGE, "--quote", *options)
     assert told("pool", "liquidity", "POOL", *options) == {"positions": []}
