@@ -7,6 +7,7 @@ added while a page is read; the pages stay plain Markdown.
 
 from __future__ import annotations
 
+import gc
 import sys
 from importlib import import_module
 from importlib.metadata import version as version_of
@@ -17,6 +18,10 @@ sys.path.append(str(ROOT / "docs" / "extensions"))
 
 # jsonschema, which reads notebooks, would load this package for three seconds, and then not use it.
 sys.modules.setdefault("rfc3987_syntax", None)
+
+# Sphinx keeps all pages' trees, and copies parts of them for each sidebar. With Python's default
+# thresholds, the garbage collector takes a third of the build's time.
+gc.set_threshold(50_000, 20, 50)
 
 project = "Grail Pro"
 author = "the authors of Grail Pro"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import cache
 from pathlib import Path
 from runpy import run_path
 from urllib.parse import urljoin
@@ -95,12 +96,13 @@ def test_the_site_with_all_its_parts_has_no_broken_link() -> None:
 
 
 def test_old_pages_and_sections_lead_to_their_new_places(site: Path) -> None:
+    parsed = cache(site_build.parsed)  # many sections have moved to the same page
     for page, to in MOVED["PAGES"].items():
         redirect = site / "docs" / f"{page}.html"
-        (link,) = site_build.parsed(redirect).links
+        (link,) = parsed(redirect).links
         assert urljoin(redirect.as_uri(), link) == f"{site.as_uri()}/docs/{to}"
     for page in (*MOVED["PAGES"], *MOVED["SECTIONS"]):
         assert MOVED["script"](page) in (site / "docs" / f"{page}.html").read_text()
         for to in MOVED["SECTIONS"].get(page, {}).values():
             file, _, section = to.partition("#")
-            assert not section or section in site_build.parsed(site / "docs" / file).places
+            assert not section or section in parsed(site / "docs" / file).places
