@@ -12,6 +12,7 @@ from money_campaign import play
 
 pytestmark = pytest.mark.nightly
 
+ROUNDS = scale_count(120, minimum=30)
 SECONDS = scale_count(15 * 60)
 
 
@@ -19,7 +20,7 @@ SECONDS = scale_count(15 * 60)
 def test_no_payment_is_lost_or_made_twice_whatever_fails() -> None:
     until = time.monotonic() + SECONDS
     for seed in count(read_seed()):
-        found = play(seed, 120)
+        found = play(seed, ROUNDS)
         print(found)
         assert not found.wrong, found
         if time.monotonic() >= until:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import signal
 from dataclasses import replace
 
@@ -22,7 +21,7 @@ def test_a_call_that_returns_in_time_leaves_no_alarm_that_would_kill_the_process
 
 @pytest.mark.filterwarnings("ignore:a call was cut short before")  # the campaign cuts them short
 def test_no_payment_is_lost_or_made_twice_whatever_fails() -> None:
-    found = play(seed=3, seconds=math.inf, rounds=6)
+    found = play(seed=3, rounds=6)
     assert found.granted > 4, found
     assert not found.wrong, found
 
@@ -38,6 +37,15 @@ def test_S18_a_key_pays_twice_only_if_the_wallet_ignores_earlier_attempts(
     assert played.found.stats["brought back"] == 2
     twice = [text for text in played.found.wrong if text.startswith("the key")]
     assert twice == [f"the key {careless.key!r} paid 2 times"]
+
+
+def test_a_rival_who_has_given_all_zkbtc_away_still_displaces_a_payment() -> None:
+    with campaign(seed=1) as played:
+        played.net.existing(RIVAL).transfer(played.net.zkbtc, "max", "ann")
+        wish = replace(played.wish("peg out", keyed=True), user="ben")
+        played.settle(played.displace(wish, 1, refused=False, undone=False))
+    assert not played.found.wrong
+    assert played.found.stats["displaced"] == 1
 
 
 def test_a_displaced_swap_is_repeated_although_its_user_has_spent_its_coin_since() -> None:
