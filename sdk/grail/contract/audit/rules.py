@@ -126,6 +126,7 @@ def _extract_rules(
     function = functions[0]
     tree = _parse_function(function)
     _DebugCallRemover(printing.find_skipped_nodes(function, tree)).visit(tree)
+    ast.fix_missing_locations(tree)  # a rule's line may be that of a node that replaces debug code
     for node in ast.walk(tree):
         if _calls_wrapped(node, function):
             continue
@@ -210,6 +211,8 @@ def _mutate_node(node: ast.AST, maps: Collection[str]) -> Iterator[RuleMutation]
             yield test, f"if {ast.unparse(test)}", [yes, no]
         case ast.BoolOp(op=ast.And(), values=sides):
             for i, side in enumerate(sides):
+                if isinstance(side, ast.Tuple):  # what remains of a printed operand
+                    continue
                 rest = _omit_item(sides, i)
                 others = rest[0] if len(rest) == 1 else ast.BoolOp(ast.And(), rest)
                 yield side, ast.unparse(side), [others]
@@ -314,6 +317,8 @@ class _DebugCallRemover(ast.NodeTransformer):
         self._looks = looks
 
     def visit(self, node: ast.AST) -> Any:
+        if isinstance(getattr(node, "ctx", None), ast.Store):  # a loop that stays needs its target
+            return self.generic_visit(node)
         if node in self._looks and isinstance(node, ast.stmt | ast.expr):
             return ast.Pass() if isinstance(node, ast.stmt) else ast.Constant(None)
         if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "print":
