@@ -212,7 +212,7 @@ def test_G22_a_dishonest_builder_and_prover_get_nothing_from_an_interface_call()
         assert not thief.answer(thief.build(caller, callee))
 
 
-def test_the_audit_finds_a_strategy_that_keeps_the_money():
+def test_the_audit_notices_a_removed_call_of_the_strategy():
     assert "The value of a share does not fall" in str(Aggregator.audit(progress=False))
 
 
