@@ -14,6 +14,8 @@ from grail.markup import Html, card, join, tag
 
 ID = re.compile(r"(?:[tn]/)?([0-9a-f]{64})[/:][0-9a-f]{64}")
 
+_FIELDS_IN_PATH = re.compile(r"^[\w.]+|(?<=\])\.[\w.]+")
+
 
 def abbreviate_id(name: str) -> str:
     """Abbreviate the id of an unnamed token or app. Return any other name unchanged."""
@@ -26,9 +28,14 @@ def abbreviate_token(token: Denomination) -> Denomination:
     return Denomination(abbreviate_id(token.name), token.decimals)
 
 
+def format_path(path: str) -> str:
+    """Remove the underscores of the fields in a path. A key or a token's name stays as it is."""
+    return _FIELDS_IN_PATH.sub(lambda match: match[0].replace("_", " ").strip(), path)
+
+
 def format_label(identifier: str) -> str:
     """Turn a name such as `add_liquidity` into a label."""
-    words = identifier.replace("_", " ").strip()
+    words = format_path(identifier)
     return words[:1].upper() + words[1:]
 
 

@@ -13,7 +13,6 @@ from grail.display.key_figures import (
     abbreviate_id,
 )
 from grail.page.forms import render_amount_field, render_labelled_field
-from grail.wallet.names import Labels
 
 NO_LIMIT = "no limit"
 """A field's text for the largest 64-bit integer. `web/forms.js` sends that number."""
@@ -27,9 +26,8 @@ _SEARCHED_MAX = Html(
 )
 
 
-def render_holdings(labels: Labels, holdings: Mapping[str, int]) -> Html:
+def render_holdings(units: ViewUnits, holdings: Mapping[str, int]) -> Html:
     """Render one amount on each line."""
-    units = ViewUnits(labels, [*holdings])
     return Html("".join(units.of(name).render_amount(held) for name, held in holdings.items()))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 from collections.abc import Iterable
 from urllib.parse import quote
@@ -10,8 +11,8 @@ from grail.client.find_app import find_app
 from grail.client.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
 from grail.client.overview.units import ViewUnits
 from grail.client.rosters import books
-from grail.display import Html, amount, html_table, inside, tag
-from grail.display.key_figures import abbreviate_id, abbreviate_token
+from grail.display import Html, html_table, inside, tag
+from grail.display.key_figures import abbreviate_id
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError
 from grail.markup import NumberText
@@ -42,6 +43,7 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
     session = request.session
     pools = await fetch_exchange_tokens(session)
     desks = await map_desks_to_exchanges(session, pools)
+    view_units = ViewUnits.for_network(session.labels)
     cards = []
     token_rows = []
     names = {
@@ -52,25 +54,29 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
         title = render_named_link(abbreviate_id(name), "apps", name, is_token=is_token)
         supply = _count_supply(session, contract)
         if supply or is_token:
-            token = abbreviate_token(session.labels.denomination(contract.token))
-            token_rows.append((title, NumberText(amount(supply, token))))
+            unit = view_units.of(session.labels.show(contract.token))
+            number = unit.denomination.format_number(supply)
+            token_rows.append((title, NumberText(f"{number} {unit.label}")))
         if not is_token and contract not in desks:
             pair = " and ".join(map(abbreviate_id, pools.get(contract, ())))
             docstring = session.known_apps.get_docstring(contract.vk).partition("\n\n")[0]
             about = f"An exchange of {pair}." if pair else render_docstring(docstring)
             if contract in desks.values():
                 about += " It takes limit orders."
-            holdings = _render_coin_totals(session, _list_guarded_coins(session, contract))
+            coins = _list_guarded_coins(session, contract)
+            holdings = _render_coin_totals(session, coins, view_units)
             cards.append(
                 render_card(title, facts(("Holds", holdings or "nothing")), description=about)
             )
     advice = "" if is_visitor(session) else " Deploy one from Python, and it appears here."
     empty = tag("p", f"No apps yet.{advice}", class_="card empty")
+    table = html_table(("name", "issued"), token_rows)
+    tokens = tag("div", table, data_in_btc=json.dumps(view_units.in_btc))
     return PageResponse(
         "Apps",
         [
             tag("div", *cards, id="apps", class_="cards") if cards else empty,
-            section("issued", html_table(("name", "issued"), token_rows), title="Tokens"),
+            section("issued", tokens, title="Tokens"),
         ],
         subtitle="The apps, exchanges and tokens of this network.",
     )
@@ -105,13 +111,13 @@ def _list_guarded_coins(session: Session, contract: Contract) -> list[Coin]:
     return session.ledger.at(session.ledger.record.guarded(contract, session.network))
 
 
-def _render_coin_totals(session: Session, coins: Iterable[Coin]) -> str:
+def _render_coin_totals(session: Session, coins: Iterable[Coin], view_units: ViewUnits) -> str:
     """The total of some coins. Sats that only carry tokens are left out."""
     total = Counter[str]()
     for coin in coins:
         tokens = {token: n for token, n in named(coin.charms, session.labels).items() if n}
         total.update(tokens, sats=max(0, coin.sats - CARRIER) if coin.charms else coin.sats)
-    return render_holdings(session.labels, dict(sorted((+total).items())))
+    return render_holdings(view_units, dict(sorted((+total).items())))
 
 
 async def render_app_page(request: PageRequest) -> PageResponse | str:
@@ -121,15 +127,14 @@ async def render_app_page(request: PageRequest) -> PageResponse | str:
     contract = resolve_contract(session, request.named["name"])
     kind = classify_contract(session, contract)
     parts: list[Html] = []
+    view_units = ViewUnits.for_network(session.labels)
     if kind == "zkBTC":
+        view_units = ViewUnits(session.labels)  # in sats, as the vault that backs it
         parts.append(
             section("state", _render_supply(session, contract), inside(await books(session)))
         )
-        parts.append(
-            render_coin_table(
-                session, _list_guarded_coins(session, contract), "Guarded coins", "None."
-            )
-        )
+        coins = _list_guarded_coins(session, contract)
+        parts.append(render_coin_table(session, coins, "Guarded coins", "None.", view_units))
         if not is_visitor(session):
             parts.append(section("theft", app_forms.render_theft_form(format_app_id(contract))))
     elif kind == "token":
@@ -149,5 +154,6 @@ async def render_app_page(request: PageRequest) -> PageResponse | str:
             return await render_app_view(request, app)
     if holders := app_state.render_holders(session, contract):
         parts.append(section("holders", holders, title="Holders"))
-    parts.append(render_tx_list(request, iter_app_transactions(session, contract), "history"))
+    txs = iter_app_transactions(session, contract)
+    parts.append(render_tx_list(request, txs, "history", view_units))
     return PageResponse(abbreviate_id(format_app_name(session, contract)), parts)

@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
+from grail.client.overview.units import ViewUnits
 from grail.display import Html, tag
 from grail.errors import InvalidInput
 from grail.page.transaction_list import render_mark, render_tx_list
@@ -45,11 +46,12 @@ async def render_chain_page(request: PageRequest) -> PageResponse:
     )
     tiles = [mempool, *(_render_block_tile(session, height, times[height]) for height in heights)]
     strip = tag("ol", *(tag("li", tile) for tile in tiles), class_="blocks", aria_label="Blocks")
+    units = ViewUnits.for_network(session.labels)
     return PageResponse(
         "Chain",
         [
             tag("div", strip, LEGEND, id="blocks"),
-            render_tx_list(request, ledger.newest(), "newest"),
+            render_tx_list(request, ledger.newest(), "newest", units),
         ],
         subtitle="Blocks and transactions, the newest first.",
     )
@@ -107,11 +109,14 @@ async def render_block_page(request: PageRequest) -> PageResponse:
     summary = facts(
         ("hash", whole(block_hash)), ("mined", block_time), ("transactions", f"{len(txids):,}")
     )
+    units = ViewUnits.for_network(session.labels)
     return PageResponse(
         f"Block {height:,}",
         [
             section("about", summary, tag("nav", *neighbor_links, class_="pages")),
-            render_tx_list(request, _iter_block_transactions(session, txids), "transactions"),
+            render_tx_list(
+                request, _iter_block_transactions(session, txids), "transactions", units
+            ),
         ],
     )
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterable
 
 from grail.bitcoin.tx import Tx
+from grail.client.overview.units import ViewUnits
 from grail.client.transactions.summaries import NamedFlows, compute_fee, describe_transaction
 from grail.display import Html, tag
 from grail.page.widgets import TxColumn, render_tx_row, render_tx_table
@@ -24,16 +26,23 @@ COLUMNS = (
 )
 
 
-def render_tx_list(request: PageRequest, txs: Iterable[Tx], name: str) -> Html:
-    """Render a section with one page of transactions."""
+def render_tx_list(request: PageRequest, txs: Iterable[Tx], name: str, units: ViewUnits) -> Html:
+    """Render a section with one page of transactions. All rows count zkBTC in the same unit."""
     page_txs, pages = paged(request, txs, ROWS_PER_PAGE)
     flows = NamedFlows(request.session)
-    rows = [_render_row(request.session, tx, flows.build(tx)) for tx in page_txs]
-    caption = tag("div", tag("h2", "Transactions"), pages, class_="split caption")
+    rows = [_render_row(request.session, tx, flows.build(tx), units) for tx in page_txs]
+    caption = tag(
+        "div",
+        tag("h2", "Transactions"),
+        pages,
+        class_="split caption",
+        data_in_btc=json.dumps(units.in_btc),
+    )
     return section(name, caption, render_tx_table(COLUMNS, rows))
 
 
-def _render_row(session: Session, tx: Tx, flow: Flow | None) -> Html:
+def _render_row(session: Session, tx: Tx, flow: Flow | None, units: ViewUnits) -> Html:
+    flow = flow.with_btc() if flow and units.in_btc else flow
     action, summary = describe_transaction(session, tx, flow)
     action_link = link(action, "transactions", str(tx.txid))
     doubt = ""

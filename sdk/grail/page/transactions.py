@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
 from grail.client.maps.views import has_result_decimals
+from grail.client.overview.units import ViewUnits
 from grail.client.tracing.from_chain import list_actions_in_tx
 from grail.client.transactions.summaries import (
     NamedFlows,
@@ -21,7 +23,7 @@ from grail.display.amounts import (
     attach_denominations,
     get_display_denominations,
 )
-from grail.display.key_figures import abbreviate_id
+from grail.display.key_figures import abbreviate_id, format_path
 from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
@@ -51,7 +53,7 @@ def summarize_transaction(session: Session, tx: Tx, flow: Flow | None) -> str:
         for name, action in list_sender_calls(session, tx)
     ]
     if flow is None or not calls:
-        return describe_transaction(session, tx, flow)[1]
+        return describe_transaction(session, tx, flow and flow.for_display())[1]
     heading = f"{format_senders(flow)} {' and '.join(calls)}"
     happened = flow.for_display().happened
     return f"{heading}: {happened}" if happened else heading
@@ -141,6 +143,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
                 section("drawing", diagram, title="Transfers"),
                 section("about", summary, title="Details"),
                 class_="cards",
+                data_in_btc=json.dumps(bool(flow and flow.denominations.decimals)),
             ),
             *[app_section async for app_section in _render_effects(session, tx)],
             *render_signers_section(session, str(txid)),
@@ -160,10 +163,11 @@ async def _render_effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
     for index, (contract, action) in enumerate(list_actions_in_tx(session, tx)):
         if effects := await read_action_effects(session, contract, tx):
             tokens = get_display_denominations(effects.after.holds)
-            rows = formatting.format_coin_changes(effects.coins)
-            rows += formatting.format_change_rows(
+            changes = formatting.format_change_rows(
                 effects.before, effects.after, effects.published, tokens
             )
+            rows = formatting.format_coin_changes(effects.coins)
+            rows += [(format_path(path), text) for path, text in changes]
             if rows := rows + formatting.format_event_rows(effects.published):
                 if not has_note and has_result_decimals(effects.published):
                     rows.append(("", tag("small", UNITS_NOTE)))
@@ -225,10 +229,11 @@ def render_coin_link(coin: OutPoint) -> Html:
     return link(text, "transactions", str(coin.txid), title=str(coin), class_="code")
 
 
-def render_coin_table(session: Session, coins: Sequence[Coin], title: str, empty_text: str) -> Html:
+def render_coin_table(
+    session: Session, coins: Sequence[Coin], title: str, empty_text: str, units: ViewUnits
+) -> Html:
     """A section with some coins. Coins with tokens come first, and then the largest."""
-    names = (session.labels.show(token) for coin in coins for token in coin.charms)
-    tokens = session.labels.denominations.for_display(names)
+    tokens = units.denominations
     rows = [
         (render_coin_link(coin.outpoint), coin.sats, _format_coin_charms(session, coin, tokens))
         for coin in sorted(coins, key=lambda coin: (not coin.charms, -coin.sats))[:MAX_COIN_ROWS]

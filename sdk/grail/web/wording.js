@@ -19,6 +19,15 @@ function nameActor(action, wallet) {
   return isPublicSite() ? action : `${action} as ${wallet}`;
 }
 
+// ---- labels
+
+const FIELDS_IN_PATH = /^[\p{L}\p{N}_.]+|(?<=\])\.[\p{L}\p{N}_.]+/gu;
+
+// As `format_path` in grail/display/key_figures.py: a key or a token's name stays as it is.
+function formatPath(path) {
+  return path.replace(FIELDS_IN_PATH, (field) => field.replaceAll("_", " ").trim());
+}
+
 // ---- amounts
 
 // The unit in which the view's fields count a token, if they all agree.

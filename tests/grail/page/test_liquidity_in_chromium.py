@@ -136,9 +136,9 @@ def test_a_moved_price_needs_a_new_confirmation_and_a_lost_answer_pays_once(net,
         direct.get_by_role("button", name="Preview").click()
         direct.get_by_role("button", name="Send as alice").click()
         expect(direct.locator("output")).to_contain_text("Done")
-        expect(direct.get_by_text("price_sum1")).to_be_hidden()
+        expect(direct.get_by_text("price sum1")).to_be_hidden()
         direct.get_by_text("Stored fields").click()
-        expect(direct.get_by_text("price_sum1")).to_be_visible()
+        expect(direct.get_by_text("price sum1")).to_be_visible()
 
 
 def test_a_visitor_quotes_before_connecting_and_then_signs_a_deposit(net, tab):

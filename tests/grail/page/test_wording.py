@@ -1,14 +1,15 @@
 """The web UI's own words: units, limits, fees, labels, and the name of a visitor."""
 
 import re
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import pytest
 from browsers.tabs import expect, open_form, quote_swap
 from scenarios.page_world import Served
 
 import grail
-from grail import U64, AmountOf, PooledApp, Token, action
+from grail import U64, AmountOf, Map, Owner, PooledApp, Token, action
+from grail.display.key_figures import format_path
 from grail.page.block_times import describe_duration
 
 LARGEST = 2**64 - 1
@@ -22,6 +23,29 @@ class Shop(PooledApp):
     def buy(self, tx, max_cost: Annotated[U64, AmountOf("usd")] = LARGEST):
         tx.pay_in(self.usd, 1)
         self.last_limit = max_cost
+
+
+Dollars = Annotated[U64, AmountOf("usd")]
+
+
+class Terms(NamedTuple):
+    max_size: Dollars
+
+
+class Budget(PooledApp):
+    usd: Token
+    last_cap: Dollars = 0
+    last_terms: Terms = Terms(0)
+    all_terms: Map[Owner, Terms] = Map(capacity=3)
+
+    def current_cap(self) -> Dollars:
+        return self.last_cap
+
+    @action
+    def allow(self, tx, new_cap: Dollars = LARGEST):
+        self.last_cap = new_cap
+        self.last_terms = Terms(new_cap)
+        self.all_terms[tx.sender] = Terms(new_cap)
 
 
 @pytest.fixture(scope="module")
@@ -51,6 +75,64 @@ def test_a_quote_estimates_the_miners_fee_of_its_swap(served):
     estimate = int(served.get("quote", give="USD", get="zkBTC", amount="20 USD")["fee_estimate"])
     fee = served.net.wallet("alice").swap("POOL", "USD", "20 USD").fee
     assert estimate == pytest.approx(fee, rel=0.25)
+
+
+PATHS = {
+    "last_terms.max_size": "last terms.max size",
+    "all_terms[a_b].max_size": "all terms[a_b].max size",
+    "app holds MY_TOKEN": "app holds MY_TOKEN",
+}
+
+
+def test_a_label_keeps_the_underscores_of_keys_and_tokens():
+    assert {path: format_path(path) for path in PATHS} == PATHS
+
+
+def test_views_have_plain_labels_and_read_no_limit(served):
+    alice = served.net.wallet("alice")
+    budget = alice.deploy(Budget, usd="USD", name="BUDGET")
+    receipt = alice.use(budget.allow())
+    for path in "apps/BUDGET", f"transactions/{receipt.txid}":
+        view = served.http.get(served.url + path).text
+        labels = re.findall(r"<(?:dt|th|a|span)\b[^>]*>([^<]+)", view)
+        assert "last cap" in labels
+        assert [label for label in labels if "_" in label] == []
+        assert "no limit" in view
+        assert "184,467,440,737" not in view
+    trace = served.net.trace(receipt)
+    assert "allow(new_cap=no limit)" in str(trace)
+    assert trace.calls[0].fields["last_cap"].after == LARGEST
+    metrics = budget.metrics()
+    assert "no limit" in str(metrics)
+    assert metrics["current_cap"] == LARGEST
+
+
+@pytest.mark.ext
+def test_a_receipt_has_plain_labels(served, tab):
+    served.net.wallet("alice").deploy(Budget, usd="USD", name="BUDGET")
+    tab.goto(served.url + "apps/BUDGET")
+    assert {path: tab.evaluate("formatPath", path) for path in PATHS} == PATHS
+    form = open_form(tab, "use-allow")
+    for button in "Preview", "Send as alice":
+        form.get_by_role("button", name=button).click()
+        expect(form.locator("output")).to_contain_text("Done" if "Send" in button else "Preview")
+        labels = form.locator("output dt").all_text_contents()
+        assert {"last cap", "all terms[alice]"} <= set(labels)
+
+
+@pytest.mark.ext
+def test_a_view_and_its_toolbar_count_zkbtc_in_one_unit(served, tab):
+    alice = served.net.wallet("alice")
+    transfer = alice.transfer("zkBTC", 5_000, served.net.wallet("bob"))
+    swap = alice.swap("POOL", "USD", "20 USD")
+    in_sats = "apps/zkBTC", f"transactions/{transfer.txid}"
+    in_btc = "", "apps", "wallets", "wallets/alice", f"transactions/{swap.txid}"
+    for path in *in_sats, *in_btc:
+        tab.goto(served.url + path)
+        expect(tab.locator("#holds")).to_contain_text("zkBTC")
+        text = tab.locator("#main").inner_text()
+        assert ("sats of zkBTC" in text) == (path in in_sats), path
+        assert bool(re.search(r"\d BTC", text)) == (path in in_btc), path
 
 
 @pytest.mark.ext

@@ -237,7 +237,8 @@ def _render_overview(app: AppSource, state: CoinView, units: ViewUnits) -> Html:
         elif is_holding and len(app.description.coins) > 1:
             series[key] = each._replace(history=[])  # past calls lack the guarded coins
         if series[key].variety > 1:
-            chartable[key if key in state.fields else each.label] = series[key]
+            is_path = not is_holding and key != "units issued"
+            chartable[key if is_path else each.label] = series[key]
 
     figures = list_app_figures(series, positions, units)
     if count:

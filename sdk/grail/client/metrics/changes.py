@@ -29,7 +29,9 @@ class MetricChange:
         after = self.after
         note = after.problem or (after.long_flag if after.is_near_limit else after.flag)
         text = f"{after.text} ({note})" if note else after.text
-        return text if self.before is None else f"{self.before.digits} → {text}"
+        if self.before is None:
+            return text
+        return f"{self.before.text if self.before.is_unlimited else self.before.digits} → {text}"
 
     @property
     def is_visible(self) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from fractions import Fraction
 
@@ -23,7 +22,7 @@ def render_chart(steps: Steps, metric: MetricValue) -> Html:
     since = 0
     for step in reversed(steps):
         value = step.get(metric.key)
-        if value is None or value.number is None or not math.isfinite(value.number):
+        if value is None or not value.is_chartable:
             break
         # As it is shown, so that a change in the ninth digit does not fill the chart.
         numbers.append(Fraction(value.digits.replace(",", "")))

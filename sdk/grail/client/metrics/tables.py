@@ -98,7 +98,7 @@ def _render_cell(value: MetricValue) -> NumberHtml:
 
 
 def _render_number(value: MetricValue) -> str:
-    has_small_unit = value.number is not None and value.unit != "%"
+    has_small_unit = value.number is not None and value.unit != "%" and not value.is_unlimited
     text = card.quantity(value.digits, abbreviate_id(value.unit)) if has_small_unit else value.text
     if tooltip := value.problem or value.about:
         text = tag("span", text, title=tooltip)

@@ -13,6 +13,7 @@ from typing import Any
 
 from grail.client.metrics.limits import Margin, measure_margin
 from grail.client.metrics.units import NO_UNIT, MetricUnit, format_number
+from grail.display.amounts import NO_LIMIT, NO_LIMIT_TEXT, Denomination
 from grail.errors import GrailError, InvalidInput
 
 DASH = "\N{EN DASH}"
@@ -164,8 +165,21 @@ class MetricValue:
         return DASH if self.value is None else str(self.value)
 
     @property
+    def is_unlimited(self) -> bool:
+        """Whether it is an amount of the largest integer, other than one that a coin holds."""
+        is_amount = isinstance(self.scale.formatter, Denomination)
+        return is_amount and not self.name.startswith("holds ") and self.value == NO_LIMIT
+
+    @property
+    def is_chartable(self) -> bool:
+        """Whether it has a place on an axis."""
+        return self.number is not None and math.isfinite(self.number) and not self.is_unlimited
+
+    @property
     def text(self) -> str:
         """The rounded number with its unit."""
+        if self.is_unlimited:
+            return NO_LIMIT_TEXT
         return self.digits if self.number is None else f"{self.digits} {self.unit}".rstrip()
 
     def _format_limit(self, limit: float) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
-from itertools import filterfalse
+from itertools import filterfalse, takewhile
 from typing import NamedTuple
 
 from grail.client.app_coins import (
@@ -21,6 +21,7 @@ from grail.client.maps.views import Record
 from grail.client.overview.units import ViewUnits
 from grail.contract.datatypes.abi.types import join_path
 from grail.display import Html
+from grail.display.amounts import NO_LIMIT, NO_LIMIT_TEXT
 from grail.display.chart import ChartPoint, render_history_chart
 from grail.display.key_figures import Figure, Unit, abbreviate_id, format_label, render_figure
 from grail.types import OutPoint
@@ -37,6 +38,7 @@ class Series(NamedTuple):
     history: list[tuple[int | None, int]]
     now: int | None
     has_figure: bool
+    is_unlimited: bool = False
 
     @property
     def variety(self) -> int:
@@ -46,6 +48,8 @@ class Series(NamedTuple):
     def to_figure(self) -> Figure:
         """Return the present value."""
         assert self.now is not None
+        if self.is_unlimited:
+            return Figure(self.label, NO_LIMIT_TEXT)
         if self.unit:
             return self.unit.to_figure(self.label, self.now)
         return Figure(self.label, f"{self.now:,}")
@@ -183,7 +187,19 @@ def collect_series(
     for name, label in _label_numeric_fields(state).items():
         key = "units issued" if name == "shares" else name
         values = [each.fields.get(name) for each in states]
-        series[key] = build_series(label, values, field_units.get(name), has_figure=True)
+        field = build_series(label, values, field_units.get(name), has_figure=True)
+        series[key] = field if name == "shares" else _handle_no_limit(field)
     for name, cells in build_record_columns(states).items():
-        series[name] = build_series(name, cells, field_units.get(name), has_figure=False)
+        column = build_series(format_label(name), cells, field_units.get(name), has_figure=False)
+        series[name] = _handle_no_limit(column)
     return series
+
+
+def _handle_no_limit(series: Series) -> Series:
+    """An amount in a field may be "no limit". A chart cannot show that, so it starts afterwards."""
+    if series.unit is None:
+        return series
+    if series.now == NO_LIMIT:
+        return series._replace(history=[], is_unlimited=True)
+    recent = takewhile(lambda point: point[1] != NO_LIMIT, reversed(series.history))
+    return series._replace(history=[*recent][::-1])

@@ -23,6 +23,11 @@ class ViewUnits:
         self.names = names
         self._labels = labels
 
+    @classmethod
+    def for_network(cls, labels: Labels) -> ViewUnits:
+        """Return the units of a view that may show any token."""
+        return cls(labels, [*labels.denominations.decimals])
+
     @property
     def in_btc(self) -> bool:
         """Whether zkBTC counts in BTC."""

@@ -198,7 +198,7 @@ def _build_entry(
     session: Session, flows: NamedFlows, tx: Tx, height: int | None
 ) -> ListedTransaction:
     flow = flows.build(tx)
-    action, summary = describe_transaction(session, tx, flow)
+    action, summary = describe_transaction(session, tx, flow and flow.for_display())
     if flow and flow.doubt:
         summary += f" (tokens not shown: {flow.doubt})"
     confirmations = 0 if height is None else session.ledger.height - height + 1

@@ -77,13 +77,16 @@ def compute_fee(flow: Flow | None) -> int:
 
 
 def describe_transaction(session: Session, tx: Tx, flow: Flow | None) -> tuple[str, str]:
-    """Return a transaction's action, such as `POOL.swap`, and who paid and got what."""
+    """Return a transaction's action, such as `POOL.swap`, and who paid and got what.
+
+    Amounts have the flow's units.
+    """
     if tx.inputs[0].outpoint == COINBASE:
         reward = amount(sum(output.sats for output in tx.outputs))
         return "Reward", f"{reward} to the miner of a block"
     if flow is None:
         return "Transaction", "unknown inputs"
-    happened = flow.for_display().happened
+    happened = flow.happened
     if calls := list_sender_calls(session, tx):
         actions = ", ".join(f"{name}.{action}" for name, action in calls)
         return actions, happened or f"{format_senders(flow)} paid only the fee"

@@ -39,8 +39,10 @@ def render_value(value: MetricValue) -> Html:
         return tag("span", value.digits, class_="soft", title=value.problem)
     if value.number is None:
         return tag("span", format_inline(value.digits))
-    unit = tag("small", abbreviate_id(value.unit)) if value.unit else ""
     flag = tag("small", value.flag, class_=value.tone) if value.flag else ""
+    if value.is_unlimited:
+        return join(tag("span", value.text, class_=value.tone), flag, separator=" ")
+    unit = tag("small", abbreviate_id(value.unit)) if value.unit else ""
     return join(tag("span", value.digits, class_=value.tone), unit, flag, separator=" ")
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Sequence
 from fractions import Fraction
 from functools import partial
@@ -65,7 +64,7 @@ def _collect_points(steps: History, key: str) -> list[ChartPoint]:
     points = list[ChartPoint]()
     for height, values in reversed(steps):
         value = values.get(key)
-        if value is None or value.number is None or not math.isfinite(value.number):
+        if value is None or not value.is_chartable:
             break
         # Rounded as its key figure is, so that 0.999999 does not reach a minimum of 1.
         points.append((height, Fraction(value.digits.replace(",", ""))))

@@ -28,7 +28,15 @@ from grail.contract.execution.debug.recorder import ExecutedStatement, Operand
 from grail.contract.execution.plain.numbers import RoundedUp
 from grail.display import LINE, Cell, Html, Renderable, amount, html_table, tag, text_table
 from grail.display import text_of as cell_text
-from grail.display.amounts import NO_DECIMALS, Denomination, Denominations, amount_cell
+from grail.display.amounts import (
+    NO_DECIMALS,
+    NO_LIMIT,
+    NO_LIMIT_TEXT,
+    Denomination,
+    Denominations,
+    amount_cell,
+    amount_or_no_limit,
+)
 from grail.errors import InvalidInput, Unsatisfied, escaped
 from grail.markup import NumberText, card
 from grail.zk import location
@@ -102,7 +110,7 @@ class CallTrace(Renderable):
     def _format_value(self, kind: str, name: str, value: Value) -> Cell:
         token = self._get_token(kind, name)
         if token is not None and type(value) is int:
-            return NumberText(amount(value, token))
+            return NumberText(amount_or_no_limit(value, token))
         return _to_cell(value)
 
     def _format_entry(self, name: str, value: Value) -> Cell:
@@ -153,7 +161,9 @@ class CallTrace(Renderable):
 
     def _format_field_row(self, name: str, change: Change) -> Sequence[Cell]:
         if declared := self._get_token("field", name):
-            amounts = (self._format_value("field", name, value) for value in change)
+            amounts = [self._format_value("field", name, value) for value in change]
+            # "No limit" is not a number, so it has no difference from one.
+            change = Change(*(NO_LIMIT_TEXT if each == NO_LIMIT else each for each in change))
             return name, *amounts, _format_change(change, declared)
         token = self.denominations.of(name.partition("holds ")[2])
         cells = [
