@@ -28,14 +28,14 @@ def abbreviate_token(token: Denomination) -> Denomination:
     return Denomination(abbreviate_id(token.name), token.decimals)
 
 
-def format_path(path: str) -> str:
-    """Remove the underscores of the fields in a path. A key or a token's name stays as it is."""
+def format_field_label(path: str) -> str:
+    """Replace the underscores in a field's name or path by spaces. Keys and tokens keep theirs."""
     return _FIELDS_IN_PATH.sub(lambda match: match[0].replace("_", " ").strip(), path)
 
 
 def format_label(identifier: str) -> str:
     """Turn a name such as `add_liquidity` into a label."""
-    words = format_path(identifier)
+    words = format_field_label(identifier)
     return words[:1].upper() + words[1:]
 
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from grail.contract.datatypes.abi.parsing import parse_parameter_type
 from grail.display import Html, tag
+from grail.display.key_figures import format_field_label
 from grail.page.api.schemas import Schema
-from grail.page.forms import PAYEE_LIST_ID, TOKEN_LIST_ID, format_field_label, render_labelled_field
+from grail.page.forms import PAYEE_LIST_ID, TOKEN_LIST_ID, render_labelled_field
 
 
 def needs_nested_controls(schema: Schema) -> bool:

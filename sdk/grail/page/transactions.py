@@ -23,7 +23,7 @@ from grail.display.amounts import (
     attach_denominations,
     get_display_denominations,
 )
-from grail.display.key_figures import abbreviate_id, format_path
+from grail.display.key_figures import abbreviate_id, format_field_label
 from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
@@ -167,7 +167,7 @@ async def _render_effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
                 effects.before, effects.after, effects.published, tokens
             )
             rows = formatting.format_coin_changes(effects.coins)
-            rows += [(format_path(path), text) for path, text in changes]
+            rows += [(format_field_label(path), text) for path, text in changes]
             if rows := rows + formatting.format_event_rows(effects.published):
                 if not has_note and has_result_decimals(effects.published):
                     rows.append(("", tag("small", UNITS_NOTE)))

@@ -23,8 +23,8 @@ function nameActor(action, wallet) {
 
 const FIELDS_IN_PATH = /^[\p{L}\p{N}_.]+|(?<=\])\.[\p{L}\p{N}_.]+/gu;
 
-// As `format_path` in grail/display/key_figures.py: a key or a token's name stays as it is.
-function formatPath(path) {
+// As `format_field_label` in grail/display/key_figures.py: a key or a token's name stays as it is.
+function formatFieldLabel(path) {
   return path.replace(FIELDS_IN_PATH, (field) => field.replaceAll("_", " ").trim());
 }
 

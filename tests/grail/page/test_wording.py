@@ -9,7 +9,7 @@ from scenarios.page_world import Served
 
 import grail
 from grail import U64, AmountOf, Map, Owner, PooledApp, Token, action
-from grail.display.key_figures import format_path
+from grail.display.key_figures import format_field_label
 from grail.page.block_times import describe_duration
 
 LARGEST = 2**64 - 1
@@ -85,7 +85,7 @@ PATHS = {
 
 
 def test_a_label_keeps_the_underscores_of_keys_and_tokens():
-    assert {path: format_path(path) for path in PATHS} == PATHS
+    assert {path: format_field_label(path) for path in PATHS} == PATHS
 
 
 def test_views_have_plain_labels_and_read_no_limit(served):
@@ -111,7 +111,7 @@ def test_views_have_plain_labels_and_read_no_limit(served):
 def test_a_receipt_has_plain_labels(served, tab):
     served.net.wallet("alice").deploy(Budget, usd="USD", name="BUDGET")
     tab.goto(served.url + "apps/BUDGET")
-    assert {path: tab.evaluate("formatPath", path) for path in PATHS} == PATHS
+    assert {path: tab.evaluate("formatFieldLabel", path) for path in PATHS} == PATHS
     form = open_form(tab, "use-allow")
     for button in "Preview", "Send as alice":
         form.get_by_role("button", name=button).click()

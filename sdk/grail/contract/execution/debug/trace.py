@@ -162,7 +162,7 @@ class CallTrace(Renderable):
     def _format_field_row(self, name: str, change: Change) -> Sequence[Cell]:
         if declared := self._get_token("field", name):
             amounts = [self._format_value("field", name, value) for value in change]
-            # "No limit" is not a number, so it has no difference from one.
+            # A change from or to "no limit" reads "set", since its size means nothing.
             change = Change(*(NO_LIMIT_TEXT if each == NO_LIMIT else each for each in change))
             return name, *amounts, _format_change(change, declared)
         token = self.denominations.of(name.partition("holds ")[2])
