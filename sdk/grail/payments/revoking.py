@@ -38,8 +38,9 @@ def list_coins_to_revoke(session: SendContext, script: bytes) -> list[list[Coin]
             continue
         coins = [c for c in map(ledger.coin, job.coins) if c and c.output.script == script]
         if rivals and not coins and not status.rival_depth:
+            noun = hints.format_call_noun(job.what)
             raise Unavailable(
-                f"the PSBT of the {job.what} {job.txid} cannot be revoked yet: {rivals[0]} has "
+                f"the PSBT of the {noun} {job.txid} cannot be revoked yet: {rivals[0]} has "
                 "spent its coin, but is unconfirmed, and the PSBT may pay enough to replace it",
                 hint=_GIVE_UP_LATER_HINT,
             )
