@@ -91,9 +91,7 @@ class Simulated:
             done,
         )
         broken = [
-            found.description
-            for each in list_invariants(self.app)
-            if (found := each.find_failure(step))
+            found.says for each in list_invariants(self.app) if (found := each.find_failure(step))
         ]
         assert not broken, broken
         self._state = done.state
