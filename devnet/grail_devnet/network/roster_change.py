@@ -428,6 +428,22 @@ class RosterChange:
         description = f"in sync with the roster of epoch {roster.epoch}"
         await self._poll_until_ready(members, [roster], is_in_sync, description)
 
+    async def wait_for_build(self, roster: Roster, pcr0: bytes) -> None:
+        """Wait until no member sees another member on a different build. Raises `Unavailable`.
+
+        An enclave keeps its links to a restarted peer until new ones replace them. Until then, it
+        rejects a roster without the peer's old build, although heartbeats already arrive.
+        """
+        _, equivocators = await self._wait_for_roster()
+        members = self._list_live_operators(set(roster.keys) - equivocators)
+
+        async def sees_only_this_build(operator: Operator) -> bool:
+            sights = (await _fetch_roster_view(operator)).sights
+            return all(sight.image in (None, pcr0) for sight in sights if sight.key in roster.keys)
+
+        description = "connected only to members with the new build"
+        await self._poll_until_ready(members, [roster], sees_only_this_build, description)
+
     def without(self, names: Collection[str]) -> NetworkFile:
         """Remove these operators from the network's file and from the hosts' settings."""
         self.file = self._save_operator_list(

@@ -168,6 +168,7 @@ class RosterControls(DevnetHandle):
                 self._portal.call(change.in_step, state.roster)
             if state.images != (image.registers,):
                 report_progress("the quorum drops the old builds")
+                self._portal.call(change.wait_for_build, state.roster, image.pcrs[0])
                 state = self._change_accepted_builds((), lambda _: {image.registers})
                 disbelieve(self.folder, state)
         return state

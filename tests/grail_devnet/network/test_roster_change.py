@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +20,7 @@ from grail.protocol.roster.heartbeat import Equivocation, Heartbeat
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.storage.network_file import Operator
 from grail.types import XOnlyKey
-from grail_devnet.network import clusters, roster_change
+from grail_devnet.network import clusters, roster_change, roster_controls
 from grail_devnet.network.roster_change import RosterChange, _tally_roster_views
 
 
@@ -89,6 +90,49 @@ def test_A16_whoever_runs_a_dropped_build_is_known_by_its_document(
 
     monkeypatch.setattr(RosterChange, "_fetch_roster_views", shown)
     assert anyio.run(made.runs, old[0].hex()[:12]) == (old, (str(members[0]),))
+
+
+def test_an_upgrade_drops_the_old_build_only_when_no_link_attests_to_it(monkeypatch):
+    """A link outlives its peer's restart, and an enclave rejects a roster without that build."""
+    old, new = IMAGE, OTHER_IMAGE
+    world = Rosters()
+    made = change(world, monkeypatch)
+    state = replace(first_state(world.members[0]), images=tuple(sorted([old, new])))
+    moved, *peers = state.keys
+    polls = Counter()
+    seen_builds = {}
+    builds_at_drop = []
+
+    async def fetch_view(operator):
+        polls[operator.key] += 1
+        has_stale_link = operator.key in peers[:2] and polls[operator.key] <= 6
+        seen_builds[operator.key] = old[0] if has_stale_link else new[0]
+        sights = [Sight(key, 0, 0, image=new[0]) for key in peers]
+        sights.append(Sight(moved, 0, 0, image=seen_builds[operator.key]))
+        return RosterShown(3, state, bytes(32), (), tuple(sights))
+
+    def drop_builds(*_):
+        builds_at_drop.extend(seen_builds[key] for key in state.keys)
+        return replace(state, images=(new,))
+
+    image = SimpleNamespace(registers=new, pcrs={0: new[0]})
+    monkeypatch.setattr(roster_change, "POLL_SECONDS", 0.0)
+    monkeypatch.setattr(roster_change, "_fetch_roster_view", fetch_view)
+    monkeypatch.setattr(roster_controls, "installed", lambda *_: image)
+    monkeypatch.setattr(roster_controls, "disbelieve", lambda *_: None)
+    monkeypatch.setattr(roster_controls.Upgrade, "waiting", lambda _: [])
+    devnet = SimpleNamespace(
+        file=made.file,
+        folder=None,
+        backend=None,
+        configuration=None,
+        _is_manager=True,
+        _portal=SimpleNamespace(call=anyio.run),
+        _make_roster_change=lambda: made,
+        _change_accepted_builds=drop_builds,
+    )
+    roster_controls.RosterControls.upgrade(devnet, str)
+    assert builds_at_drop == [new[0]] * len(state.keys)
 
 
 def test_R6_R7_what_one_enclave_shows_alone_changes_nothing() -> None:
