@@ -429,10 +429,11 @@ class RosterChange:
         await self._poll_until_ready(members, [roster], is_in_sync, description)
 
     async def wait_for_build(self, roster: Roster, pcr0: bytes) -> None:
-        """Wait until no member sees another member on a different build. Raises `Unavailable`.
+        """Wait until no member sees another member on a build other than `pcr0`.
 
         An enclave keeps its links to a restarted peer until new ones replace them. Until then, it
         rejects a roster without the peer's old build, although heartbeats already arrive.
+        After `LATE_SECONDS`, a quorum of the members suffices. Raises `Unavailable`.
         """
         _, equivocators = await self._wait_for_roster()
         members = self._list_live_operators(set(roster.keys) - equivocators)
