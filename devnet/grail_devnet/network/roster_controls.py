@@ -140,6 +140,7 @@ class RosterControls(DevnetHandle):
         version of Grail Pro starts the network again. First, the quorum accepts the new build. Then
         the operators move, a few at a time, and keep their keys and their places in the roster.
         Finally, the quorum drops the old builds. After an interruption, call this again.
+        Operators that have left the roster keep their old build until `retire()` ends them.
 
         Returns the newest roster. Raises `InvalidInput` if the installed version has other signing
         rules, and `Unavailable`.
@@ -162,7 +163,9 @@ class RosterControls(DevnetHandle):
             upgrade = Upgrade(self.file, self.backend, image)
             state = self._portal.call(change.newest)
             batch_size = max(len(state.seats) - state.quorum, 1)
-            while batch := upgrade.waiting()[:batch_size]:  # the others sign meanwhile
+            # An operator that has left cannot move: it does not get the roster with the new build.
+            while members := [each for each in upgrade.waiting() if each.key in state.keys]:
+                batch = members[:batch_size]  # the others sign meanwhile
                 report_progress(f"upgrading: {', '.join(operator.name for operator in batch)}")
                 self._portal.call(upgrade.move, batch)
                 self._portal.call(change.in_step, state.roster)

@@ -63,6 +63,23 @@ def test_K12_a_stored_network_moves_to_the_build_of_a_newer_version(
     assert grail("devnet", "down", "--name", "old").returncode == 0
 
 
+def test_an_operator_that_left_the_roster_does_not_block_an_upgrade(tmp_path, monkeypatch):
+    with Devnet("left", operators=4, quorum=3, progress=str) as net:
+        net.change_roster(remove=["operator-02"], add=1, progress=str)
+        net.stop()
+    monkeypatch.setenv("PYTHONPATH", newer(tmp_path))
+    try:
+        told("devnet", "start", "--name", "left")
+        (before,) = told("roster", "--network", "left")["images"]
+        told("devnet", "upgrade", "--name", "left")
+        (after,) = told("roster", "--network", "left")["images"]
+        assert after != before
+        retired = told("devnet", "retire", "operator-02", "--name", "left")["retired"]
+        assert retired == ["operator-02"]
+    finally:
+        grail("devnet", "down", "--name", "left")
+
+
 @pytest.mark.nightly
 def test_an_operator_that_cannot_seal_under_the_next_key_goes_on_as_before() -> None:
     """Here its enclave refuses the key, because no quorum has accepted the key's second build."""
