@@ -107,7 +107,6 @@ class Devnet(Renderable, FaultControls, RosterControls):
         deploy: bool = True,
         node_port: int | None = None,
         bitcoind: Path | None = None,
-        successor_vk: bytes | None = None,  # noqa: ARG002 - released
         rogue: str | None = None,
         folder: Path | None = None,
         progress: Progress | None = None,
@@ -142,7 +141,6 @@ class Devnet(Renderable, FaultControls, RosterControls):
         - `peer_port`: the node accepts peers at this port of 127.0.0.1, and serves block filters.
           A peer can reorganise the chain.
         - `daemon`: this process only runs the network, so `down()` may end the process, too.
-        - `successor_vk`: has no effect any more.
 
         Running a notebook cell again first ends the network that the cell started before. If a
         network of the same name died and has wallets, it is saved for `Devnet.load()`.

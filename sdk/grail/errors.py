@@ -153,7 +153,7 @@ class InsufficientFunds(InvalidInput):
 
     _error_code = "insufficient_funds"
 
-    # The errors that earlier versions pickled have neither attribute.
+    # Older pickles have neither attribute.
     token = ""
     missing: int | None = None
 
@@ -438,7 +438,7 @@ class QuorumNotReached(Refused):
 class LimitMissed(Refused):
     """A trade was not sent: its result or its deadline is beyond the user's limit.
 
-    `rule` is "StaleTip", by which released programs recognise this refusal.
+    `rule` is "StaleTip".
     """
 
     _error_code = "limit_missed"

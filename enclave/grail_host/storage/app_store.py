@@ -32,8 +32,8 @@ MAX_WAITING = 64
 """Maximum number of descriptions that wait for their check. Each takes up to 3.5 MB of memory."""
 
 FOLDER = "kept"
-"""The store's folder inside the setting `apps`. Hosts up to release 0.6 delete files in `apps`
-itself, but not here."""
+"""The store's folder inside the setting `apps`. Files directly in `apps` are of the format
+before app stores, and are imported."""
 
 CHECKSUM_SIZE = 32
 """A description's file begins with the SHA-256 of the rest, which is quicker than unpacking it."""
@@ -230,7 +230,7 @@ class AppStore:
             self.put_app_file(vk, self.descriptions, vk, _encode_description_file(bundle, packed))
 
     def _import_legacy_files(self, legacy_folder: Path) -> None:
-        """Take over the files of a host up to release 0.6. They stay, for a downgrade."""
+        """Import the bundles and descriptions that are stored directly in the folder `apps`."""
         for path in legacy_folder.glob("[0-9a-f]*.bundle"):
             try:
                 raw, description_path = path.read_bytes(), path.with_suffix(".about")

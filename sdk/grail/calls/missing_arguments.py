@@ -109,7 +109,7 @@ def add_missing_hint(
     _, *declared = signature(method).parameters.values()
     names = [each.name for each in declared if each.kind <= each.VAR_POSITIONAL]
     if method.__name__ == "transfer":
-        names[0] = "token"  # its released name is `app`
+        names[0] = "token"  # its parameter is named `app`
     kinds = {
         name: _KINDS_BY_PARAMETER.get(name, ValueKind.ANY) for name in names if name not in keywords
     }

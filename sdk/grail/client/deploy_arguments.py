@@ -130,7 +130,7 @@ def _convert_inherited_amounts(
 ) -> Mapping[str, object]:
     """Accept another of the app's tokens for a field that a subclass inherits from a shipped app.
 
-    The subclass may have given the field a new meaning before 0.11.0 declared its token.
+    The subclass may use the field for another token than its base class declares.
     """
     labels = tokens.labels
     types = tokens.description.method(DEPLOY).types

@@ -29,7 +29,7 @@ class AppWarning(UserWarning):
 def warn_of_hidden_names(description: Description) -> None:
     """Issue a warning for each name that users cannot reach in the usual way.
 
-    These are no errors, because earlier versions deployed such classes.
+    These are not errors, because each such name can still be reached in another way.
     """
     for text in _iter_name_clashes(description):
         warn(AppWarning(f"{text}, or choose another name"))

@@ -11,7 +11,6 @@ from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import (
     Asset,
     explain_bare_number,
-    keep_released_message,
     parse_amount,
 )
 from grail.wallet.names import Labels
@@ -68,6 +67,5 @@ def check_typed_tokens(
     """Raise `InvalidInput` if an argument has an amount of a token that it cannot count."""
     for path, cell in iter_number_cells(type_, value, name):
         if isinstance(cell, AmountText):
-            message = f"got {cell!r:.60}, expected a whole number, digits only"
-            with prefix_errors(name), keep_released_message(labels, message):
+            with prefix_errors(name):
                 parse_amount(labels, cell, list_assets(path))

@@ -20,7 +20,7 @@ class _LogSummary:
     senders: set[int] = field(default_factory=set)
     faucet_sats: Counter[int] = field(default_factory=Counter)
     unknown_funds: set[int] = field(default_factory=set)
-    """The wallets from a pickle of 0.11.0 or earlier, whose steps lack their first sats."""
+    """The wallets from pickles 6 or older, whose steps lack their first sats."""
 
 
 _summaries: WeakKeyDictionary[Log, _LogSummary] = WeakKeyDictionary()

@@ -39,7 +39,7 @@ PRICE_PREFIX = ".price."
 """Begins a price's key, before its path. The value begins with the base and the quote."""
 
 _OLD_PRICE_PREFIX = ".price_column."
-"""As `PRICE_PREFIX`, in what 0.11.0 has stored for the view results of a coin."""
+"""As `PRICE_PREFIX`, for the view results of a coin in pickles 6."""
 
 Declarations = Mapping[str, str | None]
 """`AmountOf.token` by a number's path, such as `grant.terms.amount`.
@@ -139,7 +139,7 @@ class AmountFormatter:
             names = *(token.name for token in pair), *self.denominations.decimals
             return PriceScale.from_declared_pair(*pair, is_btc_taken=BTC.name in names)
         if pair := self._resolve_pair(_OLD_PRICE_PREFIX + path, scopes):
-            # A result that 0.11.0 has pickled shows what it showed then.
+            # A result from pickles 6 has no declared pair.
             scale = PriceScale.from_pair(*pair)
             return scale if scale.has_decimals else None
         return None

@@ -1,7 +1,7 @@
 """The kind of each rule that the compiler adds to an app. No other module reads a rule's message.
 
 A description stores only the message, and the app's id is its hash. So the compiler's messages are
-a format that never changes, and this module decodes it, also for the apps of released versions.
+a format that never changes, and this module decodes it.
 """
 
 from __future__ import annotations

@@ -27,7 +27,7 @@ from grail.contract.pooled_app import SATS, action, invariant
 class Exchange(Pool):
     """A pool that also fills orders, many at one price."""
 
-    # The app's hash in release 0.1.0, so that `net.app(name, Exchange)` opens those exchanges.
+    # The vk of other deployed exchanges that `net.app(name, Exchange)` opens.
     _earlier = ("d048585f74f62d872398babd06410b554295a8785f0ca43339f8ad1e2b1de866",)
 
     class Order(Escrow):

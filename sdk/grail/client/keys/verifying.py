@@ -185,8 +185,8 @@ class _FamilyVerifier:
         if expected is None:
             raise _make_mismatch_error(
                 f"{name} has different rules from the class {classes[0].__name__}",
-                "pass the unchanged class. If an earlier version compiled it to other rules, "
-                "net.app(app, Class) says so",
+                "pass the unchanged class. If the compiler has been corrected since the deploy, "
+                "the app's rules differ from its class: deploy it again",
             )
         if has_seeded_keys(bundle) and self._folders:
             raise _make_mismatch_error(

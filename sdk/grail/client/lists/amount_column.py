@@ -244,7 +244,7 @@ class AmountColumn:
             return False
         if "," in number and "." not in number and self._count_decimals(parts.text):
             return True
-        # Without a sign or rounding, `1.234` and `1,234 units` keep the values that 0.9.0 read.
+        # Without a sign or rounding, `1.234` and `1,234 units` are read as Python writes them.
         is_new_form = bool(parts.currency or self._options.rounding)
         return self._decimal_mark is None and parts.is_ambiguous and is_new_form
 

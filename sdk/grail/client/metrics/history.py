@@ -54,7 +54,7 @@ class MetricHistory(Table):
         return {name: value for name, value in vars(self).items() if name != "_summary"}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        """0.11.0 stored no blocks, and its steps had the names of columns as keys."""
+        """Read pickles 6, which have no blocks, and whose steps have column names as keys."""
         steps = [{value.key: value for value in step.values()} for step in state["_steps"]]
         vars(self).update({"_blocks": state["_heights"]}, **state | {"_steps": steps})
 

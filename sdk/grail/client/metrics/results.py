@@ -174,7 +174,7 @@ class Metrics(Table, Mapping[str, Any]):
 class PositionMetrics(Table):
     """The metrics of each coin. Displays begin with the worst, if a metric has a limit."""
 
-    _map_note = ""  # earlier releases' pickles lack it
+    _map_note = ""  # missing in older pickles
 
     def __init__(self, source: MetricSource) -> None:
         self._app_name = source.name

@@ -38,7 +38,7 @@ def identify_steps(
 ) -> Sequence[object]:
     """Return the identity of a block's steps. With `is_prefix`, more steps may follow.
 
-    Up to version 0.7.0, a linked amount referred to its token by the local name. The retry of such
+    In older stored intents, a linked amount names its token by the local name. The retry of such
     a call gets the identity under which the call is stored.
     """
     steps = [_blind_step(step, wallet) for step in steps]

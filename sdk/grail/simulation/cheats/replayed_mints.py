@@ -22,7 +22,7 @@ def collect_mints(steps: Iterable[Row]) -> Mints:
             _height, _issuer, token, *_ = parts
             mintable.add(token)
         elif kind == CHEAT:
-            # `sim.set`, a mint to an app, and a mint in a pickle of 0.9.0 have only a summary.
+            # `sim.set`, a mint to an app, and a mint in pickles 4 have only a summary.
             summary, *details = parts
             if not details or details[0] not in mintable:
                 raise InvalidInput(
