@@ -35,7 +35,6 @@ extensions = [
     "contents",
     "docstrings",
     "llms_txt",
-    "moved",
     "source_pages",
 ]
 root_doc = "docs/index"

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import re
-from functools import cache
 from pathlib import Path
 from runpy import run_path
-from urllib.parse import urljoin
 
 import pytest
 import site_build
@@ -16,7 +14,6 @@ import grail
 pytestmark = pytest.mark.docs
 
 CONTENTS = run_path(str(site_build.ROOT / "docs" / "extensions" / "contents.py"))
-MOVED = run_path(str(site_build.ROOT / "docs" / "extensions" / "moved.py"))
 
 
 @pytest.fixture(scope="module")
@@ -93,16 +90,3 @@ def test_a_broken_link_is_seen(tmp_path: Path) -> None:
 def test_the_site_with_all_its_parts_has_no_broken_link() -> None:
     site_build.build("-E")
     assert site_build.check(site_build.SITE).broken == ()
-
-
-def test_old_pages_and_sections_lead_to_their_new_places(site: Path) -> None:
-    parsed = cache(site_build.parsed)  # many sections have moved to the same page
-    for page, to in MOVED["PAGES"].items():
-        redirect = site / "docs" / f"{page}.html"
-        (link,) = parsed(redirect).links
-        assert urljoin(redirect.as_uri(), link) == f"{site.as_uri()}/docs/{to}"
-    for page in (*MOVED["PAGES"], *MOVED["SECTIONS"]):
-        assert MOVED["script"](page) in (site / "docs" / f"{page}.html").read_text()
-        for to in MOVED["SECTIONS"].get(page, {}).values():
-            file, _, section = to.partition("#")
-            assert not section or section in parsed(site / "docs" / file).places

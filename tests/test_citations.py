@@ -1,19 +1,14 @@
-"""Links into the manual go on working: those of released versions, and those in the code."""
+"""The pages and sections of the manual that the code and other pages cite exist."""
 
 import os
 import re
 from functools import cache
 from pathlib import Path
-from runpy import run_path
-from urllib.parse import urljoin
 
 import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
-MOVED = run_path(str(DOCS / "extensions" / "moved.py"))
-RELEASED = [line.split() for line in (ROOT / "tests/released/pages.txt").read_text().splitlines()]
-"""Each page that a release had, with its sections."""
 
 SOURCE_FOLDERS = (
     ".ci .github benchmarks devnet docker docs enclave examples lite notebooks sdk tests"
@@ -44,34 +39,6 @@ def exists(link):
     page, _, section = link.partition("#")
     path = (DOCS / page).with_suffix(".md")
     return path.is_file() and (not section or section in anchors(path))
-
-
-def followed(page, section):
-    """Where the site leads a link."""
-    home = MOVED["PAGES"].get(page, f"{page}.html").partition("#")[0]
-    return MOVED["SECTIONS"].get(page, {}).get(section, f"{home}#{section}")
-
-
-@pytest.mark.parametrize("row", RELEASED, ids=lambda row: row[0])
-def test_a_link_to_a_released_page_leads_somewhere(row):
-    page, *old = row
-    lost = [each for each in old if not exists(followed(page, each))]
-    assert lost == [], "say in docs/extensions/moved.py where these sections went"
-
-
-def test_only_what_is_gone_is_redirected():
-    for page, to in MOVED["PAGES"].items():
-        assert exists(to)
-        assert not exists(page)
-    for page, gone in MOVED["SECTIONS"].items():
-        assert [each for each in gone if exists(f"{page}#{each}")] == []
-
-
-def test_a_redirect_from_a_folder_is_relative_to_that_folder():
-    targets = re.findall(r'"([^"]+\.html)"', MOVED["script"]("reference/apps"))
-    assert {urljoin("/reference/apps.html", target) for target in targets} == {
-        "/reference/python/app-classes.html"
-    }
 
 
 def source_files():
