@@ -20,7 +20,6 @@ COPY devnet/grail_devnet/bitcoin_core/__init__.py devnet/grail_devnet/bitcoin_co
 COPY sdk/grail/__init__.py sdk/grail/errors.py sdk/grail/
 COPY sdk/grail/markup/__init__.py sdk/grail/markup/card.py sdk/grail/markup/long_tables.py \
      sdk/grail/markup/styles.py sdk/grail/markup/
-COPY sdk/grail/runtime/__init__.py sdk/grail/runtime/old_names.py sdk/grail/runtime/
 COPY sdk/grail/storage/__init__.py sdk/grail/storage/on_posix.py sdk/grail/storage/private_files.py \
      sdk/grail/storage/on_windows.py sdk/grail/storage/this_system.py sdk/grail/storage/
 COPY devnet/grail_devnet/bitcoin_core/node_source devnet/grail_devnet/bitcoin_core/node_source

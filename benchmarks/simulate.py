@@ -161,7 +161,7 @@ def with_proofs() -> tuple[Sell, Callable[[Any], int], Any]:
     alice = grail.local(automine=True).wallet("alice")
     gold, usd = tokens = [alice.issue(SUPPLY, name).token for name in ("GOLD", "USD")]
     pool = alice.create_pool(gold, RESERVES[0], usd, RESERVES[1]).pool
-    return lambda side, amount: alice.swap(pool, tokens[side], amount), lambda r: r.got, pool
+    return lambda side, amount: alice.swap(pool, tokens[side], amount), lambda r: r.amount_out, pool
 
 
 def serve(side: str, has_map: bool) -> None:

@@ -104,7 +104,7 @@ def story(devnet: Devnet, net: Connection) -> bool:
         signers >= devnet.configuration.quorum
         and turned.rule == "PcrUnaccepted"
         and changed.left == (LIAR,)
-        and changed.difference == changed.after.old == 0
+        and changed.difference == 0
     )
 
 

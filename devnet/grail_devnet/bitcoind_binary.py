@@ -6,4 +6,3 @@ from grail_devnet.bitcoin_core import bitcoind_binary
 
 if __name__ == "__main__":
     sys.exit(bitcoind_binary.main())
-sys.modules[__name__] = bitcoind_binary

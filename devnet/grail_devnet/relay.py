@@ -6,4 +6,3 @@ from grail_devnet.backend import relay
 
 if __name__ == "__main__":
     sys.exit(relay.main())
-sys.modules[__name__] = relay

@@ -159,7 +159,7 @@ def test_a_swap_outlives_one_of_sixteen_operators() -> None:
             swapping = other.submit(alice.swap, pool, net.zkbtc, 10_000)
             time.sleep(1)
             devnet.kill("operator-07")
-            assert swapping.result().got > 0
+            assert swapping.result().amount_out > 0
 
 
 @pytest.mark.usefixtures("image")

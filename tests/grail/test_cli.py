@@ -343,7 +343,6 @@ def test_help_loads_nothing_heavy() -> None:
 
 
 NOT_FOR_A_BALANCE = {
-    "grail.compat",
     "grail.contract.audit",
     "grail.contract.execution.merging",
     "grail.contract.pipeline.pooled_compiler",

@@ -98,7 +98,7 @@ def test_a_real_wallet_signs_a_deposit_a_swap_a_loan_and_a_peg_out(net, open_sig
     sats = carol.balance().sats
     peg_out = confirm("peg-out", carol.peg_out(100_000))
     balance = carol.balance()
-    assert (balance.units("USD"), balance.units("GOLD")) == (swap.got + 10_000, 0)
+    assert (balance.units("USD"), balance.units("GOLD")) == (swap.amount_out + 10_000, 0)
     assert balance.sats - sats == 100_000 - peg_out.fee
 
     net.mine(144)

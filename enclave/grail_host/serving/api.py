@@ -77,8 +77,8 @@ class HostStatus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `rank` is the enclave's index in the roster, the list of operators. `recovered` says whether the
     enclave has begun to vote in the newest roster. `alarm` is the txid of an incorrect transaction
     that a quorum has signed; after an alarm the enclave signs only roster changes. `instance` is
-    always null, and exists for programs that were written for an earlier version. `room` has
-    the bytes that uploads may still add to the stored `bundles`, `descriptions` and `keys`.
+    always null. `room` has the bytes that uploads may still add to the stored `bundles`,
+    `descriptions` and `keys`.
     """
 
     enclave: str

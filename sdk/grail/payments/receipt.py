@@ -56,16 +56,11 @@ class Receipt(Renderable, Immutable):
     @property
     def summary(self) -> str:
         """A one-line summary of who paid and who got what. Empty if nothing changed hands."""
-        return self.told
-
-    @property
-    def told(self) -> str:
-        """The same as `summary`."""
         return self.flow.happened if self.flow else ""
 
     def __dir__(self) -> list[str]:
-        """Leave out the old names for `summary` and `net.tx_status(receipt)`."""
-        return [name for name in super().__dir__() if name not in ("told", "outlook")]
+        """Leave out `outlook`, because users ask `net.tx_status(receipt)`."""
+        return [name for name in super().__dir__() if name != "outlook"]
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""
@@ -85,7 +80,7 @@ class Receipt(Renderable, Immutable):
         }
 
     def _title(self) -> str:
-        summary = self.flow.for_display().happened if self.flow else self.told
+        summary = self.flow.for_display().happened if self.flow else self.summary
         return f"{self.what}: {summary}" if summary else self.what
 
     def _format_card_title(self) -> str:
@@ -97,7 +92,9 @@ class Receipt(Renderable, Immutable):
         flow = None if is_simulated or not self.flow else self.flow.for_display()
         arrows = card.attempt(flow.draw_transfers if flow else self._picture)
         if is_simulated:
-            yield card.heading(title, "" if arrows else tag("span", self.told), where="simulation")
+            yield card.heading(
+                title, "" if arrows else tag("span", self.summary), where="simulation"
+            )
         else:
             status = self.outlook.now if self.outlook else None
             yield from receipt_card.render_heading(title, status, flow)

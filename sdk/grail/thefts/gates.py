@@ -23,7 +23,7 @@ class Gate:
 
     @property
     def label(self) -> str:
-        """What people read. The JSON API has released `name`, so that cannot be reworded."""
+        """The name for people. `name` is a value in the JSON API."""
         return _LABELS.get(self.name, self.name)
 
 

@@ -651,7 +651,7 @@ def test_X10_a_waiting_signer_holds_no_turn_and_no_coin(net, alice, keys, paid, 
             net.mine()
         finally:
             may_sign.set()
-        assert (swap.result().gave, swap.result().earlier) == (1_000, False)
+        assert (swap.result().amount_in, swap.result().earlier) == (1_000, False)
     assert (paid(), carol.balance().units("USD"), len(keys.asked)) == (1_500_000, 99_000, 3)
 
 

@@ -48,13 +48,7 @@ class Orders(grail.PooledApp):
 
 def calls(cls):
     functions = inspect.getmembers(cls, inspect.isfunction)
-    internal = {*HIDDEN, *INTERNAL} - {
-        "add",
-        "fate",
-        "move",
-        "remove",
-        "words",
-    }  # old names keep their help
+    internal = {*HIDDEN, *INTERNAL}
     return {n: each for n, each in functions if n[0] != "_" and n not in internal}
 
 
@@ -120,9 +114,7 @@ BEFORE = {
     "submit": KEYS + 'carol = net.import_wallet("carol", descriptor); net.faucet(carol, 50_000)\n'
     "signed_psbt = sign_psbt(carol.prepare.pay(5_000, bob).psbt)",
     **dict.fromkeys(["note", "sign", "app", "verify_app"], SHOP),
-    **dict.fromkeys(
-        ["reorg", "spell", "raw", "shares", "proof", "tx_status", "fate", "wait"], SWAP
-    ),
+    **dict.fromkeys(["reorg", "spell", "raw", "shares", "proof", "tx_status", "wait"], SWAP),
     **dict.fromkeys(["check", "replay"], "sim = grail.simulate(); sim.wallet('a').issue(5)"),
     **dict.fromkeys(["collect_fees", "liquidity_chart"], "v3 = open_range_with_fees(net, alice)"),
     "raise_fee": "receipt = alice.pay(5_000, bob)",

@@ -113,7 +113,7 @@ def test_a_wallet_without_sats_for_a_second_coin_still_swaps(net, bob):
         to_pay = bob.pay(5_000, "alice").fee
     bob.pay(bob.balance().sats - to_pay - fee, "alice")
     net.mine()
-    assert bob.swap("AB", "A", 100).got == 99
+    assert bob.swap("AB", "A", 100).amount_out == 99
     assert sizes(bob) == [2]
 
 
@@ -125,7 +125,7 @@ def test_a_coin_that_fills_the_spell_is_refused_with_the_way_out(net, stuck):
     assert "merge('A')" in refusal.value.hint
     assert len(stuck.merge("A")) == 1
     net.mine()
-    assert stuck.swap("AB", "A", 100).got == 99
+    assert stuck.swap("AB", "A", 100).amount_out == 99
     assert sizes(stuck) == [1, 1, 31]
 
 
@@ -135,7 +135,7 @@ def test_a_call_that_can_wait_for_a_block_frees_its_token_itself(net, stuck, mon
             stuck.swap("AB", "A", 100, patience=0.01)
         assert "paid" not in refusal.value.hint
         net.mine()
-        assert stuck.swap("AB", "A", 100).got == 99
+        assert stuck.swap("AB", "A", 100).amount_out == 99
     monkeypatch.setattr(net.network.line, "automine", net.session.faucet().script)
     monkeypatch.setattr(net.session, "automine", True)
     assert stuck.swap("AB", "A", 100).gets == {"A": -100, "B": 99}

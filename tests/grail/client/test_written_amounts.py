@@ -185,8 +185,8 @@ def test_a_wallets_calls_take_only_their_own_token(net):
     alice.transfer("USD", "1_000.5 USD", "bob", once="rent")
     alice.transfer("USD", 1_000_500_000, "bob", once="rent")
     assert net.wallet("bob").balance()["USD"] == 1_000_500_000
-    assert alice.swap("POOL", "USD", "100 USD", min_out="0.049 ETH").gave == 10**8
-    assert net.pool("POOL").quote("USD", buy="0.1 ETH").taken >= 10**8
+    assert alice.swap("POOL", "USD", "100 USD", min_out="0.049 ETH").amount_in == 10**8
+    assert net.pool("POOL").quote("USD", buy="0.1 ETH").amount_out >= 10**8
     assert_rejected(
         alice,
         lambda: alice.transfer("USD", "1 ETH", "bob"),

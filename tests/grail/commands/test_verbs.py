@@ -31,7 +31,7 @@ VERBS = [
     ["pool", "show", "POOL"],
     ["swap", "POOL", "zkBTC", "5", "--wallet", "alice"],
     ["spell", "show", "00" * 32],
-    ["fate", "00" * 32],
+    ["tx-status", "00" * 32],
     ["lost"],
 ]
 

@@ -37,7 +37,7 @@ def restore(monkeypatch: pytest.MonkeyPatch, text: str, name: str = "alice", enc
 
 def test_words_bring_a_wallet_back(net: LocalConnection, monkeypatch: pytest.MonkeyPatch) -> None:
     address = net.wallet("alice").address
-    done = shell("wallet", "words", "--wallet", "alice")
+    done = shell("wallet", "mnemonic", "--wallet", "alice")
     assert len(done.stdout.split()) == 12
     assert "anyone with these words can spend the coins" in done.stderr
     net.session.store.remove(f"{WALLETS}/alice.json")
@@ -57,7 +57,7 @@ def test_wrong_words_make_no_wallet(net: LocalConnection, monkeypatch: pytest.Mo
 
 
 def test_words_of_no_wallet_make_none(net: LocalConnection) -> None:
-    assert "no wallet is called 'bob'" in shell("wallet", "words", "--wallet", "bob").stderr
+    assert "no wallet is called 'bob'" in shell("wallet", "mnemonic", "--wallet", "bob").stderr
     assert net.wallets() == []
 
 

@@ -28,14 +28,3 @@ def test_on_a_constant_sum_it_is_all_that_the_exchange_accepts(most, guess):
 @pytest.mark.parametrize("profit", [lambda n: -n / 1000, lambda _: None, lambda _: 0])
 def test_without_a_profit_there_is_no_trade(profit):
     assert find_best_amount(profit, 10**6) == 0
-
-
-def test_the_names_that_a_copied_play_py_imports_still_work():
-    """The manual of 0.5.0 told users to copy that file."""
-    from grail.comparison.market import Order
-
-    with pytest.warns(DeprecationWarning, match="find_best_amount"):
-        from grail.comparison.arbitrage import best_amount
-
-    assert Order._fields == ("sells", "size", "tolerance")
-    assert best_amount(lambda n: n * (2 * X - n), X // 5) == pytest.approx(X, rel=0.01)

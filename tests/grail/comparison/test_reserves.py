@@ -155,7 +155,7 @@ def test_quotes_curves_and_pickles_have_the_declared_reserves(alice):
     alice.use(app.escrow(X))
     pool = alice.simulation.pool(app)
     quote = pool.quote("A", 10**6)
-    assert (quote.after.a, quote.after.b) == (X + 999_000, X - quote.taken)
+    assert (quote.after.a, quote.after.b) == (X + 999_000, X - quote.amount_out)
     assert all(a * b == pytest.approx(X * X, rel=0.002) for a, b in pool.curve(6))
     assert [*copy.deepcopy(pickle.loads(pickle.dumps(pool))).reserves.values()] == [X, X]
 

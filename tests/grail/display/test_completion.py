@@ -93,8 +93,7 @@ def test_tab_does_not_recurse_into_a_history(variables, monkeypatch):
 
 def test_tab_leaves_out_old_and_internal_names(variables):
     names = {name for value in variables.values() for name in dir(value)}
-    assert not names & {"inner", "portal", "told", "outlook", "fate", "words"}
-    assert variables["receipt"].told == variables["receipt"].summary
+    assert not names & {"inner", "portal", "outlook"}
 
 
 def test_history_has_its_own_help(variables):

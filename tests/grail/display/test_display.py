@@ -203,7 +203,7 @@ def test_a_pool_shows_its_amounts_and_its_whole_id() -> None:
 def test_a_quote_shows_the_trade_on_the_curve() -> None:
     found = pool("zkBTC", "TOK")
     quote = found.quote(found.port.asset_a, 10_000)
-    assert (quote.paid, quote.taken) == (10_000, 36_264_435)
+    assert (quote.amount_in, quote.amount_out) == (10_000, 36_264_435)
     assert str(quote).startswith("10,000 sats of zkBTC would buy 36,264,435 TOK\n")
     # without any loss they would buy 40,000,000; the price goes from 4,000 to 3,306.69 TOK
     assert "9.34 % against the current price" in str(quote)

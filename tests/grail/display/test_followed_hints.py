@@ -167,8 +167,8 @@ def test_the_hint_for_a_ratio_gives_a_minimum_near_the_quote(sim, alice, ratio, 
 @pytest.mark.parametrize(
     ("size", "keyword", "limit"),
     [
-        *(({"amount": "1500 EUR"}, keyword, "6 USD") for keyword in ("min_out", "least")),
-        *(({"buy": "1500 USD"}, keyword, "15000 EUR") for keyword in ("max_in", "most")),
+        ({"amount": "1500 EUR"}, "min_out", "6 USD"),
+        ({"buy": "1500 USD"}, "max_in", "15000 EUR"),
     ],
 )
 def test_the_warning_of_a_loose_limit_offers_a_tight_one(sim, alice, size, keyword, limit):

@@ -23,7 +23,6 @@ KNOWN = {
     "give": ["TOK"],
     "get": ["GOLD", "TOK"],
     "token": ["TOK"],
-    "least": ["1"],
     "min_out": ["1"],
     "buy": ["500"],
     "max_in": ["9000"],
@@ -38,7 +37,7 @@ look-up."""
 VALID = {
     "/pay": {"wallet": "alice", "to": "bob", "token": "TOK", "amount": "1000"},
     "/quote": {"give": "TOK", "get": "GOLD", "amount": "1000"},
-    "/swap": {"wallet": "alice", "give": "TOK", "get": "GOLD", "amount": "1000", "least": "1"},
+    "/swap": {"wallet": "alice", "give": "TOK", "get": "GOLD", "amount": "1000", "min_out": "1"},
     "/apps/{app}/use/{action}": {"wallet": "alice", "arguments": {"amount": "5"}},
 }
 """The first request to each of these routes. They have so many optional fields that generated
@@ -73,7 +72,7 @@ def conforms(examples, modes):
                         part[name] = data.draw(st.sampled_from(choices))
                 if operation.path == "/swap" and usual and mode == "positive":
                     # The schema does not say which of these fields exclude each other.
-                    case.body |= {"amount": "1000", "least": None, "buy": None, "max_in": None}
+                    case.body |= {"amount": "1000", "buy": None, "max_in": None}
                 if usual and mode == "positive" and (valid := unsent.pop(operation.path, None)):
                     setattr(case, "query" if operation.query else "body", valid)
                 if operation.path == "/mine" and case.body and mode == "positive":

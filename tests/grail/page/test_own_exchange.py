@@ -73,7 +73,9 @@ def previewed(served, name, status=200, slippage=None, **arguments):
 
 
 def test_it_has_a_price_a_fee_a_chart_a_curve_and_a_swap_form(served):
-    served.post("swap", wallet="alice", give="TOK", amount="500000", pools=["AMM"], least="396793")
+    served.post(
+        "swap", wallet="alice", give="TOK", amount="500000", pools=["AMM"], min_out="396793"
+    )
     html = view(served, "apps/AMM")
     for text in (
         "1 TOK = 0.64128 GOLD",
@@ -93,7 +95,11 @@ def test_it_is_listed_quoted_and_routed_as_a_pool(served):
     wish = {"give": "TOK", "get": "GOLD", "amount": "2000000"}
     quote = served.get("quote", **wish)
     assert quote == served.get("quote", pool="AMM", **wish)
-    assert (quote["pools"], quote["gets"], quote["cost_percent"]) == (["AMM"], "994974", "50.25")
+    assert (quote["pools"], quote["amount_out"], quote["cost_percent"]) == (
+        ["AMM"],
+        "994974",
+        "50.25",
+    )
     assert "50 %" in quote["warning"]
     served.get("quote", 400, pool="FUND", **wish)
 
@@ -169,7 +175,7 @@ def test_a_preview_has_the_limit_that_sending_keeps(served):
     assert 9_654 <= int(sent["gets"]["GOLD"]) < 9_802
     wish = {"give": "TOK", "get": "GOLD", "amount": "10000", "pool": "POOL"}
     quote = served.get("quote", slippage=1_000, **wish)
-    assert (quote["gets"], quote["least"]) == ("1974", "1777")
+    assert (quote["amount_out"], quote["min_out"]) == ("1974", "1777")
 
 
 def test_a_large_trade_has_a_warning_in_its_preview_and_is_not_refused_for_it(served):

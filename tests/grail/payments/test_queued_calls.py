@@ -64,7 +64,7 @@ def test_the_hint_after_a_trade_of_others_can_be_followed(net, monkeypatch, size
     assert "others traded first" in raised.value.hint
     assert "slippage=" in raised.value.hint
     assert "slippage" not in rewrite_hint_for_api(raised.value.hint)  # POST swap has no such field
-    assert bob.swap("POOL", "A", **size, slippage=300).got > 900
+    assert bob.swap("POOL", "A", **size, slippage=300).amount_out > 900
 
 
 def test_a_simulated_swap_obeys_its_slippage():
@@ -77,7 +77,7 @@ def test_a_simulated_swap_obeys_its_slippage():
     for limits in ({"slippage": -1}, {"slippage": 300, "min_out": 900}):
         with pytest.raises(InvalidInput):
             bob.swap(route, **limits)
-    assert bob.swap(route, slippage=300).got < route.least
+    assert bob.swap(route, slippage=300).amount_out < route.min_out
 
 
 def test_a_terminal_shows_the_place_in_the_queue(net, monkeypatch, capsys):

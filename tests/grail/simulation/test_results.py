@@ -58,7 +58,11 @@ def test_a_wallet_and_its_results_have_the_classes_of_a_chain(sim, alice):
 
 def test_a_receipt_is_a_dataclass_without_the_members_of_a_transaction(alice):
     paid = alice.pay(500, alice)
-    assert dataclasses.asdict(paid) == {"what": "payment", "told": paid.told, "earlier": False}
+    assert dataclasses.asdict(paid) == {
+        "what": "payment",
+        "summary": paid.summary,
+        "earlier": False,
+    }
     assert pickle.loads(pickle.dumps(paid)) == copy.copy(paid) == paid != alice.pay(500, alice)
 
 
@@ -159,7 +163,7 @@ def test_replace_keeps_all_other_members_of_a_result(sim, alice):
     for result in (alice.pay(500, alice), alice.issue(5), swap, preview, steps.receipt):
         copied = dataclasses.replace(result, what="rent")
         assert (copied.what, copied.earlier) == ("rent", False)
-        for name in {*dir(result), "told"} - {"what"}:
+        for name in set(dir(result)) - {"what"}:
             if name[0] != "_" and not callable(member := getattr(result, name, len)):
                 assert getattr(copied, name) == member
 

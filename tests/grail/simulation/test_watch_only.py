@@ -33,7 +33,7 @@ def run_program(net):
     alice.create_pool("GOLD", 10**6, "USD", 10**6, name="POOL")
     carol.submit(keys.sign(carol.prepare.deploy(Club(admin=carol), name="CLUB").psbt))
     club = net.app("CLUB")
-    seen.append(carol.swap("POOL", "USD", 1_000).got)
+    seen.append(carol.swap("POOL", "USD", 1_000).amount_out)
 
     prepared = carol.prepare.swap("POOL", "USD", 1_000, once="k")
     seen += [dict(prepared.gets), prepared.rows[:2], carol.balance().units("GOLD")]

@@ -51,17 +51,12 @@ def test_a_quote_shows_what_rounding_loses(sim):
     assert "rounding" not in str(sim.pool("POOL").quote("USD", buy=2))
 
 
-def test_the_old_names_work_but_are_not_listed(sim):
+def test_a_quote_its_route_and_its_receipt_have_the_same_amounts(sim):
     quote = pickle.loads(pickle.dumps(sim.pool("POOL").quote("SEAT", 3)))
-    names = {"paid": "amount_in", "taken": "amount_out", "least": "min_out"}
-    for result, aliases in (
-        (quote, names),
-        (quote.route, names),
-        (sim.wallet("alice").swap(quote), {"gave": "amount_in", "got": "amount_out"}),
-    ):
-        for old, new in aliases.items():
-            assert getattr(result, old) == getattr(result, new) == quote.as_dict()[new]
-            assert {old, new} & set(dir(result)) == {new}
+    values = quote.as_dict()
+    assert quote.min_out == quote.route.min_out == values["min_out"]
+    for result in (quote, quote.route, sim.wallet("alice").swap(quote)):
+        assert (result.amount_in, result.amount_out) == (values["amount_in"], values["amount_out"])
     assert json.loads(json.dumps(quote.as_dict()))["decimals"] == {"USD": 6}
 
 

@@ -101,7 +101,7 @@ def test_a_pool_without_decimals_is_shown_in_sats():
 def test_quotes_and_states_make_a_frame(net):
     quotes = [net.pool("POOL").quote("USD", 10**digits) for digits in (6, 7)]
     quotes += [pickle.loads(pickle.dumps(quotes[0])), replace(quotes[1])]
-    assert list(pd.DataFrame(quotes).paid) == [10**6, 10**7] * 2
+    assert list(pd.DataFrame(quotes).amount_in) == [10**6, 10**7] * 2
     assert [quote.cost for quote in quotes[2:]] == [quote.cost for quote in quotes[:2]]
     assert list(pd.DataFrame(list(net.app("POOL").history())).action) == ["deploy"]
 

@@ -304,9 +304,8 @@ def test_no_module_of_the_enclave_imports_inside_of_a_function(image: Image) -> 
                         for node in ast.walk(function)
                         if isinstance(node, ast.Import | ast.ImportFrom)
                     ]
-    # The names that programs import from `grail`, old ones too, are no part of an enclave.
+    # The names that programs import from `grail` are no part of an enclave.
     assert set(late) == {
-        ("app/grail/__init__.py", "from grail.compat.lookup import find"),
         ("app/grail/__init__.py", "from importlib import import_module"),
         ("app/grail/__init__.py", "from importlib.metadata import version"),
         # While it stands by an enclave has little in memory; all of its own package is in the image.

@@ -80,15 +80,12 @@ LACKING = "not on this network"
 
 
 def members(thing):
-    """The public names of an object, without those that it has as a plain list or mapping.
-
-    `private` is a name that `compat` keeps for a quote: the inputs of a proof.
-    """
+    """The public names of an object, without those that it has as a plain list or mapping."""
     plain = [base for base in (list, dict, tuple, Mapping, AbstractSet) if isinstance(thing, base)]
     inherited = {name for base in plain + [list] * isinstance(thing, History) for name in dir(base)}
-    hidden_from_tab = {"fate", "outlook", "told", "words"}.intersection(object.__dir__(thing))
+    hidden_from_tab = {"outlook"}.intersection(object.__dir__(thing))
     names = {*dir(thing), *hidden_from_tab}
-    return {name for name in names if not name.startswith("_")} - inherited - {"private"}
+    return {name for name in names if not name.startswith("_")} - inherited
 
 
 def outcome(call):

@@ -134,7 +134,7 @@ class Story:
 
     def swap(self, pool: Contract) -> int:
         """A swap; what came out."""
-        got = self.alice.swap(pool, self.net.zkbtc, 1_000).got
+        got = self.alice.swap(pool, self.net.zkbtc, 1_000).amount_out
         self.net.mine()
         return got
 

@@ -29,7 +29,7 @@ from cryptography.x509.oid import ExtensionOID, SignatureAlgorithmOID
 
 from grail.errors import AttestationInvalid
 from grail.protocol.attestation.emulated import ROOT_NAME
-from grail.protocol.attestation.root import AWS, AWS_ROOT, Root  # noqa: F401 -- re-exported
+from grail.protocol.attestation.root import Root
 
 MAX_AUTHORITIES: Final = 256
 """Maximum number of certificate authorities whose verified signatures are cached: four for each of

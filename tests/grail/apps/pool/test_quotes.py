@@ -75,7 +75,7 @@ def possible(quote: Callable[[], object]) -> None:
 
 def test_a_swap_as_the_protocols_vectors_have_it() -> None:
     quote = quote_swap(STATE, 10_000, Side.A)
-    assert (quote.taken, quote.fee) == (37_394_511, 30)
+    assert (quote.amount_out, quote.fee) == (37_394_511, 30)
     assert (quote.after.a, quote.after.b) == (160_000, 562_605_489)
 
 
@@ -86,7 +86,7 @@ def test_L2_the_most_that_a_swap_may_take(state: PoolState, paid: int, side: Sid
     quote, (reserve_in, reserve_out) = quote_swap(state, paid, side), state.reserves(side)
     kept = Fraction(SCALE - state.fee, SCALE) * paid
     exact = reserve_out - Fraction(reserve_in * reserve_out) / (reserve_in + kept)
-    assert quote.taken == exact.numerator // exact.denominator
+    assert quote.amount_out == exact.numerator // exact.denominator
     assert left(state, "swap", amount=paid, a_to_b=int(side is Side.A)) == quote.after
     after_in, after_out = quote.after.reserves(side)
     assert (after_in - Fraction(paid * state.fee, SCALE)) * after_out >= state.a * state.b
@@ -120,8 +120,8 @@ def test_L1_rounding_never_earns() -> None:
                 quote = quote_swap(state, rng.randint(1, 12), side)
             except InvalidInput:
                 continue
-            mine[side] -= quote.paid
-            mine[Side.B if side is Side.A else Side.A] += quote.taken
+            mine[side] -= quote.amount_in
+            mine[Side.B if side is Side.A else Side.A] += quote.amount_out
             assert quote.after.a * quote.after.b >= state.a * state.b
             state = quote.after
         # never more of one token without less of the other
@@ -259,7 +259,7 @@ def test_a_pool_of_the_first_release_is_read() -> None:
     )
     port = PoolPort.read(contract, coin)
     assert (port.state, port.asset_a, port.asset_b) == (STATE, a, b)
-    assert port.quote(a, 10_000).taken == 37_394_511
+    assert port.quote(a, 10_000).amount_out == 37_394_511
     for bad in ([1, *charm[1:]], charm[:-1], [*charm, 0], [0, b"", *charm[2:]], "no", None):
         with pytest.raises(SpellIncorrect, match="StateInvalid"):
             PoolPort.read(contract, replace(coin, charms={**coin.charms, contract.nft: bad}))

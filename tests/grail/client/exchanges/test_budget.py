@@ -164,7 +164,7 @@ def test_a_route_never_has_two_exchanges_that_call_one_app(either):
     alice.deploy(Taxed(a="C", b="B", treasury=treasury), units=10**11)
     route = either.route("A", "C", MILLION)
     assert len(route.pools) == 2
-    assert alice.swap(route).got == route.taken
+    assert alice.swap(route).amount_out == route.amount_out
 
 
 class Unsaid(PooledApp):
@@ -189,9 +189,9 @@ class Said(Unsaid):
 def test_a_class_with_only_the_names_of_a_pool_is_the_last_choice_of_a_route(either):
     alice = either.wallet("alice")
     unsaid, alone = (alice.deploy(Unsaid(asset_a="A", asset_b=name)) for name in "BC")
-    assert either.route("A", "B", 1_000).taken == 996
+    assert either.route("A", "B", 1_000).amount_out == 996
     assert either.route("A", "C", 1_000).pools == (alone.contract,)
-    assert either.route("A", "B", 1_000, among=[unsaid]).taken == 2_000
-    assert alice.swap(unsaid, "A", 1_000).got == 2_000
+    assert either.route("A", "B", 1_000, among=[unsaid]).amount_out == 2_000
+    assert alice.swap(unsaid, "A", 1_000).amount_out == 2_000
     said = alice.deploy(Said(asset_a="A", asset_b="B"))
     assert either.route("A", "B", 1_000).pools == (said.contract,)

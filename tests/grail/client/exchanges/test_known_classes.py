@@ -58,7 +58,7 @@ SWAPS = {
 def test_each_exchange_of_a_swap_prints_once_and_has_lines(net, capsys, form):
     receipt = SWAPS[form](net, net.wallet("alice"))
     printed = capsys.readouterr().out.splitlines()
-    assert printed[0] == f"selling {receipt.gave}"
+    assert printed[0] == f"selling {receipt.amount_in}"
     assert len(printed) == len(receipt.steps)
     assert str(net.trace(receipt)).count(LINE) == len(receipt.steps)
 

@@ -77,7 +77,11 @@ def test_L12_a_made_up_price_of_the_fee_does_not_make_a_ruinous_path_win(net):
     alice.deploy(Stall(x="A", y="C", percent=1))
     for token in "AC":
         alice.deploy(Stall(x="zkBTC", y=token, percent=10**7))
-    assert net.route("A", "C", 10_000).taken == net.route("A", "C", buy=10_000).paid == 10_000
+    assert (
+        net.route("A", "C", 10_000).amount_out
+        == net.route("A", "C", buy=10_000).amount_in
+        == 10_000
+    )
     alice.deploy(Stall(x="A", y="C", percent=99), name="NEAR")
     assert net.route("A", "C", 10_000).as_dict()["pools"] == ["NEAR"]
 
@@ -94,7 +98,7 @@ def test_L12_an_exchange_that_names_itself_is_left_out(net, monkeypatch):
         patch.setattr(related_apps, "check_app_field_classes", unchecked)
         patch.setattr(related_apps, "find_peer_contracts", lambda *_: {})
         assert alice.deploy(Branch(**good, parent=honest), name="Branch").contract == honest
-    assert net.route("A", "C", 1_000).taken == 1_000
+    assert net.route("A", "C", 1_000).amount_out == 1_000
     with pytest.raises(InvalidInput):
         net.app(honest)
     with Served(net) as served:
@@ -107,7 +111,12 @@ def test_L12_sats_that_an_exchange_takes_count_against_it_and_the_page_tells_the
     alice.deploy(Stall(x="zkBTC", y="B", percent=100))
     alice.deploy(Skimmer(x="A", y="B", percent=101, keeper=net.wallet("bob")), name="SKIM")
     small, large = (net.route("A", "B", units) for units in (97_000, MILLION))
-    assert (small.taken, small.sats, large.taken, large.sats) == (97_000, 0, 1_010_000, 1_000)
+    assert (small.amount_out, small.sats, large.amount_out, large.sats) == (
+        97_000,
+        0,
+        1_010_000,
+        1_000,
+    )
     with Served(net) as served:
         assert "1,000 sats" in served.get("quote", give="A", get="B", amount=MILLION)["warning"]
 
@@ -115,9 +124,9 @@ def test_L12_sats_that_an_exchange_takes_count_against_it_and_the_page_tells_the
 def test_L12_each_description_is_fetched_and_parsed_once_for_all_routes(net, monkeypatch):
     other = net.connect()
     other.session.known_apps = KnownApps(MemoryStore())
-    assert other.route("A", "C", 1_000).taken == 1_000
+    assert other.route("A", "C", 1_000).amount_out == 1_000
     monkeypatch.delattr(shipped_cache, "parse_description")
-    assert other.route("A", "C", 2_000).taken == 2_000
+    assert other.route("A", "C", 2_000).amount_out == 2_000
 
 
 def test_an_exchange_that_is_larger_than_the_cache_is_routed(monkeypatch):
@@ -126,14 +135,14 @@ def test_an_exchange_that_is_larger_than_the_cache_is_routed(monkeypatch):
         alice = net.wallet("alice")
         x, y = (alice.issue(10**9, name).token for name in "XY")
         alice.deploy(Stall(x=x, y=y, percent=90))
-        assert net.route(x, y, MILLION).taken == 900_000
+        assert net.route(x, y, MILLION).amount_out == 900_000
 
 
 def test_L12_an_exchange_that_fills_the_cache_hides_no_other(net, monkeypatch):
     monkeypatch.setattr(listing, "MAX_CACHED_BYTES", 1_000)
     net.wallet("alice").deploy(Skimmer(x="A", y="C", percent=1, keeper=net.wallet("bob")))
     other = net.connect()
-    assert [other.route("A", "C", MILLION).taken for _ in range(3)] == [MILLION] * 3
+    assert [other.route("A", "C", MILLION).amount_out for _ in range(3)] == [MILLION] * 3
 
 
 class Orphan(Skimmer):
@@ -194,7 +203,7 @@ def _as_a_strangers(net, monkeypatch, decoys):
 def test_L12_a_decoy_that_quotes_best_and_cannot_trade_is_left_out(net, monkeypatch, kind):
     alice = net.wallet("alice")
     _as_a_strangers(net, monkeypatch, [DECOYS[kind](alice) for _ in range(2)])
-    assert alice.swap(net.route("A", "B", 1_000)).got == 1_000
+    assert alice.swap(net.route("A", "B", 1_000)).amount_out == 1_000
 
 
 def test_L12_decoys_that_use_up_the_rehearsals_leave_the_trusted_exchanges(net, monkeypatch):
@@ -203,7 +212,7 @@ def test_L12_decoys_that_use_up_the_rehearsals_leave_the_trusted_exchanges(net, 
     monkeypatch.setattr(dry_runs, "CONSTRAINT_BUDGET", dry_runs.MIN_CONSTRAINTS)
     monkeypatch.setattr(dry_runs, "draft_app_calls", drafted)
     with pytest.warns(AppWarning):
-        assert net.route("A", "B", 1_000).taken == 1_000
+        assert net.route("A", "B", 1_000).amount_out == 1_000
     assert drafted.call_count == 1
 
 
@@ -217,7 +226,7 @@ def test_a_route_says_that_it_leaves_out_a_better_exchange_that_bars_another_wal
         route = net.route("A", "B", 1_000)
     assert "CLUB" in route.warning
     assert "CLUB" in str(route)
-    assert alice.swap(net.route("A", "B", 1_000, among=[club])).got == 2_000
+    assert alice.swap(net.route("A", "B", 1_000, among=[club])).amount_out == 2_000
 
 
 def test_an_exchange_that_refuses_one_wallet_is_still_the_route_if_there_is_no_other(
@@ -225,7 +234,7 @@ def test_an_exchange_that_refuses_one_wallet_is_still_the_route_if_there_is_no_o
 ):
     alice, bob = net.wallet("alice"), net.wallet("bob")
     _as_a_strangers(net, monkeypatch, [alice.deploy(Club(x="C", y="A", percent=200, barred=bob))])
-    assert alice.swap(net.route("C", "A", 1_000)).got == 2_000
+    assert alice.swap(net.route("C", "A", 1_000)).amount_out == 2_000
 
 
 def test_L12_a_decoy_whose_key_verifies_no_proof_is_left_out_and_a_true_offer_wins(monkeypatch):
@@ -242,4 +251,4 @@ def test_L12_a_decoy_whose_key_verifies_no_proof_is_left_out_and_a_true_offer_wi
             alice.issue(10**13, name)
         decoy = forged_apps.deploy(alice, Stall(**BETTER), with_another_key)
         _as_a_strangers(net, monkeypatch, [decoy, alice.deploy(Stall(x="A", y="B", percent=150))])
-        assert alice.swap(net.route("A", "B", 1_000)).got == 1_500
+        assert alice.swap(net.route("A", "B", 1_000)).amount_out == 1_500

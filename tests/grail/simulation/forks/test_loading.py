@@ -194,4 +194,4 @@ def test_a_real_wallet_does_not_trade_at_a_forks_pool(net):
     assert "sim.wallet" in caught.value.hint
     assert net.height == height
     rehearsal = sim.wallet("alice").swap(view.quote(gold, 1_000))
-    assert alice.swap(net.app(sim.app("POOL")), gold, 1_000).got == rehearsal.got
+    assert alice.swap(net.app(sim.app("POOL")), gold, 1_000).amount_out == rehearsal.amount_out

@@ -1,7 +1,4 @@
-"""Resolves arguments that have two names, and explains names that users know from other tools.
-
-Such a name gets a hint instead of an alias if our closest equivalent behaves differently.
-"""
+"""Hints for names that users know from other tools, where our equivalent behaves differently."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A standard name does what the earlier name does, and a name with another meaning gets a hint."""
+"""Standard names work in the same way on each network, and other tools' names get a hint."""
 
 from __future__ import annotations
 
@@ -10,11 +10,7 @@ from drivers import shell
 
 import grail
 from grail.errors import InvalidInput, LimitMissed, Unavailable, WrongArguments
-from grail.verification.program import Counterexample, Story
-
-pytestmark = pytest.mark.filterwarnings("error::DeprecationWarning")
-
-EARLIER_NAMES = {"min_out": "least", "max_in": "most"}
+from grail.verification.program import Counterexample
 
 each_trade = pytest.mark.parametrize(
     ("method", "arguments", "keyword", "met", "missed"),
@@ -38,7 +34,7 @@ class Counter(grail.PooledApp):
 
     @grail.invariant
     def stores_its_argument(self, step) -> bool:
-        return step.action != "put" or self.count == step.args.min_out == step.given.min_out
+        return step.action != "put" or self.count == step.args.min_out
 
     @grail.invariant
     def argument_is_small(self, step) -> bool:
@@ -74,15 +70,11 @@ def network(request):
 
 
 @each_trade
-def test_a_limit_holds_under_either_name(network, *, method, arguments, keyword, met, missed):
+def test_a_trade_keeps_its_limit(network, *, method, arguments, keyword, met, missed):
     trade = getattr(network.wallet("alice"), method)
-    earlier_keyword = EARLIER_NAMES[keyword]
-    for name in (keyword, earlier_keyword):
-        with pytest.raises(LimitMissed):
-            trade("POOL", **arguments, **{name: missed})
-    with pytest.raises(WrongArguments):
-        trade("POOL", **arguments, **{keyword: met, earlier_keyword: met})
-    assert not trade("POOL", **arguments, **{earlier_keyword: met}, once="key").earlier
+    with pytest.raises(LimitMissed):
+        trade("POOL", **arguments, **{keyword: missed})
+    assert not trade("POOL", **arguments, **{keyword: met}, once="key").earlier
     assert trade("POOL", **arguments, **{keyword: met}, once="key").earlier
 
 
@@ -91,57 +83,44 @@ def test_a_minimum_of_zero_keeps_the_default_protection(network):
     with pytest.raises(grail.Refused) as caught:
         alice.swap("POOL", "GOLD", 10**8, min_out=0)
     assert caught.value.rule == "PriceUnfair"
-    with pytest.raises(WrongArguments):
-        alice.swap("POOL", "GOLD", 1_000, min_out=0, least=0)
 
 
 def test_wait_takes_a_timeout(network):
     receipt = network.wallet("alice").pay(5_000, network.wallet("bob"))
-    assert network.wait(receipt, timeout=5) == network.wait(receipt, seconds=5) == 1
-    with pytest.raises(Unavailable) as by_timeout:
+    assert network.wait(receipt, timeout=5) == 1
+    with pytest.raises(Unavailable):
         network.wait(receipt, 2, timeout=0)
-    with pytest.raises(Unavailable) as by_seconds:
-        network.wait(receipt, 2, seconds=0)
-    assert str(by_timeout.value) == str(by_seconds.value)
-    with pytest.raises(WrongArguments):
-        network.wait(receipt, 1, 5, timeout=5)
 
 
 def test_each_receipt_has_a_summary(network):
     alice = network.wallet("alice")
     swap = alice.swap("POOL", "GOLD", 1_000)
     for receipt in (swap, *swap.steps, alice.pay(1_000, network.wallet("bob"))):
-        assert receipt.summary == receipt.told != ""
+        assert receipt.summary
 
 
-def test_a_mnemonic_restores_a_wallet_and_stays_out_of_errors(chain):
+def test_a_mnemonic_restores_a_wallet(chain):
     alice = chain.wallet("alice")
     mnemonic = alice.mnemonic()
-    assert mnemonic == alice.words()
     assert chain.restore("again", mnemonic=mnemonic).address == alice.address
-    with pytest.raises(WrongArguments) as caught:
-        chain.restore("third", mnemonic, mnemonic=mnemonic)
-    assert mnemonic[:15] not in f"{caught.value} {caught.value.hint}"
 
 
 def test_asyncio_has_the_standard_names(chain):
     async def trade():
         network = grail.aio(chain)
         alice = await network.wallet("alice")
-        assert alice.mnemonic() == alice.words()
+        assert alice.mnemonic() == chain.wallet("alice").mnemonic()
         receipt = await alice.swap("POOL", "GOLD", 1_000, min_out=900)
-        assert await network.tx_status(receipt) == await network.fate(receipt)
+        assert (await network.tx_status(receipt)).confirmations == 1
 
     asyncio.run(trade())
 
 
 def test_proofs_read_args_and_report_counterexamples():
     report = grail.verify(Counter)
-    assert report.invariants is report.promises
     assert report.invariants["stores_its_argument"].verdict == "proved"
     broken = report.invariants["argument_is_small"]
-    assert broken.counterexample is broken.story
-    assert type(broken.counterexample) is Counterexample is Story
+    assert type(broken.counterexample) is Counterexample
 
 
 def test_an_app_keeps_its_own_names(network):
@@ -153,32 +132,23 @@ def test_an_app_keeps_its_own_names(network):
 
 @pytest.mark.usefixtures("chain")
 @pytest.mark.parametrize(
-    ("command", "option", "earlier_option", "missed"),
+    ("command", "option", "missed"),
     [
-        ("swap POOL GOLD 1000", "--min-out", "--least", "2000"),
-        ("swap POOL GOLD --buy 1000", "--max-in", "--most", "500"),
-        ("pool add POOL 1000 1000", "--min-out", "--least", "2000"),
-        ("pool remove POOL 1000", "--min-out", "--least", "900 2000"),
+        ("swap POOL GOLD 1000", "--min-out", "2000"),
+        ("swap POOL GOLD --buy 1000", "--max-in", "500"),
+        ("pool add POOL 1000 1000", "--min-out", "2000"),
+        ("pool remove POOL 1000", "--min-out", "900 2000"),
     ],
 )
-def test_a_command_takes_either_option_but_not_both(command, option, earlier_option, missed):
-    def run_with(options):
-        return shell.grail(*f"{command} --wallet alice {options}".split())
-
-    standard = run_with(f"{option} {missed}")
-    assert standard.returncode == 3
-    assert standard.stderr == run_with(f"{earlier_option} {missed}").stderr
-    both = run_with(f"{option} {missed} {earlier_option} {missed}")
-    assert both.returncode == 2
-    assert earlier_option in both.stderr
+def test_a_command_keeps_its_limit(command, option, missed):
+    assert shell.grail(*f"{command} --wallet alice {option} {missed}".split()).returncode == 3
 
 
-def test_a_command_prints_the_same_under_either_name(chain):
+def test_commands_print_a_status_and_a_mnemonic(chain):
     alice = chain.wallet("alice")
     txid = str(alice.pay(5_000, chain.wallet("bob")).txid)
-    assert shell.told("tx-status", txid) == shell.told("fate", txid)
-    for name in ("mnemonic", "words"):
-        assert shell.grail("wallet", name, "--wallet", "alice").stdout.strip() == alice.mnemonic()
+    assert shell.told("tx-status", txid)["txid"] == txid
+    assert shell.grail("wallet", "mnemonic", "--wallet", "alice").stdout.strip() == alice.mnemonic()
 
 
 def test_a_name_with_another_meaning_leads_to_ours(network):
