@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable
 from typing import NamedTuple
 
-from grail.client.exchanges.market import COARSE_UNITS, Fill, Market
+from grail.client.exchanges.market import COARSE_UNITS, Fill, Quotes
 from grail.comparison.arbitrage import find_best_trade
 from grail.comparison.venue import Venue
 
@@ -42,7 +42,7 @@ class Arbitrageur:
     def __init__(self, venue: Venue, price: float) -> None:
         self.venue = venue
         self.price = price
-        self._cached_market: Market | None = None
+        self._cached_market: Quotes | None = None
         self._rates: dict[int, MarginalRate] = {}
         self._probes_work = True
         # the last best trade, for each unit of margin and of size
@@ -181,7 +181,7 @@ class Arbitrageur:
         return False
 
 
-def _is_trade_size_capped(market: Market, side: int, fill: Fill) -> bool:
+def _is_trade_size_capped(market: Quotes, side: int, fill: Fill) -> bool:
     larger_offer = fill.paid + fill.paid // 20 + 2
     if market.has_quoted_at_least(side, larger_offer):  # accepted amounts form one range
         return False

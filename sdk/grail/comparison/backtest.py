@@ -43,7 +43,7 @@ class ExchangeSetup:
     """An exchange to compare. `base` is the side of the priced token.
 
     `market` is the first price in the market, and `value` that of the reserves then. `index` is
-    that of the exchange's `Market`, and `funds` the sats of a new wallet. `counts_all_holdings` is
+    that of the exchange's `Quotes`, and `funds` the sats of a new wallet. `counts_all_holdings` is
     True if nothing says which holdings are reserves.
     """
 

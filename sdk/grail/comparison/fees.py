@@ -7,7 +7,7 @@ from itertools import product
 from typing import Any
 
 from grail.client.exchanges.declarations import FeeUnits, StatedFee, fee_share_to_units
-from grail.client.exchanges.market import Fill, Market
+from grail.client.exchanges.market import Fill, Quotes
 from grail.comparison.venue import Trade, Venue
 
 MIN_EXACT_RESERVE = 10**7
@@ -181,7 +181,7 @@ class MeasuredFee:
         # a sender's discount
         return fee[0] - (amount_in - trade.paid), fee[1] - (trade.taken - amount_out)
 
-    def _measure_product_fee(self, market_after: Market, trade: Trade) -> float | None:
+    def _measure_product_fee(self, market_after: Quotes, trade: Trade) -> float | None:
         side = trade.side
         low, high = _bound_implied_fee(trade.before, side, trade.quoted, on_output=self._on_output)
         assert self._product_fees is not None
@@ -266,7 +266,7 @@ def _bound_implied_fee(
     return low - 1e-12, high + 1e-12
 
 
-def _fit_constant_product_fees(market: Market, *, on_output: bool) -> tuple[float, float] | None:
+def _fit_constant_product_fees(market: Quotes, *, on_output: bool) -> tuple[float, float] | None:
     """The fee in each direction, if trades of several sizes fit a constant product and show it."""
     if not all(market.reserves):
         return None
@@ -291,7 +291,7 @@ def _fit_constant_product_fees(market: Market, *, on_output: bool) -> tuple[floa
     return fees[0], fees[1]
 
 
-def _has_asymmetric_fee(market: Market, size: float) -> bool:
+def _has_asymmetric_fee(market: Quotes, size: float) -> bool:
     """Whether the two rates are the reserves' ratio less two different round fees."""
     a, b = market.reserves
     if not (a and b):

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from grail.client.exchanges.market import ROUNDING_UNITS, Fill, Market
+from grail.client.exchanges.market import ROUNDING_UNITS, Fill, Quotes
 
 PRECISION = 0.001
 """A search ends when it knows the amount or the profit to within this share."""
@@ -27,7 +27,7 @@ MAX_QUOTES = 7
 
 
 def interpolate_best_trade(
-    market: Market, side: int, unit_value: float, quotes: Sequence[Fill | None]
+    market: Quotes, side: int, unit_value: float, quotes: Sequence[Fill | None]
 ) -> Fill | None:
     """Return the best trade, starting from some quotes; None if another search must find it.
 

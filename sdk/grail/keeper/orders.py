@@ -13,7 +13,7 @@ from fractions import Fraction
 from typing import Any
 
 from grail.apps.pool.rules import SCALE
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.orders.limits import quote_whole_order
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import PlacedOrder
@@ -47,7 +47,7 @@ class FillQueue:
         for age, order in enumerate(orders):
             self._sides[order.direction.side].append((age, order))
 
-    def take_batch(self, market: Market, is_ready: OrderTest) -> Batch:
+    def take_batch(self, market: Quotes, is_ready: OrderTest) -> Batch:
         """Remove and return the orders of the next fill; none if the queue is exhausted."""
         while any(self._sides):
             queue = min(filter(None, self._sides), key=lambda side: side[0][0])
@@ -83,13 +83,13 @@ def _get_limit(order: PlacedOrder) -> Fraction:
     return Fraction(order.least, order.amount_in)
 
 
-def _quote_rate(market: Market, side: int, units: int) -> Fraction | None:
+def _quote_rate(market: Quotes, side: int, units: int) -> Fraction | None:
     """Return the output for each unit of a trade; None unless the exchange takes all units."""
     amount_out = quote_whole_order(market, side, units)
     return Fraction(amount_out, units) if amount_out else None
 
 
-def _can_fill_alone(market: Market, order: PlacedOrder) -> bool:
+def _can_fill_alone(market: Quotes, order: PlacedOrder) -> bool:
     rate = _quote_rate(market, order.direction.side, order.amount_in)
     return rate is not None and rate >= _get_limit(order)
 

@@ -10,7 +10,7 @@ from grail.client.app_history import AppEvent
 from grail.client.cards import network_card
 from grail.client.cards.app_card import CHART_CALLS
 from grail.client.cards.chain_reading import Freshness
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.metrics.source import MetricSource
 from grail.display.card_sections import format_preview
 from grail.display.key_figures import abbreviate_id
@@ -71,7 +71,7 @@ class SimulatedAppSource:
         """See `AppSource`."""
         return SimulatedSource(self._world, self._state)
 
-    def build_market(self) -> Market:
+    def build_market(self) -> Quotes:
         """See `AppSource`."""
         return markets.build_market(self._world, self._state)
 

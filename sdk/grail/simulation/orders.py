@@ -10,7 +10,7 @@ from itertools import dropwhile
 from typing import Any
 
 from grail.calls.user_warnings import warn
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.orders.chosen_desks import choose_desk_name, format_desk_name
 from grail.client.orders.deploying import TRIAL_SENDER, build_desk, forecast_desk_error
 from grail.client.orders.listing import DeskOrders
@@ -127,7 +127,7 @@ class SimulatedDeskReader(DeskReader):
                 earlier.append(SimulatedDeskReader(self._sim, state.app.contract))
         return DeskOrders(self, earlier)
 
-    def build_market(self, *, confirmed: bool = False) -> Market:  # noqa: ARG002
+    def build_market(self, *, confirmed: bool = False) -> Quotes:  # noqa: ARG002
         """See `DeskReader`. All calls of a simulation are its user's own."""
         world = self._sim.world
         exchange = markets.get_exchange_state(world, self.exchange.contract)

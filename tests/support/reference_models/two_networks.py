@@ -18,7 +18,7 @@ from grail.client.app_history import AppEvent, History
 from grail.client.async_app import AppAction, Preview
 from grail.client.deployed_app import DeployedApp
 from grail.client.deposits import PendingDeposit
-from grail.client.exchanges.market import Fill, Market
+from grail.client.exchanges.market import Fill, Quotes
 from grail.client.holdings import Holdings
 from grail.client.rosters import Reserves
 from grail.client.together.block import TogetherPreview
@@ -61,7 +61,7 @@ OPAQUE = (
         PoolPort,
         PoolState,
         Fill,
-        Market,
+        Quotes,
         Quoted,
         Labels,
         LiveStatus,

@@ -18,7 +18,7 @@ from grail.client.app_coins import (
 )
 from grail.client.app_history import AppEvent
 from grail.client.cards.chain_reading import Freshness
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.maps.views import MapView, SetView
 from grail.client.metrics.handles import render_overview as render_metrics
 from grail.client.metrics.source import MetricSource
@@ -94,7 +94,7 @@ class AppSource(Protocol):
     def open_metrics(self) -> MetricSource:
         """Return the source of the app's metrics."""
 
-    def build_market(self) -> Market:
+    def build_market(self) -> Quotes:
         """Return the exchange as it is now."""
 
     def iter_recent_prices(self) -> Iterator[tuple[int | None, float | None]]:

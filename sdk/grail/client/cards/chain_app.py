@@ -11,7 +11,7 @@ from grail.client.apps.old_handles import explain_outdated
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.cards.app_card import CHART_CALLS
 from grail.client.cards.chain_reading import Freshness
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.exchanges.on_chain import build_current_market
 from grail.client.exchanges.prices import find_price_after
 from grail.client.metrics.chain_source import ChainSource
@@ -59,7 +59,7 @@ class ChainApp:
         """See `AppSource`."""
         return ChainSource(self._app)
 
-    def build_market(self) -> Market:
+    def build_market(self) -> Quotes:
         """See `AppSource`."""
         return build_current_market(self._app)
 

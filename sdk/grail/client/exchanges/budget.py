@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 
-from grail.client.exchanges.market import Market, Run
+from grail.client.exchanges.market import Quotes, Run
 from grail.contract.circuits.work import Allowance, OverBudget, charge_runs_to
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
@@ -33,12 +33,12 @@ class SearchBudget:
         self._measuring_allowance = Allowance(WORK_PER_SEARCH)
         self.exhausted = set[Contract]()
 
-    def is_limited(self, market: Market) -> bool:
+    def is_limited(self, market: Quotes) -> bool:
         """Whether an exchange is untrusted, so that its work is limited."""
         return market.contract in self._allowances
 
     @contextmanager
-    def charge_exchange(self, market: Market) -> Iterator[None]:
+    def charge_exchange(self, market: Quotes) -> Iterator[None]:
         """Charge the `with` block to an exchange. Raises `InvalidInput` if over budget."""
         allowance = self._allowances.get(market.contract)
         try:
@@ -49,7 +49,7 @@ class SearchBudget:
             raise _make_over_budget_error(market) from None
 
     @contextmanager
-    def charge_measurement(self, path: Collection[Market]) -> Iterator[None]:
+    def charge_measurement(self, path: Collection[Quotes]) -> Iterator[None]:
         """As `charge_exchange`, for the prices of a path that the search has chosen."""
         limited_markets = [*filter(self.is_limited, path)]
         try:
@@ -64,7 +64,7 @@ class SearchBudget:
         for contract in exchanges:
             self._allowances[contract].left += work or WORK_PER_SEARCH
 
-    def limit_market(self, market: Market) -> Market:
+    def limit_market(self, market: Quotes) -> Quotes:
         """Return a market that rejects every trade once its work is used up."""
 
         def run_within_budget(side: int, units: int) -> Run:
@@ -74,7 +74,7 @@ class SearchBudget:
         return replace(market, run=run_within_budget) if self.is_limited(market) else market
 
 
-def _make_over_budget_error(market: Market) -> InvalidInput:
+def _make_over_budget_error(market: Quotes) -> InvalidInput:
     return InvalidInput(
         f"{market.name} takes too long to run for an app without a name on this machine",
         hint="to use it anyway, give it a name, or list it in among=",

@@ -15,7 +15,7 @@ from grail.bitcoin.script import p2tr
 from grail.client.apps.payees import check_payees
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.budget import SearchBudget
-from grail.client.exchanges.market import Fill, Market
+from grail.client.exchanges.market import Fill, Quotes
 from grail.client.exchanges.on_chain import build_current_market, build_swap_call
 from grail.client.exchanges.paths import Hop, PathQuote
 from grail.crypto.schnorr import NUMS
@@ -59,7 +59,7 @@ class DryRuns:
         self.skip_warning = ""
 
     async def find_best_working_path(
-        self, markets: Sequence[Market], search: Callable[[Sequence[Market]], Awaitable[PathQuote]]
+        self, markets: Sequence[Quotes], search: Callable[[Sequence[Quotes]], Awaitable[PathQuote]]
     ) -> PathQuote:
         """The best path that passes, or else the best of all: its swap then says what fails.
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from grail.client.exchanges.budget import SearchBudget
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.exchanges.paths import find_best_path, quote_best_output, quote_path
 from grail.protocol.charms.app import App
 
 
 def estimate_hop_cost(
-    markets: Sequence[Market],
+    markets: Sequence[Quotes],
     zkbtc: App,
     token_pair: tuple[App, App],
     size: tuple[int, bool],

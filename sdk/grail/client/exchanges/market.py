@@ -1,4 +1,4 @@
-"""`Market`: an exchange in one state. Its quotes, prices and fee come from running its action.
+"""`Quotes`: an exchange in one state. Its quotes, prices and fee come from running its action.
 
 They rely on no formula of a curve, and on nothing that an app says about itself. Declared reserves
 are only displayed.
@@ -72,7 +72,7 @@ class Run(NamedTuple):
 
     gets: tuple[int, int]
     reserves: tuple[int, int]
-    then: Callable[[], Market]
+    then: Callable[[], Quotes]
     sats: int = 0
     carriers: int = 0
     takes_more: bool = False
@@ -121,7 +121,7 @@ class Siblings(NamedTuple):
     """All tokens of an exchange of more than two, with their names, and the market of each pair."""
 
     names: dict[App, str]
-    market: Callable[[int], Market]
+    market: Callable[[int], Quotes]
 
 
 def make_not_an_exchange_error(name: str) -> InvalidInput:
@@ -133,7 +133,7 @@ def make_not_an_exchange_error(name: str) -> InvalidInput:
 
 
 @dataclass(frozen=True)
-class Market:
+class Quotes:
     """An exchange in one state. A *side* is the index in `pair` of the token that is paid.
 
     `run` runs the action for a side and an amount, and raises a `GrailError` if the app refuses.
@@ -157,7 +157,7 @@ class Market:
     """Whether one of the two tokens is the app's own, of which it needs no reserve."""
     source: ExchangeClass | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The app's class, if this program has it."""
-    trials: Market | None = field(default=None, compare=False, repr=False, kw_only=True)
+    trials: Quotes | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The same market with a faster `run` and without useful errors, for `tried`."""
     fixed_fee: Fraction | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The fee of a built-in pool, which is known without its class."""
@@ -179,7 +179,7 @@ class Market:
             state["declared_reserves"] = self.declared_reserves
         return state | {"_fills": {}, "_rates": rates}
 
-    def __deepcopy__(self, _memo: object) -> Market:
+    def __deepcopy__(self, _memo: object) -> Quotes:
         clone = replace(self)
         if self.source is None:  # an unpickled market cannot compute them again
             vars(clone)["declared_reserves"] = self.declared_reserves
@@ -219,13 +219,13 @@ class Market:
         """How displays show `price`."""
         return PriceScale.from_pair(self.denomination(0), self.denomination(1))
 
-    def each_pair(self) -> list[Market]:
+    def each_pair(self) -> list[Quotes]:
         """The markets of all pairs of the exchange."""
         if self.siblings is None:
             return [self]
         return [self.siblings.market(index) for index, _ in enumerate(combinations(self.tokens, 2))]
 
-    def between(self, one: App, other: App) -> Market:
+    def between(self, one: App, other: App) -> Quotes:
         """The exchange's market for two tokens. Raises `InvalidInput` if it has none."""
         if {one, other} == {*self.pair}:
             return self

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from grail.apps.pool.quotes import fee_text
 from grail.client.exchanges.declarations import find_stated_fee
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.display import amount
 from grail.display.amounts import Denomination
 
@@ -45,7 +45,7 @@ class TradeFee(NamedTuple):
 
 
 def report_trade_fee(
-    market: Market, side: int, paid: int, taken: int, *, is_repeat: bool = False
+    market: Quotes, side: int, paid: int, taken: int, *, is_repeat: bool = False
 ) -> TradeFee:
     """Return the fee of a trade. With `is_repeat`, it was made in an earlier, unknown state."""
     if market.fixed_fee is not None:
@@ -58,7 +58,7 @@ def report_trade_fee(
     return TradeFee(market.fee_in(side, paid, taken))
 
 
-def _read_stated_fee(market: Market, side: int, paid: int, taken: int) -> TradeFee | None:
+def _read_stated_fee(market: Quotes, side: int, paid: int, taken: int) -> TradeFee | None:
     source = market.source
     if source is None or (stated := find_stated_fee(source.app, market.name)) is None:
         return None
@@ -73,7 +73,7 @@ def _read_stated_fee(market: Market, side: int, paid: int, taken: int) -> TradeF
     return TradeFee(ceil(paid * share), share, round(fee_out), stated.is_method)
 
 
-def describe_fee_rate(market: Market) -> str:
+def describe_fee_rate(market: Quotes) -> str:
     """Describe an exchange's fee in its current state. Returns "" if nothing shows it."""
     if market.fixed_fee is not None:
         return _format_share(market.fixed_fee)

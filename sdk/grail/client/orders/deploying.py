@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from grail.apps.orders.rules import DeskClass, make_desk_class
-from grail.client.exchanges.market import COARSE_UNITS, Market, Run
+from grail.client.exchanges.market import COARSE_UNITS, Quotes, Run
 from grail.client.orders.fill_size import count_fill_values
 from grail.client.orders.reader import TOKEN_FIELDS
 from grail.contract.app_class.interfaces.signatures import uses_app_values
@@ -21,7 +21,7 @@ TRIAL_SENDER = b"\x51\x20" + bytes(32)
 _INTERFACE_REASON = "it uses an app behind an interface, which an action with orders cannot do"
 
 
-def build_desk(exchange_class: type, market: Market) -> PooledApp:
+def build_desk(exchange_class: type, market: Quotes) -> PooledApp:
     """Return the argument of `wallet.deploy`. `market` is the exchange for `TRIAL_SENDER`."""
     for run in _iter_trial_runs(market):
         if run.is_costly:
@@ -48,7 +48,7 @@ def build_desk(exchange_class: type, market: Market) -> PooledApp:
     return make_desk_class(exchange_class)(**fields)
 
 
-def _iter_trial_runs(market: Market) -> Iterator[Run]:
+def _iter_trial_runs(market: Quotes) -> Iterator[Run]:
     """Yield an accepted trade in each direction, if any. An exchange may limit a trade's size."""
     for side, reserve in enumerate(market.reserves):
         units = max(reserve >> 4, COARSE_UNITS)

@@ -10,7 +10,7 @@ from grail.bitcoin.tx import Tx
 from grail.client.app_coins import CoinViews
 from grail.client.apps.related_apps import rewind_to_confirmed
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.exchanges.on_chain import build_market_at
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import STATES_BY_ACTION, PlacedOrder
@@ -56,7 +56,7 @@ class ChainDeskReader(DeskReader):
         """See `DeskReader`."""
         return self._session.ledger.height
 
-    def build_market(self, *, confirmed: bool = False) -> Market:
+    def build_market(self, *, confirmed: bool = False) -> Quotes:
         """See `DeskReader`."""
         chain = self.exchange.now()
         if confirmed:

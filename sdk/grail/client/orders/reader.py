@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.orders.limits import check_order_terms, quote_market_limit
 from grail.client.orders.terms import OrderOptions, OrderRequest, OrderTerms
 from grail.client.orders.views import STATES_BY_ACTION, Direction, PlacedOrder
@@ -73,7 +73,7 @@ class DeskReader(ABC):
         """The height of the newest block."""
 
     @abstractmethod
-    def build_market(self, *, confirmed: bool = False) -> Market:
+    def build_market(self, *, confirmed: bool = False) -> Quotes:
         """The exchange as it treats the desk; if `confirmed`, without others' unconfirmed calls."""
 
     @abstractmethod

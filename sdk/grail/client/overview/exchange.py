@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 
-from grail.client.exchanges.market import Market
+from grail.client.exchanges.market import Quotes
 from grail.client.exchanges.trade_fees import describe_fee_rate
 from grail.display import Html, tag
 from grail.display.chart import ChartPoint, render_curve_chart
@@ -49,7 +49,7 @@ class ExchangeSummary:
 
 
 def summarize_market(
-    market: Market, units: tuple[Unit, ...], *, with_curve: bool = True
+    market: Quotes, units: tuple[Unit, ...], *, with_curve: bool = True
 ) -> ExchangeSummary:
     """Measure an exchange by trial trades. Its curve takes most of them."""
     first, *others = market.tokens
@@ -102,7 +102,7 @@ def _render_price(price: Fraction | None, base: Unit, quote: Unit) -> str:
     return tag("div", forth) + tag("div", back)
 
 
-def _render_curve(market: Market, base: Unit, quote: Unit) -> Html:
+def _render_curve(market: Quotes, base: Unit, quote: Unit) -> Html:
     now, *points = (
         (Fraction(x, base.denomination.scale), Fraction(y, quote.denomination.scale))
         for x, y in (market.provider_reserves, *market.curve(CURVE_POINTS, 2.0))

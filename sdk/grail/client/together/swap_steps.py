@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from grail.client.async_app import Preview
-from grail.client.exchanges.market import Market, get_pair_sales
+from grail.client.exchanges.market import Quotes, get_pair_sales
 from grail.client.exchanges.paths import build_hops, quote_path
 from grail.client.together.checks import reject_options_of_the_whole
 from grail.client.together.linked import Linked, Source, get_formula
@@ -86,7 +86,7 @@ class SwapSteps:
             )
 
     def iter_calls(
-        self, markets: Sequence[Market], descriptions: Sequence[Description]
+        self, markets: Sequence[Quotes], descriptions: Sequence[Description]
     ) -> Iterator[tuple[str, dict[str, object]]]:
         """Yield each exchange's action and its arguments. Add each call's preview to `previews`."""
         order = self._order
@@ -116,7 +116,7 @@ class SwapSteps:
             units = self.previews[-1].gets.get(output, 0)
 
     def check_quote(
-        self, markets: Sequence[Market], height: int, limits: TotalLimits, gains: Sequence[Gain]
+        self, markets: Sequence[Quotes], height: int, limits: TotalLimits, gains: Sequence[Gain]
     ) -> None:
         """Raise and warn as `wallet.swap` does. `gains` are those of the block's steps so far.
 

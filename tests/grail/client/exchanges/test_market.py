@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from grail.client.exchanges.market import Market, Run
+from grail.client.exchanges.market import Quotes, Run
 from grail.client.exchanges.paths import Hop, quote_path
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App
@@ -31,7 +31,7 @@ def market(reserves, output, runs=None):
         after = reserves[0] - gets[0], reserves[1] - gets[1]
         return Run(gets, after, lambda: market(after, output))
 
-    return Market(PAIR[0].contract, "M", PAIR, ("A", "B"), reserves, 0, run)
+    return Quotes(PAIR[0].contract, "M", PAIR, ("A", "B"), reserves, 0, run)
 
 
 def product(fee, depth=0):

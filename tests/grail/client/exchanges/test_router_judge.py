@@ -13,7 +13,7 @@ from typing import NamedTuple
 import pytest
 from harness.scale import scale_count
 
-from grail.client.exchanges.market import Market, Run
+from grail.client.exchanges.market import Quotes, Run
 from grail.client.exchanges.paths import find_best_path
 from grail.errors import Unsatisfied
 from grail.protocol.charms.app import App, Contract
@@ -113,7 +113,7 @@ def routed(stalls, give, take, units, **options):
 
         [own], pair = contracts(stall.number), tuple(map(token, stall.tokens))
         uses = contracts(*stall.calls, *stall.reads)
-        return Market(own, "", pair, ("A", "B"), stall.reserves, 0, run, uses=uses)
+        return Quotes(own, "", pair, ("A", "B"), stall.reserves, 0, run, uses=uses)
 
     hops = find_best_path(map(market, stalls), token(give), token(take), units, **options)
     return hops and tuple(stalls[hop.market.contract.identity[0]] for hop in hops)
