@@ -7,7 +7,8 @@ import sys
 import unicodedata
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
-from typing import Any
+from types import MappingProxyType
+from typing import Any, Self
 
 
 class GrailError(Exception):
@@ -15,9 +16,18 @@ class GrailError(Exception):
 
     _error_code = ""
 
+    details: Mapping[str, str] = MappingProxyType({})
+    """The values behind the message, by name, for programs. Amounts are in smallest units."""
+
     def __init__(self, message: str, *, hint: str = "") -> None:
         super().__init__(message)
         self.hint = hint
+
+    def with_code(self, code: str, /, **details: object) -> Self:
+        """Set `error_code` and `details`, and return this error. No detail may be a secret."""
+        self.error_code = code
+        self.details = {name: str(value) for name, value in details.items()}
+        return self
 
     @property
     def error_code(self) -> str:

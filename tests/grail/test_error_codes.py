@@ -12,6 +12,7 @@ import grail
 from grail import SATS, U64, Call, action, errors
 from grail.commands.terminal import errors_in_one_line
 from grail.payments.prepared_call import SignatureNeeded
+from grail.web.api import error_to_problem
 
 
 class Till(grail.PooledApp):
@@ -119,6 +120,16 @@ def test_a_command_ends_with_the_code_only_for_json(capsys, as_json):
     assert not printed.out
 
 
+def test_the_details_of_an_error_reach_json_and_pickles(capsys):
+    error = errors.InvalidInput("too low").with_code("low", minimum=5)
+    assert pickle.loads(pickle.dumps(error)).details == {"minimum": "5"}
+    assert error_to_problem(error).details == {"minimum": "5"}
+    with pytest.raises(SystemExit), errors_in_one_line(as_json=True):
+        raise error
+    printed = json.loads(capsys.readouterr().err.splitlines()[-1])
+    assert (printed["error_code"], printed["details"]) == ("low", {"minimum": "5"})
+
+
 def test_the_reference_lists_each_code():
     page = (Path(__file__).parents[2] / "docs/reference/exceptions.md").read_text(encoding="utf-8")
     table = page.partition("## Error codes")[2].partition("\n## ")[0]
@@ -131,4 +142,6 @@ def test_the_reference_lists_each_code():
         codes.add(error.error_code)
     codes |= {errors.Refused(rule, "").error_code for rule in ("StaleTip", "PriceUnfair")}
     codes |= {"insufficient_balance", "deadline_passed"}
+    for module in Path(grail.__file__).parent.rglob("*.py"):
+        codes.update(re.findall(r'with_code\(\s*"(\w+)"', module.read_text(encoding="utf-8")))
     assert set(re.findall(r"`(\w+)`", first_cells)) == codes

@@ -182,7 +182,8 @@ def _format_error_json(error: GrailError) -> str:
     """Return an error's stable facts as one line, with the keys of the JSON API."""
     import json
 
-    facts = {"error": type(error).__name__, "error_code": error.error_code}
+    facts: dict[str, object] = {"error": type(error).__name__, "error_code": error.error_code}
+    facts["details"] = dict(error.details)
     if isinstance(error, InsufficientFunds):
         facts["token"] = error.token
         facts["missing"] = "" if error.missing is None else str(error.missing)
