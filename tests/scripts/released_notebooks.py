@@ -41,6 +41,7 @@ CELLS = {
     "3244796": ["3244796/apps.py"],
     "1c82faf": ["1c82faf/apps.py"],
     "5033c4a": ["5033c4a/apps.py"],
+    "1c4cb8d": ["1c4cb8d/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -83,7 +84,7 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         yield drop.state.winners[alice], 100
     if apps := cells.get("7af970e/apps.py"):
         curve = deploy(apps.Curve, token0="A", token1="B", permille=3, amount=10**9)
-        yield alice.swap(curve, "A", 1_000).got, 996
+        yield alice.swap(curve, "A", 1_000).amount_out, 996
         fund = deploy(apps.Fund, usd="A", gold="B", curve=curve, amount=10_000)
         yield alice.use(fund.buy(1_000)).returned, 996
         key = alice.public_key(apps.Cheques)
@@ -145,6 +146,9 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         total = board.state.total
         alice.use(board.enter(apps.Score(7, 1)))
         yield board.state.total, total + 8
+    if apps := cells.get("1c4cb8d/apps.py"):
+        shared = deploy(apps.SharedExchange, eur="A", usd="B", euros=10**6, dollars=2 * 10**6)
+        yield alice.add_liquidity(shared, "1_000 A").gets["B"], -2_000
 
 
 def _read_fields(app: type) -> None:
@@ -156,9 +160,8 @@ def _define_list_classes() -> Iterator[type]:
     """Yield a class for each type of item: a list field refers to the converter of its items."""
     exported = [getattr(grail, name) for name in grail.__all__]
     items = [int, bool, str, *filter(inspect.isclass, exported)]
-    if hasattr(grail, "Interface"):
-        apps = run_cell("82f2060/apps.py")
-        items += [apps.Strategy, apps.Vault, apps.Board.__annotations__["uri"]]
+    apps = run_cell("82f2060/apps.py")
+    items += [apps.Strategy, apps.Vault, apps.Board.__annotations__["uri"]]
     for item in items:
         body = {"__annotations__": {"items": list[item]}, "items": [...], "__module__": "__main__"}
         with suppress(InvalidInput):  # no type of items in this release
@@ -178,15 +181,12 @@ def record(release: str) -> dict[str, object]:
         for app in vars(cell).values():
             if issubclass(app, grail.PooledApp):
                 _read_fields(app)
-    sim = grail.simulate() if hasattr(grail, "simulate") else None
-    for result, expected in call_apps(sim, cells) if sim else ():
+    sim = grail.simulate()
+    for result, expected in call_apps(sim, cells):
         assert result == expected
     pickles["used"] = cloudpickle.dumps((sim, cells))
 
-    exports = {}
-    for name in grail.__all__:
-        with suppress(InvalidInput):  # 0.4.0 cannot pickle NOBODY
-            exports[name] = cloudpickle.dumps(getattr(grail, name))
+    exports = {name: cloudpickle.dumps(getattr(grail, name)) for name in grail.__all__}
     return {"python": sys.version_info[:2], "exports": exports, **pickles}
 
 
