@@ -76,6 +76,3 @@ def clear_cache() -> None:
     with _lock:
         _parsed.clear()
         _in_use.clear()
-
-
-vars(parse_description)["cache_clear"] = clear_cache  # as in released versions

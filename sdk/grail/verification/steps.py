@@ -114,7 +114,7 @@ class SymbolicStep(StateOnly):
                 return SymbolicId(make_sender_variable(), Owner) if self.action else None
             case "height" | "blocks":
                 return Num(self.block if name == "height" else self.blocks, NumberKind.PLAIN)
-            case "args" | "given":
+            case "args":
                 return self._read_arguments()
         return super().attribute(name)
 

@@ -86,7 +86,7 @@ def test_the_audit_sees_signed_keys_in_their_order():
             if step.action != "cross":
                 return True
             was = step.before.tick
-            if step.given.up:
+            if step.args.up:
                 return self.tick == min((at for at in self.ticks if at > was), default=END)
             return self.tick == max((at for at in self.ticks if at <= was), default=-END) - 1
 

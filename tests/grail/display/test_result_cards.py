@@ -8,7 +8,7 @@ import pytest
 
 import grail
 from grail import U64, Call, Map, PooledApp, Token, action
-from grail.contract.audit.results import Audit, BrokenPromise
+from grail.contract.audit.results import Alarm, Audit
 from grail.display.palette import SERIES_COLOURS
 from grail.payments.receipt import Receipt
 from grail.payments.status import CONFIRMED, LOST, LiveStatus, TxStatus
@@ -132,7 +132,7 @@ def test_a_receipt_never_folds_a_warning(members, text):
 
 PASSED = Audit("Bank", 9, "", (), (), (), not_checked=("prices",))
 STEPS = tuple(f"zoe calls take(memo='<i>{n}); x'); zoe gets {n} sats" for n in range(30))
-LOSS = BrokenPromise("strangers_gain_nothing", "", (*STEPS, "zoe gains"))
+LOSS = Alarm("strangers_gain_nothing", "", (*STEPS, "zoe gains"))
 
 
 @pytest.mark.parametrize(
@@ -152,6 +152,8 @@ def test_only_an_unqualified_pass_is_green(members, classes):
 
 def test_an_audit_shows_its_gaps_its_warnings_and_its_whole_counterexample():
     assert "prices" in read(PASSED)
-    text = read(replace(PASSED, broken="solvent", story=STEPS, warnings=("it never runs",)))
+    text = read(
+        replace(PASSED, broken="solvent", counterexample=STEPS, warnings=("it never runs",))
+    )
     assert "it never runs" in text
     assert all(f"take(memo='<i>{n}); x') zoe gets {n} sats" in text for n in range(30))

@@ -162,7 +162,7 @@ def test_a_failing_value_is_named_as_the_code_reads_it(expression, members, para
 
 
 def test_a_changed_argument_stays_changed():
-    promise = "not step.action or [step.given.v{}.pop(), len(step.given.v)][1] == 1"
+    promise = "not step.action or [step.args.v{}.pop(), len(step.args.v)][1] == 1"
     go, v = "assert len(v) == 1", "v: typing.Annotated[list[U64], 1]"
     twins = [written(go, promise.format(gap), parameters=v) for gap in ("[:]", "")]
     assert [proved(induction(each)) for each in twins] == [{"promise"}, set()]

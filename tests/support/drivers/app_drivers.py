@@ -14,10 +14,11 @@ import pytest
 import grail
 from grail.contract.app_class.parameters import parameters
 from grail.contract.app_class.utxo_classes import coins_of, fields_of
-from grail.contract.audit.invariant import Step, View, list_invariants
+from grail.contract.audit.invariant import Step, list_invariants
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import CoinRef, PriceArgument, StepInput, StepRejected
+from grail.contract.audit.views import View
 from grail.contract.datatypes.values import Token
 from grail.contract.execution.price import Price
 from grail.errors import Unsatisfied

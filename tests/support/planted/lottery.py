@@ -95,15 +95,15 @@ class Lottery(PooledApp):
         """Each shown ticket has a place of its own, and its number is in the sum."""
         if step.action != "show":
             return self.total == step.before.total and self.shown == step.before.shown
-        was = step.given.ticket
+        was = step.args.ticket
         [now] = [t for t in step.coins(self.Ticket) if t.serial == was.serial]
         places = sorted(t.place for t in step.coins(self.Ticket) if t.place > 0)
         return (
             was.owner == step.sender
             and now.place == self.shown
             and places == list(range(1, self.shown + 1))
-            and step.given.secret.seal == was.seal
-            and self.total == step.before.total + step.given.secret.number % 1_000_000
+            and step.args.secret.seal == was.seal
+            and self.total == step.before.total + step.args.secret.number % 1_000_000
             and step.height <= self.until + 144
         )
 
@@ -111,7 +111,7 @@ class Lottery(PooledApp):
     def the_winner_takes_all(self, step: grail.Step) -> bool:
         """Only the owner of the ticket that the sum picks is paid, after all numbers are shown."""
         if step.action == "win":
-            ticket = step.given.ticket
+            ticket = step.args.ticket
             return (
                 ticket.owner == step.sender
                 and ticket.place - 1 == step.before.total % step.before.shown
@@ -120,7 +120,7 @@ class Lottery(PooledApp):
             )
         if step.action == "take_back":
             return (
-                step.given.ticket.owner == step.sender
+                step.args.ticket.owner == step.sender
                 and step.before.shown == 0
                 and step.height > self.until + 147
             )

@@ -113,7 +113,7 @@ class Treasury(PooledApp):
         if step.action != "invite":
             return not new
         return step.sender == self.founder and [(m.owner, m.bit) for m in new] == [
-            (step.given.who, 2**step.before.members)
+            (step.args.who, 2**step.before.members)
         ]
 
     @grail.invariant
@@ -122,7 +122,7 @@ class Treasury(PooledApp):
         new = step.opened(self.Proposal)
         if step.action != "propose":
             return not new
-        [p], said = new, step.given
+        [p], said = new, step.args
         return (
             said.member.owner == step.sender
             and (p.to, p.amount, p.blocks) == (said.to, said.amount, said.blocks)
@@ -135,12 +135,12 @@ class Treasury(PooledApp):
         """A member votes once, in time, and a yes counts as one."""
         if step.action != "vote":
             return True
-        was, member = step.given.proposal, step.given.member
+        was, member = step.args.proposal, step.args.member
         [now] = [p for p in step.coins(self.Proposal) if p.serial == was.serial]
         return (
             member.owner == step.sender
             and step.height <= was.ends
-            and now.yes - was.yes == int(step.given.yes)
+            and now.yes - was.yes == int(step.args.yes)
             and now.voted - was.voted == member.bit
             and not was.voted & member.bit
         )
@@ -149,14 +149,14 @@ class Treasury(PooledApp):
     def streams_pay(self, step: grail.Step) -> bool:
         """What is agreed leaves the pool, and its owner gets what has flowed."""
         if step.action == "execute":
-            [stream], p = step.opened(self.Stream), step.given.proposal
+            [stream], p = step.opened(self.Stream), step.args.proposal
             return (
                 stream.holds(self.money) == p.amount == stream.amount
                 and step.before.holds(self.money) - self.holds(self.money) == p.amount
                 and (stream.owner, stream.begin, stream.blocks) == (p.to, step.height, p.blocks)
             )
         if step.action == "take":
-            s = step.given.stream
+            s = step.args.stream
             flowed = s.amount * min(step.height - s.begin, s.blocks) // s.blocks
             [now] = [x for x in step.coins(self.Stream) if x.serial == s.serial]
             got = step.gets(s.owner, self.money)

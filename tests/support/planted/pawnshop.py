@@ -107,7 +107,7 @@ class Pawnshop(PooledApp):
         """The lender's pawn has the goods and the terms of the wish."""
         if step.action != "lend":
             return True
-        wish, [pawn] = step.given.wish, step.opened(self.Pawn)
+        wish, [pawn] = step.args.wish, step.opened(self.Pawn)
         return (
             pawn.owner == wish.owner
             and pawn.lender == step.sender
@@ -131,7 +131,7 @@ class Pawnshop(PooledApp):
         """Only the owner prolongs a loan, in time; the lender gets the interest for it."""
         if step.action != "prolong":
             return True
-        was = step.given.pawn
+        was = step.args.pawn
         [now] = [pawn for pawn in step.coins(self.Pawn) if pawn.serial == was.serial]
         paid = was.lender == was.owner or step.gets(was.lender, self.money) == was.interest
         in_time = step.height <= was.until and now.until == was.until + was.blocks
@@ -142,7 +142,7 @@ class Pawnshop(PooledApp):
         """Who withdraws, redeems or seizes has the goods."""
         if step.action not in {"withdraw", "redeem", "seize"}:
             return True
-        coin = step.given.wish if step.action == "withdraw" else step.given.pawn
+        coin = step.args.wish if step.action == "withdraw" else step.args.pawn
         return step.gets(step.sender, self.goods) == coin.holds(self.goods)
 
     @grail.invariant

@@ -68,7 +68,7 @@ class Subscription(PooledApp):
         """Only the provider takes from others' plans: one fee, for a month that has begun."""
         if step.action != "charge":
             return all(plan.owner == step.sender for plan in step.closed(self.Plan))
-        plan = step.given.plan
+        plan = step.args.plan
         [now] = [p for p in step.coins(self.Plan) if p.serial == plan.serial]
         took = plan.holds(self.money) - now.holds(self.money)
         return (
@@ -83,7 +83,7 @@ class Subscription(PooledApp):
         """Who leaves pays for the months that have begun, and gets all the rest."""
         if step.action != "cancel":
             return True
-        plan = step.given.plan
+        plan = step.args.plan
         begun = 0
         while plan.paid_until + begun * 4_320 <= step.height:
             begun += 1
@@ -104,18 +104,18 @@ class Subscription(PooledApp):
             paid = -step.gets(step.sender, self.money)
             return (
                 first == self.fee
-                and paid == step.given.months * self.fee
+                and paid == step.args.months * self.fee
                 and plan.owner == step.sender
                 and plan.paid_until == step.height + 4_320
-                and 2 <= step.given.months <= 24
+                and 2 <= step.args.months <= 24
             )
         if step.action == "extend":
-            was = step.given.plan
+            was = step.args.plan
             [now] = [p for p in step.coins(self.Plan) if p.serial == was.serial]
             more = now.holds(self.money) - was.holds(self.money)
             return (
                 was.owner == step.sender
-                and more == step.given.months * self.fee
-                and -step.gets(step.sender, self.money) == step.given.months * self.fee > 0
+                and more == step.args.months * self.fee
+                and -step.gets(step.sender, self.money) == step.args.months * self.fee > 0
             )
         return True

@@ -91,7 +91,7 @@ class Exchange(Pool):
         assets = (self.asset_a, self.asset_b)
         return all(
             order.gets(bought) >= order.least
-            for order in step.given.orders
+            for order in step.args.orders
             for sold, bought in (assets, assets[::-1])
             if order.holds(sold)
         )
@@ -102,7 +102,7 @@ class Exchange(Pool):
         if step.action != "swap":
             return True
         assets = (self.asset_a, self.asset_b)
-        sold, bought = assets if step.given.a_to_b else assets[::-1]
+        sold, bought = assets if step.args.a_to_b else assets[::-1]
         before, got = step.before, step.gets(step.sender, bought)
         paid = -step.gets(step.sender, sold) * 4 // 5 * (SCALE - self.fee)
         less = before.holds(bought) * paid // (before.holds(sold) * SCALE + paid)
@@ -112,7 +112,7 @@ class Exchange(Pool):
     def orders_have_one_price(self, step: Step) -> bool:
         """All orders that sell the same token in one clearing get the same price."""
         for sold, bought in ((self.asset_a, self.asset_b), (self.asset_b, self.asset_a)):
-            orders = getattr(step.given, "orders", ())
+            orders = getattr(step.args, "orders", ())
             sides = [(o.holds(sold), o.gets(bought)) for o in orders if o.holds(sold)]
             if any(abs(x * b - y * a) >= max(x, y) for x, a in sides for y, b in sides if x and y):
                 return False
@@ -121,9 +121,9 @@ class Exchange(Pool):
     @invariant
     def sats_are_for_who_clears(self, step: Step) -> bool:
         """The sats of an order go to the user who clears it."""
-        return not any(order.gets(SATS) for order in getattr(step.given, "orders", ()))
+        return not any(order.gets(SATS) for order in getattr(step.args, "orders", ()))
 
     @invariant
     def only_owners_take_orders_back(self, step: Step) -> bool:
         """Only the owner of an order cancels it."""
-        return step.action != "cancel" or step.given.order.owner == step.sender
+        return step.action != "cancel" or step.args.order.owner == step.sender

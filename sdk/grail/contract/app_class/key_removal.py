@@ -1,7 +1,7 @@
 """Decides from which maps `del` removes a key. In all others it writes the empty value.
 
 A map removes keys if its author asks for that, or if the app both deletes from it and looks for its
-keys. Release 0.5 refused such an app, so every app that it has compiled keeps its rules and its id.
+keys. Ids depend on this choice.
 Only a trace shows what an app does. The compiler notes its result here, for runs as plain Python.
 """
 

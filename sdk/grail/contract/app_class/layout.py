@@ -106,7 +106,7 @@ class Layout:
         self.tokens = tuple(
             self.main_kind.token(name) for name, type_ in fields_of(app).items() if type_ is Token
         )
-        # A class that cloudpickle stored up to release 0.9 has the second name.
+        # A class in a cloudpickle of 0.9 or earlier has the second name.
         self.asks_any_token = any(
             getattr(app, name, False) is True for name in ("_grail_any_token", "_any_token")
         )
@@ -200,7 +200,7 @@ def _check_names(app: type[Pooled]) -> None:
     for name in names:
         try:
             check_alphabet(name)
-        except InvalidInput as exc:  # only warn, because earlier versions accepted such names
+        except InvalidInput as exc:  # only warn, because deployed classes may have such names
             warnings.warn(f"{exc}. {exc.hint}", stacklevel=2)
     for coin_class in classes:
         for *_, error in find_reserved_names(coin_class):

@@ -13,7 +13,7 @@ from grail.contract.language.texts import MAX_LONG_TEXT
 
 
 class TextValue(str):
-    """A string of the app. It also compares as its stored number, which released versions gave."""
+    """A string of the app. It also compares as its stored number."""
 
     __slots__ = ()
 

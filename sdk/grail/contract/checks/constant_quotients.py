@@ -1,6 +1,6 @@
 """Finds constants such as `K = mul_div(10, 1, 3)`, which the first trace that pays them rounds up.
 
-The ids of released apps depend on that rounding, so it stays, and gets a warning.
+Ids depend on that rounding, so it only gets a warning.
 """
 
 from __future__ import annotations

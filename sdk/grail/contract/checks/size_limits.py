@@ -1,8 +1,7 @@
 """Rejects a class whose circuits grow too large during tracing, and names its costliest lines.
 
 Wallets open no description beyond these limits, so such a class could not be deployed. A
-description of too many values gets only a warning: its app works for those who have the class, and
-released versions deployed such apps.
+description of too many values gets only a warning: its app works for those who have the class.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ import inspect
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
+from typing import Any, ClassVar, TypeVar, cast
 
 from grail import codec
 from grail.contract.circuits.action_spec import ActionSpec, FieldType, Kind
@@ -34,17 +34,16 @@ from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.poseidon import poseidon
 from grail.zk.r1cs import MODULUS, ONE
 
-if TYPE_CHECKING:  # at run time, `import *` gives all public names, as in earlier versions
-    __all__ = [
-        "ActionSpec",
-        "FieldType",
-        "Kind",
-        "TracedAction",
-        "Transaction",
-        "ZkApp",
-        "action",
-        "trace",
-    ]
+__all__ = [
+    "ActionSpec",
+    "FieldType",
+    "Kind",
+    "TracedAction",
+    "Transaction",
+    "ZkApp",
+    "action",
+    "trace",
+]
 
 GROUP = 15
 """Number of elements that each Poseidon hash of `fact_chain` takes, besides the previous hash."""

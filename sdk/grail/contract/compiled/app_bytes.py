@@ -404,7 +404,7 @@ def _encode_fact(fact: Fact) -> list[Any]:
 
 
 def _encode_token_ref(ref: Any) -> Any:
-    if isinstance(ref, TokenOf):  # releases up to 0.4 refuse a list of one item
+    if isinstance(ref, TokenOf):
         return [_encode_pairs(ref.terms)]
     if isinstance(ref, NextRef):
         return [ref.kind, ref.j, ref.field, OUT]

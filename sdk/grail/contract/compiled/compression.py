@@ -3,7 +3,7 @@
 The description is the app as data (`grail.contract.compiled.description`). Packed means compressed.
 
 There are two formats. Zstandard is six times as fast as xz, and is used where its result is small
-enough. Only xz packs the largest apps into one request. Released versions wrote only xz.
+enough. Only xz packs the largest apps into one request.
 """
 
 from __future__ import annotations

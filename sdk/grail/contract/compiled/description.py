@@ -53,7 +53,7 @@ from grail.runtime.copying import Immutable
 from grail.zk.location import unsatisfied
 from grail.zk.refusal_kinds import insert_field_name
 
-# Programs and pickles find every part of a description here.
+# Importers and pickles find every part of a description here.
 __all__ = [
     "HASHES",
     "OPPOSITE",
@@ -336,7 +336,7 @@ class Description(Immutable):
 
     def __setstate__(self, state: Mapping[str, Any]) -> None:
         vars(self).update(state)
-        self.__post_init__()  # the methods in an older pickle have no scope
+        self.__post_init__()  # a pickle's methods may have no scope
 
     @property
     def maps(self) -> tuple[MapShape, ...]:

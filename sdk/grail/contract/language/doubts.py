@@ -1,6 +1,6 @@
 """Warnings about code that may give a wrong result, where no check can decide.
 
-Released versions compiled such forms, and many are right. So they get a warning, not a refusal.
+Many such forms are right, so they get a warning instead of an error.
 """
 
 from __future__ import annotations

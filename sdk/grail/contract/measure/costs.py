@@ -177,7 +177,7 @@ def measure_costs(
     one_token_output: bool = False,
     include_children: bool = True,
 ) -> Costs:
-    """Compute `costs`. 0.4.0 assumed `one_token_output`, and 0.6.0 did not count children."""
+    """Compute `costs`. The last two options give the figures of costs files of 0.4.0 and 0.6.0."""
     description = describe(app, progress=progress)
     tracer = PathTracer(app, description)
     circuits = description.compiled.circuits

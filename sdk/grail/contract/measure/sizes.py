@@ -60,9 +60,9 @@ class TxSizeEstimator:
         self._description = description
         self._contract = contract
         self.one_token_output = False
-        """Whether the sender gets all his tokens in one output, as version 0.4.0 assumed."""
+        """Whether the sender gets all tokens in one output, as in costs files of 0.4.0."""
         self.include_children = True
-        """Whether the apps that a call deploys count. Version 0.6.0 left them out."""
+        """Whether the apps that a call deploys count. Costs files of 0.6.0 omit them."""
         self._kinds = {coin.name: kind for kind, coin in enumerate(description.coins)}
         self._tokens: dict[AppRef, App] = {OWN: contract.token}
         for i, ref in enumerate(description.tokens, 1):

@@ -205,7 +205,7 @@ def list_definitions(app: type) -> Iterator[tuple[type, Mapping[str, object]]]:
 
 
 def _recover_order(known: Mapping[CodeKey, Text]) -> Order:
-    """Read the order from the source, for a released pickle that does not store it."""
+    """Read the order from the source, for a pickle that does not store it."""
     texts = dict.fromkeys(known.values())
     if any(file.startswith("<source ") for file, _ in texts):
         return {}  # it may be the copy of a copy, whose simulation numbered its coins by name

@@ -18,7 +18,6 @@ _SHARED_SUFFIXES = (
     ".class",
     ".defaults",
     ".desk",
-    ".edition",
     ".lines",
     ".types",
     ".verified",

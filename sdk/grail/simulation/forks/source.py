@@ -44,7 +44,7 @@ class ForkSource:
     deploys: dict[bytes, Deploy] = field(default_factory=dict, repr=False)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"deploys": {}} | state)  # earlier releases' pickles lack it
+        vars(self).update({"deploys": {}} | state)  # a pickle may lack it
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "accounts": {}}

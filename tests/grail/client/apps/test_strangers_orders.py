@@ -34,7 +34,7 @@ def shop():
 
         @invariant
         def only_the_boss_sets_the_price(self, step):
-            return step.action != "reprice" or step.given.order.placed_by == self.boss
+            return step.action != "reprice" or step.args.order.placed_by == self.boss
 
     return Shop
 
@@ -45,7 +45,7 @@ def test_G3_an_order_as_a_proof_of_consent_is_warned_of_and_fails_the_audit():
         describe(app := shop())
     audit = app.audit(progress=False)
     assert audit.broken == "only the boss sets the price"
-    assert "placed by" in " ".join(audit.story)
+    assert "placed by" in " ".join(audit.counterexample)
 
 
 def test_S25_an_order_that_operators_would_not_pay_out_is_not_listed(monkeypatch):

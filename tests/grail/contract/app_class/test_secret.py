@@ -152,7 +152,7 @@ class Guess(PooledApp):
     @grail.invariant
     def only_what_was_sealed(self, step: grail.Step) -> bool:
         """Nobody shows another number."""
-        return step.action != "show" or step.given.secret.opens(self.seal)
+        return step.action != "show" or step.args.secret.opens(self.seal)
 
 
 def test_a_promise_may_ask_whether_a_secret_opens_a_seal() -> None:

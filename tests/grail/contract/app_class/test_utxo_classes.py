@@ -29,14 +29,3 @@ def test_a_pools_field_with_the_name_of_a_hook_is_refused(name: str) -> None:
     app = type("Vesting", (PooledApp,), {"__annotations__": {name: U64}})
     with pytest.raises(InvalidInput, match=f"Vesting.{name}: got a field"):
         fields_of(app)
-
-
-@pytest.mark.parametrize(
-    ("module", "name"),
-    [("contract.guarded", "Layout"), ("display", "WIDE"), ("contract.declaration", "Method")],
-)
-@pytest.mark.filterwarnings("ignore::DeprecationWarning")
-def test_a_star_import_gives_what_it_gave_in_earlier_versions(module: str, name: str) -> None:
-    found: dict[str, object] = {}
-    exec(f"from grail.{module} import *", found)
-    assert name in found

@@ -112,7 +112,7 @@ def test_the_missing_invariant_makes_it_pass() -> None:
     assert audit.passed, audit
     [limit] = [each for each in audit.findings if "self.limit" in each.rule.text]
     assert limit.breaks == "Nobody takes more than the limit at a time"
-    assert "calls take(amount=" in limit.story[-1]
+    assert "calls take(amount=" in limit.counterexample[-1]
 
 
 class Joint(PooledApp):
@@ -154,7 +154,7 @@ def test_a_start_that_breaks_a_promise_is_found_at_once() -> None:
     audit = Anybody.audit(progress=False)
     assert audit.broken == "It belongs to two"
     assert "@invariant" not in str(audit)
-    assert [line.partition("(")[0] for line in audit.story] == [
+    assert [line.partition("(")[0] for line in audit.counterexample] == [
         "alice calls deploy",
         "before anybody uses it",
     ]
@@ -213,7 +213,7 @@ class Stand(PooledApp):
     @invariant
     def orders_get_what_they_ask(self, step: Step) -> bool:
         """An order gets what it asks for."""
-        return all(each.gets(self.note) >= each.least for each in getattr(step.given, "orders", ()))
+        return all(each.gets(self.note) >= each.least for each in getattr(step.args, "orders", ()))
 
 
 @pytest.mark.usefixtures("one_seed")
@@ -221,13 +221,13 @@ def test_orders_are_left_and_judged() -> None:
     audit = Stand.audit(progress=False)
     limit = next(each for each in audit.findings if "order.least" in each.rule.text)
     assert limit.breaks == "An order gets what it asks for"
-    assert re.search(r"calls fill\(orders=\(\(\w+: [\d,]+ coin", limit.story[-1])
+    assert re.search(r"calls fill\(orders=\(\(\w+: [\d,]+ coin", limit.counterexample[-1])
     assert not audit.broken
 
 
 def test_the_same_seed_says_the_same() -> None:
     first, again, other = (shares_for_nothing().audit(progress=False, seed=s) for s in (3, 3, 4))
-    assert first.story == again.story != other.story
+    assert first.counterexample == again.counterexample != other.counterexample
 
 
 class Faulty(grail.PooledApp):
@@ -341,8 +341,8 @@ def test_what_every_app_promises_needs_no_invariant(faulty, broken: str) -> None
     assert audit.broken.startswith(broken)
     assert bool(audit.doubt) == (faulty is any_price)  # the compiler refuses an unsigned price
     assert f"write an @invariant {audit.promise}" in str(audit)
-    assert 2 <= len(audit.story) <= 4
-    assert audit.story[0].startswith("alice calls deploy(")
+    assert 2 <= len(audit.counterexample) <= 4
+    assert audit.counterexample[0].startswith("alice calls deploy(")
 
 
 def test_a_story_leaves_out_coins_that_it_does_not_need() -> None:
@@ -454,7 +454,7 @@ def test_a_height_that_is_three_blocks_old_is_tried() -> None:
 
     audit = Sale.audit(progress=False)
     assert audit.broken == "Once it is emptied, nobody pays"
-    assert "with a height of 3 blocks ago; " in audit.story[-1]
+    assert "with a height of 3 blocks ago; " in audit.counterexample[-1]
 
 
 @pytest.mark.usefixtures("one_seed")
@@ -501,7 +501,7 @@ def test_an_invariant_that_fails_itself_counts_as_broken_with_the_steps() -> Non
 
     audit = Odd.audit(progress=False)
     assert re.match(r"test_audit.py:\d+: the invariant even cannot be asked: Zero", audit.broken)
-    assert audit.story[0].startswith("alice calls deploy(")
+    assert audit.counterexample[0].startswith("alice calls deploy(")
 
     class Short(Jar):
         @invariant
@@ -547,7 +547,7 @@ def test_a_bet_on_what_is_known_already_is_found() -> None:
     text = '        tx.require(not self.settled, "the result is known")\n'
     audit = planted.load("bets", (text, "")).audit(progress=False)
     assert audit.broken == "The pot covers each bet that has won"
-    assert any("with a height of" in line for line in audit.story)
+    assert any("with a height of" in line for line in audit.counterexample)
 
 
 def test_numbers_of_the_source_are_tried() -> None:

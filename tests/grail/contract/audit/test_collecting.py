@@ -104,7 +104,7 @@ class Closing(PooledApp):
 
 def test_an_apps_own_invariant_sees_a_sender_who_leaves_payments_out():
     audit = Closing.audit(progress=False)
-    assert any("leaves the waiting payments out" in line for line in audit.story), audit
+    assert any("leaves the waiting payments out" in line for line in audit.counterexample), audit
 
 
 @pytest.mark.parametrize("app", [Fund, Harvested])
@@ -112,7 +112,7 @@ def test_G19_the_audit_finds_a_newcomer_who_takes_income_that_waited(app):
     audit = app.audit(progress=False)
     assert audit.promise == collecting.INVARIANT_NAME
     assert not audit.doubt
-    hers = [line for line in audit.story if line.startswith("zoe calls")]
+    hers = [line for line in audit.counterexample if line.startswith("zoe calls")]
     assert "join(" in hers[0]
     assert "leave(" in hers[-1]
 

@@ -160,7 +160,7 @@ class Limit(PooledApp):
 
     @invariant
     def is_small(self, step):
-        return self.most < 1_000 and getattr(step.given, "n", 0) < 10_000
+        return self.most < 1_000 and getattr(step.args, "n", 0) < 10_000
 
 
 @pytest.mark.parametrize(

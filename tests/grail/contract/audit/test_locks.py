@@ -42,9 +42,9 @@ def test_an_overflow_in_before_is_a_finding_with_its_steps():
 
     found = Rewards.audit(progress=False)
     assert (found.passed, found.promise) == (False, "no_overflow_locks_it")
-    assert "blocks pass" in found.story[-2]
-    assert "every action" in found.story[-1]
-    assert "test_locks.py:" in found.story[-1]
+    assert "blocks pass" in found.counterexample[-2]
+    assert "every action" in found.counterexample[-1]
+    assert "test_locks.py:" in found.counterexample[-1]
 
 
 def test_the_same_index_in_a_u128_locks_nothing():
@@ -166,7 +166,7 @@ def test_a_vault_that_rounds_the_other_way_is_shown_with_its_worth_before_and_af
 
     found = Generous.audit(progress=False)
     assert found.promise == "shares_keep_their_worth"
-    assert found.story[-1].count("shares for") == 2
+    assert found.counterexample[-1].count("shares for") == 2
 
 
 class Desk(PooledApp):

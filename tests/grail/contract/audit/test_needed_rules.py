@@ -110,9 +110,9 @@ class Office(PooledApp):
 
     @grail.invariant
     def pays_the_payee(self, step):
-        if step.action != "carry_out" or step.given.order.kind != "pay":
+        if step.action != "carry_out" or step.args.order.kind != "pay":
             return True
-        return step.gets(step.given.order.to, SATS) == step.given.order.sats
+        return step.gets(step.args.order.to, SATS) == step.args.order.sats
 
 
 def test_the_story_of_a_rare_action_is_varied_until_it_takes_another_branch(monkeypatch):

@@ -104,10 +104,17 @@ def test_each_broken_promise_is_reported_also_one_behind_a_timelock():
     audit = audit_of(TIMELOCK)
     first, second = audit.all_broken
     assert (first.name, second.name) == ("at_most_two", "each_runs_once")
-    assert (audit.broken, audit.story, audit.proposals) == (first.says, first.story, ())
-    assert audit.as_dict()["also_broken"][0]["story"] == [*second.story]
-    assert second.story[-1].partition(", with")[0] in str(audit)
-    assert (audit.counterexample, second.counterexample) == (first.story, second.story)
+    assert (audit.broken, audit.counterexample, audit.proposals) == (
+        first.says,
+        first.counterexample,
+        (),
+    )
+    assert audit.as_dict()["also_broken"][0]["story"] == [*second.counterexample]
+    assert second.counterexample[-1].partition(", with")[0] in str(audit)
+    assert (audit.counterexample, second.counterexample) == (
+        first.counterexample,
+        second.counterexample,
+    )
 
 
 @pytest.mark.parametrize(

@@ -8,12 +8,12 @@ import pytest
 
 import grail
 from grail import U64, action, where
-from grail.contract.audit.invariant import View
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.other_apps import create_mutant_chain
 from grail.contract.audit.rules import find_rules
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput
+from grail.contract.audit.views import View
 
 
 class Counter(grail.PooledApp):

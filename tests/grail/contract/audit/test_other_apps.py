@@ -124,7 +124,9 @@ def spot():
 @pytest.mark.filterwarnings("ignore:.*this trade is large")
 def test_three_transactions_of_a_block_rob_a_lender_that_reads_the_spot_price(spot, monkeypatch):
     assert spot.promise == thief.INVARIANT_NAME
-    calls = [line.split()[2].partition("(")[0] for line in spot.story if line.startswith("zoe")]
+    calls = [
+        line.split()[2].partition("(")[0] for line in spot.counterexample if line.startswith("zoe")
+    ]
     assert calls == ["pair.sell", "borrow", "pair.sell"]
     assert robbed(spot, simulated, monkeypatch) > 0
 
@@ -189,7 +191,7 @@ class Saver(PooledApp):
 def test_the_audit_passes_a_coin_of_another_app():
     audit = Saver.audit(progress=False)
     assert audit.broken == "The saver counts what it has locked"
-    assert "unlock(locker=box's Locker 1)" in audit.story[-1]
+    assert "unlock(locker=box's Locker 1)" in audit.counterexample[-1]
 
 
 class Till(PooledApp):
@@ -242,5 +244,5 @@ class Panel(PooledApp):
 def test_the_audit_reaches_the_app_of_a_callees_field():
     audit = Panel.audit(quick=True, progress=False)
     assert audit.broken == "The meter stays off"
-    assert "relay.meter.switch_on(" in audit.story[1]
+    assert "relay.meter.switch_on(" in audit.counterexample[1]
     assert any(gap.endswith(": Meter") for gap in audit.not_checked)

@@ -54,7 +54,7 @@ class TakesAnyNullifier(PrivatePool):
 def test_a_planted_fault_is_found(app, promise, last):
     audit = app.audit(progress=False)
     assert audit.broken == promise.__doc__.rstrip(".")
-    assert f"calls {last}(" in audit.story[-1]
+    assert f"calls {last}(" in audit.counterexample[-1]
     assert not audit.doubt
 
 
@@ -64,4 +64,4 @@ def test_a_sound_app_keeps_its_promises_and_needs_its_writes():
     assert (audit.broken, audit.unused) == ("", ())
     writes = [each for each in audit.findings if each.rule.text.startswith("self.")]
     assert writes
-    assert all(each.story for each in writes)
+    assert all(each.counterexample for each in writes)

@@ -191,4 +191,4 @@ def test_a_theft_passes_several_prices_as_one_argument(capsys):
     exec(program, {"grail": grail, "PricedKiosk": PricedKiosk})
     assert int(capsys.readouterr().out.split()[-1]) > 0
     assert "sell(prices=(" in broken.theft
-    assert "sell(prices=(" in "".join(broken.story)
+    assert "sell(prices=(" in "".join(broken.counterexample)

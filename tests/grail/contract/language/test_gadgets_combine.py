@@ -93,7 +93,7 @@ class Badges(PooledApp):
         """The old key has left, the new one has the text, and the flags are paid in points."""
         if step.action != "move":
             return True
-        given, kept = step.given, {k: v for k, v in step.before.uris.items() if k != step.given.old}
+        given, kept = step.args, {k: v for k, v in step.before.uris.items() if k != step.args.old}
         return (
             self.uris == kept | {(given.flags ^ 1) & 3: given.uri}
             and step.gets(step.sender, self.point) == given.flags & 12

@@ -116,7 +116,7 @@ class Links:
         return bool(self.uses or self.requests or self.offers)
 
     def __setstate__(self, state: Any) -> None:
-        """Release 0.5 pickled a list of the first two fields."""
+        """Also read the state of 0.5: a list of the first two fields."""
         vars(self).update(
             zip(("uses", "spans"), state, strict=True) if type(state) is list else state
         )

@@ -1,7 +1,7 @@
 """The types that an app's author defines: enums, flags, records, tuples and `X | None`.
 
 Each value is one stored number, as a `Bytes32` is. A type's name in a description has its whole
-definition, as JSON in hexadecimal. So it is one word, which older versions read as an unknown type.
+definition, as JSON in hexadecimal. So it is one word, like the name of any other type.
 """
 
 # ruff: noqa: ARG002 -- all types have the same methods
@@ -283,7 +283,7 @@ class RecordType(Compound):
 class TupleType(RecordType):
     """A `tuple[A, B]`. Its text is `bob:100`, or a JSON array.
 
-    It is encoded as the record `tuple(item0, item1)`, which earlier releases can read and write.
+    It is encoded as the record `tuple(item0, item1)`.
     """
 
     TITLE = "tuple"

@@ -1,8 +1,8 @@
 """Flattens records, tuples and `X | None` into the single fields of a signed message.
 
 The field `terms: Terms` becomes `terms__price`, `terms__ends` and so on. The field `tip: U64 |
-None` becomes `tip__not_None` and `tip`. So every release can hash the message, and its text has
-the address of each owner. The names are signed, and say how to nest the fields again.
+None` becomes `tip__not_None` and `tip`. So the message's text has the address of each owner. The
+names are signed, and say how to nest the fields again.
 """
 
 from __future__ import annotations

@@ -77,7 +77,7 @@ class Record(tuple[Any, ...]):  # noqa: SLOT001 -- it keeps the names of its par
     __hash__ = tuple.__hash__
 
     def __repr__(self) -> str:
-        if not self.__record_name__:  # an earlier release pickled it, and it prints as it did then
+        if not self.__record_name__:  # a pickle may lack the name
             return escaped(format_inline(self))
         fields = ", ".join(f"{name}={value!r}" for name, value in vars(self).items())
         return escaped(f"{self.__record_name__}({fields})")

@@ -14,8 +14,8 @@ MethodT = TypeVar("MethodT", bound=Callable[..., object])
 def skip_if_overridden(*members: str) -> Callable[[MethodT], MethodT]:
     """Mark an invariant as following from these members, so a subclass that overrides one skips it.
 
-    An invariant that is added to a released app needs this: existing subclasses never promised it.
-    The same holds for a metric, which would misstate their rules.
+    An invariant that is added to a shipped app needs this, because users' subclasses may not keep
+    it. The same holds for a metric, which would misstate their rules.
     """
 
     def mark_invariant(method: MethodT) -> MethodT:

@@ -43,7 +43,7 @@ ABSENT = object()
 class _Default(FieldDeclaration):
     """The default value of a map or a set. It starts empty, unless its entries are `...`."""
 
-    removes = False  # for a class in an older pickle
+    removes = False  # a pickled class may lack it
 
     def __init__(
         self,

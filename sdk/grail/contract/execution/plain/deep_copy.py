@@ -39,6 +39,7 @@ from grail.contract.execution.debug.printing import find_print_guard
 from grail.contract.execution.plain.constants import COLLECTIONS, SCALARS, is_plain_data, is_table
 from grail.contract.execution.plain.frozen import (
     ClassCopier,
+    Code,
     Constants,
     is_python_class,
     is_reserved,
@@ -55,9 +56,7 @@ def copy_app_classes(
 ) -> tuple[ClassCopier, ClassCopier]:
     """Copy an app and further classes. Returns the copy for a pickle's digest, and that to run."""
     roots = layout.app, *list_record_and_enum_classes(layout), *classes
-    shallow = ClassCopier(bases, constants)
-    shallow.copies_records = any(issubclass(enum, IntEnum) for enum in layout.enums)
-    shallow.of(roots)
+    shallow = _copy_roots(ClassCopier(bases, constants), layout, roots)
     reachable = _walk_reachable(shallow.shared, shallow.is_user_module)
     if not any(_needs_deep_copy(shallow, value) for value, _ in reachable):
         return shallow, shallow
@@ -67,6 +66,20 @@ def copy_app_classes(
     deep.owner_names = shallow.owner_names
     deep.of(roots)
     return shallow, deep
+
+
+def collect_defining_code(
+    layout: Layout, bases: Mapping[type, type], classes: Iterable[Any]
+) -> Code:
+    """Return the code of the shallow copy, without the other modules of an installed package."""
+    roots = layout.app, *list_record_and_enum_classes(layout), *classes
+    return _copy_roots(ClassCopier(bases, follows_packages=False), layout, roots).collect_code()
+
+
+def _copy_roots(copier: ClassCopier, layout: Layout, roots: tuple[Any, ...]) -> ClassCopier:
+    copier.copies_records = any(issubclass(enum, IntEnum) for enum in layout.enums)
+    copier.of(roots)
+    return copier
 
 
 def list_record_and_enum_classes(layout: Layout) -> list[Any]:

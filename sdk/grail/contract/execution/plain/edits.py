@@ -41,11 +41,11 @@ class Rules(NamedTuple):
     constants: Constants
     code: bytes
     python: tuple[int, int] | None = None
-    """The version that has compiled `code`. Pickles of 0.5.0 do not say."""
+    """The version that has compiled `code`. Pickles of 0.5.0 lack it."""
     syntax: bytes | None = None
     """Only pickles have it, and only if all functions have their source."""
     summary: ClassSummary | None = None
-    """The summary of the deployed copy. Only pickles have it, from 0.11.0 on."""
+    """The summary of the deployed copy. Only pickles of 0.11.0 or later have it."""
     compiler: bytes | None = None
     """The hash of the SDK that has made `summary`, whose code part names the SDK's functions."""
 
@@ -73,14 +73,14 @@ def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
             verified = match_source(running, code.texts[running.co_filename])
             if verified is None:
                 return None
-            # Released pickles have hashed the first of several lambdas on a line.
+            # The hashes in pickles cover the first of several lambdas on a line.
             tree = list_functions_at(parse_text(verified.text), get_first_line(verified.tree))[0]
             serialized_trees.append(list(_serialize_syntax_tree(tree)))
     return _hash_unordered(serialized_trees)
 
 
 def _list_hashed_functions(code: Code) -> list[FunctionType]:
-    """Leave out the invariants that a release has added to a shipped app: they are no edit."""
+    """Omit the invariants that an upgrade may add to a shipped app: they are not an edit."""
     return [function for function in code.functions if not hasattr(function, "follows_from")]
 
 
@@ -115,11 +115,11 @@ def _hash_unordered(parts: Iterable[object]) -> bytes:
 def warn_if_edited(saved: Rules, current: Rules, *, has_debug_code: bool = False) -> bool:
     """Warn of rules whose bytecode differs, unless the version of Python is the only cause.
 
-    If the app `has_debug_code`, its bytecode also depends on which prints a release has guarded.
+    If the app `has_debug_code`, its bytecode also depends on which prints the SDK has guarded.
     Returns whether it has warned.
     """
     if find_origin(current.app.__module__) is Origin.SHIPPED_APP:
-        return False  # users do not edit it, and a release may only restate its invariants
+        return False  # users do not edit it, and an upgrade may only restate its invariants
     is_same_python = saved.python == current.python
     may_differ = has_debug_code or not is_same_python
     if may_differ and saved.syntax is not None and saved.syntax == current.syntax:

@@ -55,10 +55,18 @@ class ClassCopier:
     """Copies classes, and all that their functions can reach by name.
 
     `bases` replaces base classes. `constants` replaces data that may have changed since an earlier
-    copy. Afterwards, `self.constants` has the data of this copy.
+    copy. Afterwards, `self.constants` has the data of this copy. For `follows_packages`, see
+    `source.is_user_module`.
     """
 
-    def __init__(self, bases: Mapping[type, type], constants: Constants | None = None) -> None:
+    def __init__(
+        self,
+        bases: Mapping[type, type],
+        constants: Constants | None = None,
+        *,
+        follows_packages: bool = True,
+    ) -> None:
+        self._follows_packages = follows_packages
         self._copies: dict[int, Any] = {id(old): new for old, new in bases.items()}
         self._roots = tuple(bases)
         self._modules: set[str | None] = set()  # those of the app's classes, even if installed
@@ -146,7 +154,7 @@ class ClassCopier:
 
     def is_user_module(self, module: str | None) -> bool:
         """Return whether the code of a module is copied."""
-        return source.is_user_module(module, self._modules)
+        return source.is_user_module(module, self._modules, follows_packages=self._follows_packages)
 
     def _copy_int_enum(self, old: type[IntEnum]) -> Any:
         """Copy an `IntEnum`, so that `Fee.LOW * amount` is a number of the app, and no bare int."""
@@ -338,7 +346,10 @@ class ClassCopier:
                 new_globals[name] = self._copy_variable(
                     old.__module__, name, source.read_global(old_globals, name), names
                 )
-        for imported in source.iter_imported_values(old, self._modules):
+        imports = source.iter_imported_values(
+            old, self._modules, follows_packages=self._follows_packages
+        )
+        for imported in imports:
             self.shared += expand_module_attributes(imported, names)
         for name in code_summary.stored_globals:
             self._track_if_mutable(new_globals, name)

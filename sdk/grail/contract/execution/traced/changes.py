@@ -1,7 +1,6 @@
 """Finds the state that a callee's action leaves unchanged, whatever its arguments are.
 
-A caller's circuit needs no further constraint to read that, so such a caller has the same id as in
-release 0.5.
+A caller's circuit needs no further constraint to read that. Ids depend on its absence.
 """
 # ruff: noqa: SLF001 -- the public names of these classes belong to the app's author
 

@@ -98,7 +98,7 @@ def describe_execution_path(
 def add_payment_claim(path: ExecutionPath, call: TracedCall) -> ExecutionPath:
     """List the rule that fixes a payment's last amounts, if the finished circuit has it.
 
-    By this claim a wallet tells the path from one that 0.6.0 compiled. It comes first and covers
+    Wallets warn of a path that lacks this claim (`old_payments`). It comes first and covers
     no constraint, because a description keeps only the claims of the method's own constraints.
     """
     if isinstance(call.others, OpenApps) and call.others.fixes_open_amounts:

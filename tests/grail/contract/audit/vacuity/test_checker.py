@@ -121,7 +121,7 @@ def test_a_result_cannot_hide_a_false_condition(result):
     assert not proved(induction(app))
     with warnings.catch_warnings(action="ignore"):
         audited = audit(app)
-        verdict = verify(app).promises["promise"]
+        verdict = verify(app).invariants["promise"]
     assert audited.raised
     assert verdict.verdict == "broken"
 
@@ -201,6 +201,6 @@ def test_an_audit_is_false_just_if_an_invariant_is_broken():
 
 def test_a_verdict_is_true_only_if_it_is_proved():
     apps = [written("self.a += 2", each) for each in ("self.b == 0", "self.a < 2", "self.a != 501")]
-    verdicts = [verify(app).promises["promise"] for app in apps]
+    verdicts = [verify(app).invariants["promise"] for app in apps]
     truths = {each.verdict: bool(each) for each in verdicts}
     assert truths == {"proved": True, "broken": False, "not decided": False}

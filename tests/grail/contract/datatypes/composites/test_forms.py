@@ -123,8 +123,8 @@ class Desk(PooledApp):
     @invariant
     def heirs_are_noted(self, step):
         if step.action == "note":
-            return all(pair in self.seen[pair.side] for pair in step.given.pairs)
-        return step.action != "book" or self.accounts[step.sender].heir == step.given.terms.to
+            return all(pair in self.seen[pair.side] for pair in step.args.pairs)
+        return step.action != "book" or self.accounts[step.sender].heir == step.args.terms.to
 
 
 class Agent(PooledApp):

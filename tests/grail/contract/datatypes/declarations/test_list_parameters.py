@@ -179,13 +179,13 @@ class Tally(PooledApp):
     @grail.invariant
     def all_votes_count(self, step):
         """The total has all votes."""
-        return step.action != "add" or self.total == sum(n * yes for n, yes in step.given.votes)
+        return step.action != "add" or self.total == sum(n * yes for n, yes in step.args.votes)
 
 
 def test_the_audit_finds_a_fault_that_only_the_longest_list_shows():
     audit = Tally.audit(progress=False)
     assert "all votes" in audit.broken
-    assert audit.story[-1].count("), (") == 2
+    assert audit.counterexample[-1].count("), (") == 2
     assert not audit.doubt  # the circuits confirm the story
 
 

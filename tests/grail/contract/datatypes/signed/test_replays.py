@@ -30,13 +30,15 @@ class Careful(PooledApp):
 
     @invariant
     def only_the_signer_writes_cheques(self, step):
-        return not step.action or step.given.cheque.signed_by(self.signer)
+        return not step.action or step.args.cheque.signed_by(self.signer)
 
 
 def test_the_audit_sends_a_message_again():
     audit = Careless.audit(progress=False)
     assert audit.promise == "messages_work_once"
-    first, second = (line.partition(" calls ")[2].partition(";")[0] for line in audit.story[-2:])
+    first, second = (
+        line.partition(" calls ")[2].partition(";")[0] for line in audit.counterexample[-2:]
+    )
     assert first == second
     assert "Cheque(to=" in first
     assert not audit.doubt  # the circuits confirm the story
