@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from grail.contract.datatypes.maps.hashes import Digest
+from grail.contract.datatypes.abi.scalars import Digest
 from grail.verification import numbers
 from grail.verification.paths import Unreadable, current
 from grail.verification.smt import terms as t

@@ -12,8 +12,9 @@ from typing import Any, NoReturn
 
 from grail.contract.app_class.utxo_classes import Sats
 from grail.contract.audit.vacuity.names import ActionName
+from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.bytes32.traced import Bytes32
-from grail.contract.datatypes.maps.hashes import Digest, Hash, Note
+from grail.contract.datatypes.maps.hashes import Hash, Note
 from grail.contract.datatypes.values import NOBODY, Owner, Text, text_number
 from grail.contract.language.texts import MAX_LONG_TEXT
 from grail.runtime.code_origin import (

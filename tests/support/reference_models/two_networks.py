@@ -26,7 +26,7 @@ from grail.client.together.receipts import StepReceipt
 from grail.client.together.routes import Route
 from grail.client.together.swap_steps import SwapPreview
 from grail.client.trade_limits import Quoted
-from grail.contract.datatypes.maps.hashes import Digest
+from grail.contract.datatypes.abi.scalars import Digest
 from grail.display import Renderable
 from grail.draft.escrow import OpenEscrow
 from grail.errors import GrailError, NotOnThisNetwork

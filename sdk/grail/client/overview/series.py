@@ -17,8 +17,8 @@ from grail.client.app_coins import (
 from grail.client.app_history import AppEvent
 from grail.client.apps.callees import read_coin_changes
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.maps.views import Record
 from grail.client.overview.units import ViewUnits
+from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.abi.types import join_path
 from grail.display import Html
 from grail.display.amounts import NO_LIMIT, NO_LIMIT_TEXT

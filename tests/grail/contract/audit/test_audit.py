@@ -142,8 +142,8 @@ def test_the_rules_of_start_are_judged() -> None:
     audit = Joint.audit(progress=False)
     assert audit.passed, audit
     twice, stock, *_ = audit.findings
-    assert (twice.without, twice.breaks) == ("before anybody uses it", "It belongs to two")
-    assert stock.without == "take refuses what it should allow"
+    assert (twice.without, twice.breaks) == ("at deployment, before any call", "It belongs to two")
+    assert stock.without == "take rejects valid calls"
 
 
 def test_a_start_that_breaks_a_promise_is_found_at_once() -> None:
@@ -156,7 +156,7 @@ def test_a_start_that_breaks_a_promise_is_found_at_once() -> None:
     assert "@invariant" not in str(audit)
     assert [line.partition("(")[0] for line in audit.counterexample] == [
         "alice calls deploy",
-        "before anybody uses it",
+        "at deployment, before any call",
     ]
 
 
@@ -329,9 +329,9 @@ def any_price() -> type[grail.PooledApp]:
 @pytest.mark.parametrize(
     ("faulty", "broken"),
     [
-        (steal_from_a_coin, "Nobody takes what somebody else's coin holds"),
-        (give_anothers_coin, "Nobody takes what somebody else's coin holds"),
-        (shares_for_nothing, "What a share is worth does not fall"),
+        (steal_from_a_coin, "Nobody takes funds from another user's coin"),
+        (give_anothers_coin, "Nobody takes funds from another user's coin"),
+        (shares_for_nothing, "The value of a share does not fall"),
         (any_price, "A price comes from an oracle that the app names"),
     ],
 )
@@ -454,7 +454,7 @@ def test_a_height_that_is_three_blocks_old_is_tried() -> None:
 
     audit = Sale.audit(progress=False)
     assert audit.broken == "Once it is emptied, nobody pays"
-    assert "with a height of 3 blocks ago; " in audit.counterexample[-1]
+    assert "with tx.height 3 blocks behind the chain; " in audit.counterexample[-1]
 
 
 @pytest.mark.usefixtures("one_seed")
@@ -466,7 +466,7 @@ def test_an_action_that_refuses_everybody_is_named() -> None:
 
     audit = Closed.audit(progress=False)
     assert not audit.passed
-    assert audit.unused == ("never refused everybody: come back later",)
+    assert audit.unused == ("every call of never was rejected: come back later",)
 
 
 def test_an_action_whose_coins_nobody_can_open_is_named() -> None:
@@ -487,8 +487,8 @@ def test_an_action_whose_coins_nobody_can_open_is_named() -> None:
     search = Search(Lockers, seed=1)
     assert not any(search.play())
     assert search.list_unused_actions() == [
-        "rent refused everybody: all are taken",
-        "nobody could carry out clear: there was no Locker for it",
+        "every call of rent was rejected: all are taken",
+        "clear was never called: no call opened the Locker that it takes",
     ]
 
 
@@ -500,7 +500,7 @@ def test_an_invariant_that_fails_itself_counts_as_broken_with_the_steps() -> Non
             return 10 // (self.limit - self.limit) >= 0
 
     audit = Odd.audit(progress=False)
-    assert re.match(r"test_audit.py:\d+: the invariant even cannot be asked: Zero", audit.broken)
+    assert re.match(r"test_audit.py:\d+: the invariant even raises Zero", audit.broken)
     assert audit.counterexample[0].startswith("alice calls deploy(")
 
     class Short(Jar):
@@ -510,7 +510,7 @@ def test_an_invariant_that_fails_itself_counts_as_broken_with_the_steps() -> Non
             return True
 
     audit = Short.audit(progress=False)
-    assert re.match(r"test_audit.py:\d+: the invariant alone cannot be asked: Type", audit.broken)
+    assert re.match(r"test_audit.py:\d+: the invariant alone raises Type", audit.broken)
 
 
 @pytest.mark.usefixtures("one_seed")
@@ -547,7 +547,7 @@ def test_a_bet_on_what_is_known_already_is_found() -> None:
     text = '        tx.require(not self.settled, "the result is known")\n'
     audit = planted.load("bets", (text, "")).audit(progress=False)
     assert audit.broken == "The pot covers each bet that has won"
-    assert any("with a height of" in line for line in audit.counterexample)
+    assert any("behind the chain" in line for line in audit.counterexample)
 
 
 def test_numbers_of_the_source_are_tried() -> None:

@@ -7,11 +7,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, NoReturn
 
+from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.bytes32.halves import count_elements
 from grail.contract.datatypes.bytes32.long_texts import choose_text_class
 from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.maps.declared import column_of
-from grail.contract.datatypes.maps.hashes import Digest, Hash, to_checked_elements
+from grail.contract.datatypes.maps.hashes import Hash, to_checked_elements
 from grail.contract.datatypes.maps.journal import (
     ID_BITS,
     MAX_ENTRIES,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from enum import Enum
 from typing import Any, NoReturn, TypeVar, cast
 
+from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.bytes32.traced import Split
-from grail.contract.datatypes.maps.hashes import Digest
 from grail.contract.datatypes.values import (
     Condition,
     Id,

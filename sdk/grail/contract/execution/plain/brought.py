@@ -6,8 +6,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail.contract.app_class.secret import SEALED, Secret
+from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.maps.hash_encoding import Preimage
-from grail.contract.datatypes.maps.hashes import NOTE_PART, Digest, Note
+from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
 from grail.contract.datatypes.maps.journal import ID_BITS
 from grail.contract.datatypes.signed.keys import is_valid_signature
 from grail.contract.datatypes.values import BIAS, NOBODY, current_plain_call, misused

@@ -7,10 +7,10 @@ from functools import cache
 from typing import Any, ClassVar, Self
 
 from grail.contract.datatypes import values
+from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.bytes32.long_texts import size_of
 from grail.contract.datatypes.bytes32.traced import constant_number, reject_bytes_operation
 from grail.contract.datatypes.declarations.app_values import app_in, get_app_action
-from grail.contract.datatypes.maps.hashes import Digest
 from grail.contract.datatypes.values import NOBODY, misused, text_number
 from grail.contract.execution.plain.numbers import NO, YES
 from grail.contract.execution.plain.refusal import Refusal, is_inspecting

@@ -37,8 +37,9 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.datatypes.values import BIAS, text_number
 from grail.contract.execution.plain.app import PlainApp
 from grail.contract.execution.plain.coins import ESCROW, Coin
-from grail.contract.execution.plain.maps import Stored, get_map_writes
+from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.execution.plain.stored import Stored
 from grail.contract.execution.price import ORACLES_DISAGREE, WRONG_ORACLE, WRONG_SCOPE
 from grail.errors import InvalidInput
 
