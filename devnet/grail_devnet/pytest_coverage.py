@@ -152,8 +152,8 @@ class CoveragePlugin:
         return is_complete and not self._config.option.collectonly and not is_setup_only
 
     def _write_lcov(self, path: Path) -> None:
-        from grail.commands.output_files import write_files_atomically
         from grail.errors import InvalidInput
+        from grail.storage.output_files import write_files_atomically
 
         try:
             path.parent.mkdir(parents=True, exist_ok=True)

@@ -15,10 +15,10 @@ from grail.commands.app import ClassSpec
 from grail.commands.app import verbs as app
 from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
 from grail.commands.input_files import prefix_errors_with_path, read_file
-from grail.commands.output_files import write_files_atomically
 from grail.commands.shared_options import format_epilog, print_result
 from grail.commands.terminal import LOCAL_EXITS, Json, emit
 from grail.errors import InvalidInput
+from grail.storage.output_files import write_files_atomically
 from grail.storage.relative_paths import format_relative_path
 
 MAX_FILE = 10_000_000

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 import typer
 
 from grail.commands.input_files import prefix_errors_with_path, read_file
-from grail.commands.output_files import check_distinct_files, write_files_atomically
 from grail.commands.shared_options import format_epilog
 from grail.commands.terminal import LOCAL_EXITS, Json, emit
 from grail.errors import GrailError, InvalidInput, ProofInvalid
+from grail.storage.output_files import check_distinct_files, write_files_atomically
 
 if TYPE_CHECKING:
     from grail.zk.snarkjs import Zkey

@@ -7,9 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from grail.commands.output_files import write_files_atomically
 from grail.errors import InvalidInput, Unavailable
 from grail.storage import on_windows, private_files
+from grail.storage.output_files import write_files_atomically
 from grail.storage.private_files import create_private, private_folder, read_private, write_private
 from grail.storage.relative_paths import format_relative_path
 

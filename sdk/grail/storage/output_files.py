@@ -1,8 +1,9 @@
-"""Writes the output files of a command: all of them or none, and never over an input file."""
+"""Writes the files that a user asks for: all of them or none, and never over an input file."""
 
 from __future__ import annotations
 
 import os
+import secrets
 import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -25,16 +26,20 @@ def check_distinct_files(inputs: Sequence[Path], outputs: Sequence[Path]) -> Non
             )
 
 
-def write_files_atomically(texts: Mapping[Path, str]) -> None:
-    """Write each text to its file. If this raises `InvalidInput`, no file has changed.
+def write_files_atomically(contents: Mapping[Path, str | bytes]) -> None:
+    """Write each file, with strings in UTF-8. If this raises `InvalidInput`, no file has changed.
 
     A file in a read-only folder cannot be replaced, so it is overwritten once the other files are
     ready. It gets its old content back after a failure. Devices and pipes cannot be restored.
     """
+    encoded = {
+        path: content.encode() if isinstance(content, str) else content
+        for path, content in contents.items()
+    }
     with ExitStack() as cleanup:
         replacements: dict[Path, Path] = {}
         streams, in_place = list[Path](), list[Path]()
-        for path, text in texts.items():
+        for path, data in encoded.items():
             with _translate_write_errors(path):
                 if not _is_regular_file(path):
                     streams.append(path)
@@ -42,9 +47,9 @@ def write_files_atomically(texts: Mapping[Path, str]) -> None:
                     in_place.append(path)
                 else:
                     target = path.resolve()
-                    temp_path = target.with_name(f".{target.name}.{os.getpid()}")
+                    temp_path = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
                     cleanup.callback(temp_path.unlink, missing_ok=True)
-                    temp_path.write_text(text, "utf-8", newline="")
+                    temp_path.write_bytes(data)
                     if target.exists():
                         target.open("ab").close()  # raises if the file is read-only
                         # This raises on Windows if another program keeps the file open.
@@ -56,10 +61,10 @@ def write_files_atomically(texts: Mapping[Path, str]) -> None:
                 with _translate_write_errors(path):
                     path.open("ab").close()  # raises if it is read-only or cannot be created
                     undo.callback(_restore_file, path, path.read_bytes())
-                    path.write_text(texts[path], "utf-8", newline="")
+                    path.write_bytes(encoded[path])
             for path in streams:
                 with _translate_write_errors(path):
-                    path.write_text(texts[path], "utf-8", newline="")
+                    path.write_bytes(encoded[path])
             undo.pop_all()
         for temp_path, target in replacements.items():
             with _translate_write_errors(target):
