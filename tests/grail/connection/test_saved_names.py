@@ -1,9 +1,7 @@
 """`save` warns if its name is a file's, and the hint's way keeps the state."""
 
-import pickle
 from pathlib import Path
 
-import cloudpickle
 import pytest
 
 import grail
@@ -19,7 +17,7 @@ def net(request):
 
 @pytest.mark.parametrize("name", ["market.pkl", "lesson/market.pickle", "./market", r"C:\market"])
 def test_a_files_name_warns_and_still_names_the_state(net, name):
-    with pytest.warns(UserWarning, match="cloudpickle") as caught:
+    with pytest.warns(UserWarning, match=r"grail\.dump") as caught:
         net.save(name)
     assert [each.filename for each in caught] == [__file__]
     net.wallet("teacher").transfer("GOLD", 1, net.wallet("pupil"))
@@ -35,6 +33,7 @@ def test_only_a_path_warns(net):
         net.save(Path("market"))
 
 
-def test_the_hint_keeps_the_state(net):
+def test_the_hint_keeps_the_state(net, tmp_path):
     sim = net if net.name == "simulation" else grail.simulate(fork=net)
-    assert pickle.loads(cloudpickle.dumps(sim)).wallet("teacher").balance("GOLD") == 1_000
+    grail.dump(sim, tmp_path / "market.pickle")
+    assert grail.load(tmp_path / "market.pickle").wallet("teacher").balance("GOLD") == 1_000
