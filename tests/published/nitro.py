@@ -12,7 +12,7 @@ import pytest
 
 from grail.errors import AttestationInvalid
 from grail.protocol.attestation.attested import Attested, attested
-from grail.protocol.attestation.chain import AWS, Root
+from grail.protocol.attestation.root import AWS, Root
 from published.ledger import Case
 
 GOOD = (

@@ -19,8 +19,8 @@ from grail.codec import encode
 from grail.errors import AttestationInvalid
 from grail.protocol.attestation.attested import EMULATED, Attested, attested
 from grail.protocol.attestation.cbor import MAX_DOCUMENT
-from grail.protocol.attestation.chain import AWS, Root
 from grail.protocol.attestation.cose import ORDER, PROTECTED
+from grail.protocol.attestation.root import AWS, Root
 from grail_devnet.aws.nsm_authority import CA_USAGE, LEAF_USAGE, draw_key
 from grail_devnet.aws.nsm_module import indefinite, sign
 
