@@ -1,8 +1,7 @@
 """Each name that we promise is seen in review."""
 
 import pytest
-from promised_names import FILE, Promises, extract_code, lines, listed, members
-from released_surface import drop_unpromised_members
+from promised_names import FILE, Manual, extract_code, find_results, lines, listed, members
 
 import grail
 from grail.client.deployed_app import DeployedApp
@@ -22,11 +21,14 @@ def test_methods_that_an_app_may_replace_are_members_of_its_handle():
     assert {"history", "metrics"} <= {*members(DeployedApp, set())}
 
 
-RELEASED = {"grail.shop:Till": {"members": {"went": None}}, "grail:Cart": {}}
 PAGE = """
 A Shelf is assigned to each `Aisle`. Read `total`, or:
 
 ```python
+from grail.shop import scan
+
+class Order: ...
+
 helper = till.open(limit=3)
 ```
 
@@ -35,36 +37,33 @@ helper = till.open(limit=3)
 
 
 @pytest.fixture
-def promises():
-    return Promises([RELEASED], extract_code(PAGE))
+def manual():
+    return Manual(extract_code(PAGE))
 
 
-@pytest.mark.parametrize(
-    ("module", "name", "is_exported", "promised"),
-    [
-        ("grail.shop", "Till", True, "grail.shop.Till"),
-        ("grail.moved", "Till", False, "grail.moved.Till"),
-        ("grail.shop", "Cart", True, "grail.Cart"),
-        ("grail.shop", "Shelf", True, "grail.Shelf"),
-        ("grail.shop", "Aisle", False, "grail.shop.Aisle"),
-        ("grail.shop", "Shelf", False, None),
-    ],
-)
-def test_a_name_is_promised_if_released_exported_or_used(
-    promises, module, name, is_exported, promised
-):
-    assert promises.find_promised_name(module, name, is_exported=is_exported) == promised
+def test_a_name_is_promised_only_if_the_manual_uses_it(manual):
+    for name in ("grail.shop.Aisle", "grail.shop.scan"):
+        assert manual.uses_name(name)
+    assert not manual.uses_name("grail.Shelf")  # only a word of the text
+    assert not manual.uses_name("grail.shop.helper")  # only a variable
+    assert not manual.uses_name("grail.shop.Order")  # the page's own class
 
 
-def test_a_member_is_promised_if_released_or_used(promises):
-    for member in ("went", "total", "open", "limit", "close"):
-        assert promises.has_member("Till", member)
-    assert not promises.has_member("Till", "assigned")  # only a word of the text
-    assert not promises.has_member("Till", "helper")  # only a variable
-    assert not promises.has_member("Aisle", "went")
+def test_a_member_is_promised_only_if_the_manual_uses_it(manual):
+    for member in ("total", "open", "limit", "close"):
+        assert manual.uses_member(member)
+    assert not manual.uses_member("assigned")  # only a word of the text
+    assert not manual.uses_member("helper")  # only a variable
 
 
-def test_the_record_of_a_release_promises_no_other_member(promises):
-    entry = {"members": dict.fromkeys(["__len__", "assigned", "open", "went"])}
-    recorded = drop_unpromised_members("grail.shop:Till", entry, promises)
-    assert list(recorded["members"]) == ["__len__", "open", "went"]
+def test_the_results_of_used_members_are_promised(manual):
+    def define(name, **attributes):
+        return type(name, (), {"__module__": "grail.shop", **attributes})
+
+    classes = {
+        "Till": define("Till", __annotations__={"open": "Drawer | None", "went": "Log"}),
+        "Drawer": define("Drawer", __annotations__={"total": "Sum"}),
+        "Sum": define("Sum"),
+        "Log": define("Log"),
+    }
+    assert find_results([classes["Till"]], classes, manual) == {"Drawer", "Sum"}

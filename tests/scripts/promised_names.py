@@ -1,8 +1,8 @@
 """Writes docs/reference/names.txt: the names and members that later versions must keep.
 
-A name of the API reference is promised if a release has offered it, if `grail` exports it, or if
-the manual uses it. A member of a class is promised if a release has offered it, or if the manual
-uses it. So a new helper method does not become a promise because it lacks an underscore.
+A name of the API reference is promised if the manual uses it, or if a promised call returns it. A
+member of a class is promised if the manual uses it, or if the class is such a result and its
+docstring names the member. So a helper method does not become a promise by lacking an underscore.
 """
 
 import ast
@@ -11,7 +11,7 @@ import json
 import re
 import runpy
 import textwrap
-from collections import defaultdict
+from dataclasses import is_dataclass
 from importlib import import_module
 from pathlib import Path
 
@@ -21,6 +21,10 @@ FILE = DOCS / "reference" / "names.txt"
 INTERNAL = {"ABI", "define_wire", "missing_operator", "record_definitions"}
 """Members that our own packages share. The site does not show them, and they may change."""
 
+LANGUAGE_PACKAGES = ("grail.contract.app_class", "grail.contract.datatypes")
+LANGUAGE_INTERNAL = {"argument", "field", "pool", "read"}
+"""Internals of the app language. The manual uses these words for members of other classes."""
+
 MANUAL = (
     "README.md",
     "docs/*.md",
@@ -28,16 +32,19 @@ MANUAL = (
     "docs/how-to/*.md",
     "docs/reference/*.md",
     "docs/explanation/*.md",
-    "docs/internals/*.md",
     "examples/**/*.py",
     "notebooks/**/*.ipynb",
     "sdk/grail/starter/*.*",
 )
 """The pages and programs for users, without the API reference, which only lists names."""
 
+NOT_MANUAL = {"cli.md", "older-upgrades.md", "upgrade.md"}
+"""A generated page, and those that name what is gone."""
+
 CODE = re.compile(r"^ *```.*?^ *```|`[^`\n]+`|^ {4}[^\n]*", re.MULTILINE | re.DOTALL)
 MEMBER = re.compile(r"(?<=[.`])\w+|\w+(?==[^=])|(?<=def )\w+")
 """An attribute, a quoted name, a keyword argument, or a method that an app overrides."""
+IMPORT = re.compile(r"from (grail[\w.]*) import (\([^)]*\)|[\w, ]+)")
 
 
 def extract_code(markdown):
@@ -53,41 +60,41 @@ def read_code(path):
     return extract_code(text) if path.suffix == ".md" else text
 
 
-class Promises:
-    """Decides what is promised. `surfaces` are the releases' records, and `code` is the manual's.
+class Manual:
+    """The names that the manual's code uses.
 
     The manual has no types, so its `.total` counts for each class with such a member.
     """
 
-    def __init__(self, surfaces, code):
-        self._released = {name for surface in surfaces for name in surface}
-        # By the last name, so that a class keeps its promises when it moves.
-        self._released_members = defaultdict(set)
-        for surface in surfaces:
-            for name, entry in surface.items():
-                self._released_members[name.partition(":")[2]].update(entry.get("members", ()))
-        self._used_words = set(re.findall(r"\w+", code))
-        self._used_members = set(MEMBER.findall(code))
+    def __init__(self, code):
+        imports = {
+            f"{module}.{name}"
+            for module, names in IMPORT.findall(code)
+            for name in re.findall(r"\w+", names)
+        }
+        self._names = imports | set(re.findall(r"\w+(?:\.\w+)+", code))
+        self._names.update(re.findall(r"`(\w+)[`(]", code))
+        self._words = set(re.findall(r"\w+", code))
+        self._own_classes = set(re.findall(r"\bclass (\w+)", code))
+        self._members = set(MEMBER.findall(code))
 
     @classmethod
     def from_checkout(cls):
-        records = ROOT.glob("tests/released/records/*/surface.json")
-        surfaces = [json.loads(path.read_text(encoding="utf-8"))["python"] for path in records]
-        pages = [path for pattern in MANUAL for path in ROOT.glob(pattern) if path.is_file()]
-        return cls(surfaces, "\n".join(map(read_code, pages)))
+        paths = [path for pattern in MANUAL for path in ROOT.glob(pattern)]
+        pages = [path for path in paths if path.is_file() and path.name not in NOT_MANUAL]
+        return cls("\n".join(map(read_code, pages)))
 
-    def find_promised_name(self, module, name, *, is_exported):
-        """Return the full name under which an object is promised, or None."""
-        if f"{module}:{name}" in self._released:
-            return f"{module}.{name}"
-        if is_exported:
-            return f"grail.{name}"  # its module may still change
-        if name in self._released_members or name in self._used_words:
-            return f"{module}.{name}"
-        return None
+    def uses_name(self, full_name):
+        """A bare word counts only if it cannot well be a variable or a class of the manual."""
+        *_, module, name = full_name.split(".")
+        is_own_class = name in self._own_classes
+        if module == "grail" or "_" in name or (name[0].isupper() and not is_own_class):
+            return name in self._words
+        spellings = {full_name, f"{module}.{name}"}
+        return bool(self._names & (spellings if is_own_class else {*spellings, name}))
 
-    def has_member(self, class_name, member):
-        return member in self._released_members.get(class_name, ()) or member in self._used_members
+    def uses_member(self, member):
+        return member in self._members
 
 
 def listed():
@@ -117,25 +124,74 @@ def members(found, others):
     own = [each for each in bases if each not in shown]
     names = {name for each in own for name in (*vars(each), *inspect.get_annotations(each))}
     names.update(name for each in own for name in list_declared_methods(each))
+    if own and own[0].__module__.startswith(LANGUAGE_PACKAGES) and not is_dataclass(found):
+        names -= LANGUAGE_INTERNAL
     return sorted(name for name in names - INTERNAL if not name.startswith("_"))
 
 
-def lines():
+def list_result_words(value):
+    """The words in the type that a function or a property returns."""
+    function = getattr(value, "fget", None) or getattr(value, "func", value)
+    function = inspect.unwrap(function)
+    return re.findall(r"\w+", str(getattr(function, "__annotations__", {}).get("return", "")))
+
+
+def list_member_type_words(cls, member):
+    """The words in the type of a field, or of a method's result."""
+    field_types = (inspect.get_annotations(base).get(member, "") for base in cls.__mro__)
+    words = re.findall(r"\w+", " ".join(map(str, field_types)))
+    return words + list_result_words(inspect.getattr_static(cls, member, None))
+
+
+def find_results(values, classes, manual):
+    """The full names of the `classes` that `values` return, directly or through other results."""
+    results = set()
+    pending = list(values)
+    while pending:
+        value = pending.pop()
+        if inspect.isclass(value):
+            used_members = filter(manual.uses_member, members(value, ()))
+            words = {word for name in used_members for word in list_member_type_words(value, name)}
+        else:
+            words = set(list_result_words(value))
+        new_results = {name for name, cls in classes.items() if cls.__name__ in words} - results
+        results |= new_results
+        pending += [classes[name] for name in new_results]
+    return results
+
+
+def list_documented_members(cls):
+    """The names that the docstrings of a class and its bases quote."""
+    return re.findall(r"`(\w+)", "\n".join(base.__doc__ or "" for base in cls.__mro__))
+
+
+def list_public_objects():
+    """As `listed`, but what `grail` exports has that name, because its module may change."""
     grail = import_module("grail")
-    promises = Promises.from_checkout()
-    promised = {}
+    objects = {}
     for full_name, value in listed().items():
-        module, _, name = full_name.rpartition(".")
-        is_exported = name in grail.__all__ and getattr(grail, name) is value
-        if promised_name := promises.find_promised_name(module, name, is_exported=is_exported):
-            promised[promised_name] = value
-    others = {*map(id, promised.values())}
-    output = []
-    for full_name in sorted(promised):
-        output.append(full_name)
         name = full_name.rpartition(".")[2]
-        public = members(promised[full_name], others)
-        output += [f"    .{member}" for member in public if promises.has_member(name, member)]
+        is_exported = name in dir(grail) and getattr(grail, name) is value
+        objects[f"grail.{name}" if is_exported else full_name] = value
+    return objects
+
+
+def lines():
+    manual = Manual.from_checkout()
+    objects = list_public_objects()
+    classes = {name: value for name, value in objects.items() if inspect.isclass(value)}
+    used = set(filter(manual.uses_name, objects))
+    results = find_results([objects[name] for name in used], classes, manual)
+    others = {id(objects[name]) for name in used | results}
+    output = []
+    for name in sorted(used | results):
+        documented = list_documented_members(objects[name]) if name in results else ()
+        output.append(name)
+        output += [
+            f"    .{member}"
+            for member in members(objects[name], others)
+            if manual.uses_member(member) or member in documented
+        ]
     return output
 
 
