@@ -9,7 +9,7 @@ from enum import IntEnum, IntFlag
 
 import cloudpickle
 
-from grail import U64, Guarded, PooledApp, action
+from grail import U64, PooledApp, action
 
 
 def copy_to_worker(app):
@@ -56,29 +56,6 @@ def define_club():
             self.rights = rights
 
     return Club
-
-
-def define_game():
-    """Neither its coin classes nor its actions are in alphabetical order."""
-
-    class Game(PooledApp):
-        class Offer(Guarded):
-            price: U64
-
-        class Bet(Guarded):
-            stake: U64
-
-        @action
-        def offer(self, tx, price: U64):
-            tx.open(self.Offer(price=price))
-
-        @action
-        def accept(self, tx, offer: Offer, stake: U64):
-            print("the price is", offer.price)
-            tx.open(self.Bet(stake=offer.price + stake))
-            tx.close(offer)
-
-    return Game
 
 
 def define_printer():

@@ -394,7 +394,7 @@ def test_a_handle_is_outdated_once_its_rules_are_edited(autoreload, edit):
     assert bool(deployed.change()) == (edit != "lines above")
 
 
-def test_an_app_that_was_deployed_without_its_rule_still_opens(load, monkeypatch):
+def test_an_app_that_was_deployed_without_its_rule_opens_without_its_class(load, monkeypatch):
     app = load("identity test")
     with grail.local(1, 1, proofs=False, automine=True) as net:
         with monkeypatch.context() as release:  # which checked another text
@@ -407,8 +407,9 @@ def test_an_app_that_was_deployed_without_its_rule_still_opens(load, monkeypatch
                 lambda *_: None,
             )
             net.wallet("alice").deploy(app, name="TAP")
-        with pytest.warns(UserWarning, match=r"tap\.py:22: "):
-            tap = net.app("TAP", app)
+        with pytest.raises(InvalidInput, match=r"tap\.py:22: "):
+            net.app("TAP", app)
+        tap = net.app("TAP")
         net.wallet("alice").use(tap.give(1))
         assert tap.state.total == 903
         with pytest.raises(InvalidInput):

@@ -60,7 +60,7 @@ def test_no_code_outside_abi_compares_with_the_text_of_a_type():
     found = [
         f"{path.relative_to(SDK)}:{line}"
         for path in sorted(SDK.rglob("*.py"))
-        if not {"abi", "compat"} & {*path.relative_to(SDK).parts} and path != SDK / "__init__.py"
+        if "abi" not in path.relative_to(SDK).parts and path != SDK / "__init__.py"
         if path.name not in OF_PYTHON
         for source in [path.read_text()]
         for line in type_texts(source)
