@@ -220,6 +220,15 @@ def make_lazy_view(source: CoinSource) -> CoinView:
 class Positions(Table, list[CoinView]):
     """A table of an app's guarded coins, without its main UTXO."""
 
+    _note = ""
+
+    @classmethod
+    def for_empty_pool(cls) -> Positions:
+        """Return an empty table that says where a pool's providers find their positions."""
+        positions = cls()
+        positions._note = "This lists no liquidity. For a provider's, call wallet.liquidity(pool)."
+        return positions
+
     def to_frame(self) -> Any:
         """A pandas DataFrame with a row for each coin. Raises `Unavailable` without pandas."""
         return frame(
@@ -227,7 +236,7 @@ class Positions(Table, list[CoinView]):
         )
 
     def _title(self) -> str:
-        return f"positions\n{format_units_note(*self)}".rstrip()
+        return f"positions\n{self._note or format_units_note(*self)}".rstrip()
 
     def _head(self) -> Sequence[str]:
         return ("what", *dict.fromkeys(name for coin in self for name in coin.fields), "holds")

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from grail.apps.lending.first_price import Priced, tell_first_price
-from grail.apps.pool.fairness import warn_of_locked
+from grail.apps.pool.locked_shares import check_locked_shares
 from grail.calls.user_warnings import warn
 from grail.client.amount_tokens import AmountTokens
 from grail.client.app_arguments import ArgumentReader, Arguments
@@ -231,13 +231,13 @@ class DeployArguments:
         *,
         only_warn: bool = False,
     ) -> None:
-        """Warn if many of the first shares are locked, or if the first price looks mistyped.
+        """Run `check_locked_shares`, and warn if the first price looks mistyped.
 
         A plausible price is printed, unless `only_warn` is set.
         """
         is_field = "locked_shares" in dict(self.description.main_utxo.fields)
         if not is_field and (locked := get_locked_shares(self.app)):
-            warn_of_locked(count_shares() + locked, locked)
+            check_locked_shares(count_shares() + locked, locked)
         if self.has_first_price:
             price, *tokens = get_first_price_names(self.app)
             base, quote = map(self.values.get, tokens)

@@ -47,8 +47,12 @@ def compute_price_ratio(path: PathQuote) -> float | None:
     """Return the factor by which a trade moves the price of what it buys, if that is known."""
     [hop] = path.hops
     [fill] = path.fills
+    next_market = fill.run.then()
+    if hop.market.declared_price and next_market.declared_price:
+        ratio = next_market.declared_price / hop.market.declared_price
+        return ratio if hop.side else 1 / ratio
     before = hop.market.rate(hop.side)
-    after = fill.run.then().rate(hop.side)
+    after = next_market.rate(hop.side)
     # `then` does not move the apps that this one calls
     uses_own_reserve = fill.run.reserves[1 - hop.side] < hop.market.reserves[1 - hop.side]
     return float(before / after) if before and after and uses_own_reserve else None

@@ -296,7 +296,8 @@ def find_stated_reserves(app: PlainApp, name: str) -> StatedReserves | None:
 
 
 class ExchangeClass(NamedTuple):
-    """An exchange's class, and a function that reads the state on which it runs."""
+    """An exchange's class, with functions that read its state and the price that it declares."""
 
     app: PlainApp
     read_state: Callable[[], ExchangeState]
+    read_price: Callable[[ExchangeState], float | None] | None = None

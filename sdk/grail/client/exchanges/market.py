@@ -1,7 +1,7 @@
 """`Quotes`: an exchange in one state. Its quotes, prices and fee come from running its action.
 
-They rely on no formula of a curve, and on nothing that an app says about itself. Declared reserves
-are only displayed.
+They rely on no formula of a curve. No limit of a trade depends on the reserves or the price that a
+class declares.
 """
 
 from __future__ import annotations
@@ -177,12 +177,13 @@ class Quotes:
         state["denominations"] = self.denominations.select(self.names)
         with suppress(InvalidInput):  # a wrong declaration must not keep a receipt from being saved
             state["declared_reserves"] = self.declared_reserves
-        return state | {"_fills": {}, "_rates": rates}
+        return state | {"_fills": {}, "_rates": rates, "declared_price": self.declared_price}
 
     def __deepcopy__(self, _memo: object) -> Quotes:
         clone = replace(self)
         if self.source is None:  # an unpickled market cannot compute them again
             vars(clone)["declared_reserves"] = self.declared_reserves
+            vars(clone)["declared_price"] = self.declared_price
         return clone
 
     @cached_property
@@ -369,9 +370,22 @@ class Quotes:
         """The units that one unit buys in a tiny trade, after the fee. 0 if nothing is bought."""
         return self._get_cached_rate(side).units
 
+    @cached_property
+    def declared_price(self) -> float | None:
+        """The price that the class declares, if any. Only a pool of two tokens can declare one."""
+        source = self.source
+        if source is None or source.read_price is None or self.siblings is not None:
+            return None
+        return source.read_price(source.read_state())
+
     @property
     def price(self) -> float | None:
-        """Units of the second token for one of the first, midway between buying and selling.
+        """Units of the second token for one of the first: as declared, or else as estimated."""
+        return self.declared_price or self.estimated_price
+
+    @property
+    def estimated_price(self) -> float | None:
+        """The price midway between buying and selling. None if the exchange trades nothing.
 
         If only one direction trades, or trades enough units to show a price, it is that one's.
         """
@@ -398,8 +412,8 @@ class Quotes:
 
     @property
     def refusal(self) -> str:
-        """Why an exchange with reserves has no price: the failed rule and its line, if any."""
-        if self.price is not None:
+        """Why an exchange with reserves trades nothing: the failed rule and its line, if any."""
+        if self.estimated_price is not None:
             return ""
         for side in (0, 1):
             try:

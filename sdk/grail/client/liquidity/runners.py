@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from grail.client.exchanges.class_trades import snapshot_map
 from grail.client.exchanges.declarations import ExchangeState
-from grail.client.metrics.moments import NOW, Moment
+from grail.client.exchanges.declared_price import view_pool
+from grail.client.metrics.moments import Moment
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.compiled.description import Description, Method
 from grail.contract.datatypes.abi.composites import GuardedCoinsType
@@ -92,9 +93,7 @@ class ClassRunner:
     @cached_property
     def view(self) -> Any:
         """The pool, as a metric gets it."""
-        state = self.state
-        moment = Moment(state.height, NOW, state.main_utxo, (), {}, state.maps, state.context)
-        return self.view_app(moment)
+        return view_pool(self.view_app, self.state)
 
     def iter_positions(
         self, description: Description, name: str, fields: Sequence[str]

@@ -76,7 +76,7 @@ def summarize_market(
         if market.declared_reserves:
             amounts = (unit.render_amount(reserves[unit.name]) for unit in units)
             rows.append(("reserves", Html("".join(amounts))))
-        if with_curve and market.price is not None and not market.mints:
+        if with_curve and market.estimated_price is not None and not market.mints:
             curve = _render_curve(market, base, quotes[0])
     except InvalidInput as exc:  # a wrong declaration must not hide the swap form
         rows.append(("reserves", f"unknown: {exc.args[0]}"))

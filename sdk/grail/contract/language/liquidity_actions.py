@@ -33,7 +33,7 @@ class LiquidityActions:
     ordinary Python, and get the pool as a metric does. Do not make them methods of the class,
     which the compiler checks as code for circuits, even if no action calls them.
 
-    - `price(pool)` returns the pool's current price;
+    - `price(pool)` returns the pool's current price, which all quotes and charts then show;
     - `to_bound(pool, price)` returns the nearest valid bound, also for 0 and infinity;
     - `to_price(pool, bound)` returns a bound's price, which rises with the bound.
     """

@@ -16,7 +16,7 @@ def pair_with(*reserves):
     return alice, alice.deploy(terms, amount0=reserves[0], amount1=reserves[1])
 
 
-@pytest.mark.parametrize("reserves", [(1, 1_002_001), (1_002_001, 1), (1_000, 20_000)])
+@pytest.mark.parametrize("reserves", [(1, 4_004_001), (4_004_001, 1), (1_000, 20_000)])
 def test_liquidity_at_a_squatters_price_gets_a_warning_before_it_is_paid(reserves):
     alice, pair = pair_with(*reserves)
     with pytest.raises(UserWarning, match="4,000,000,000"):
