@@ -341,7 +341,6 @@ def test_A15_no_debug_verbs() -> None:
         "epoch/closed",
         "epoch/told",
         "body",
-        "spent",
         "history",
         "grant",
         "newest",

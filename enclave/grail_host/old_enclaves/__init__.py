@@ -1,5 +1,5 @@
 """What a host does for an enclave of release 0.3, which a stored network runs until its upgrade.
 
-The locks of such an enclave do not lapse. They end only when the host proves that a block has a
-conflicting spend, and a new roster takes them over. Newer enclaves need nothing of this folder.
+The upgrade changes the roster, and such an enclave needs closing messages for that. Newer enclaves
+need nothing of this folder.
 """

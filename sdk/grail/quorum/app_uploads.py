@@ -11,7 +11,7 @@ from grail.contract.circuits.keys.key_file import get_zkey_hashes
 from grail.errors import GrailError, Refused
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.requests import apps
-from grail.protocol.requests.apps import BUNDLES, DESCRIPTIONS, KEYS, File, Sizes, Stock
+from grail.protocol.requests.apps import BUNDLES, DESCRIPTIONS, KEYS, File, Stock
 from grail.quorum import files
 from grail.quorum.transport import HostTransport
 from grail.types import Txid
@@ -24,9 +24,6 @@ GRACE_SECONDS = (0.1, 1.0)
 
 RETRY_PAUSES = (0.5, 2.0, 5.0)
 """Seconds between the attempts to give a host an app. Its node may not have the deploy yet."""
-
-UNLIMITED = Sizes(*[1 << 62] * 3)
-"""The room of a host up to release 0.6, which does not report it."""
 
 FileReader = Callable[[File], bytes | None]
 """Returns a file if this machine has it."""
@@ -68,7 +65,6 @@ class Uploader:
 
     def __init__(self, read: FileReader) -> None:
         self._read = read
-        self._seen_descriptions: set[tuple[str, bytes]] = set()  # at hosts up to release 0.6
 
     async def fetch_inventory(
         self, hosts: HostTransport, host: int, family: Sequence[AppFiles]
@@ -76,32 +72,12 @@ class Uploader:
         """Ask a host for its free space and missing files. Raises `GrailError`, `TimeoutError`."""
         app_files = [*dict.fromkeys(file for app in family for file in app.files)]
         missing = set[File]()
-        try:
-            for offset in range(0, len(app_files) or 1, apps.MAX_ASKED):
-                with anyio.fail_after(ANSWER_SECONDS):
-                    body = apps.ask_stock(app_files[offset : offset + apps.MAX_ASKED])
-                    inventory = Stock.parse(await hosts.post(host, apps.STOCK, body))
-                missing |= inventory.lacks.intersection(app_files)
-        except GrailError:  # a host up to release 0.6; if it is down, the next request fails too
-            inventory = Stock(UNLIMITED, frozenset(), (), 0)
-            missing = {file for file in app_files if not await self._has_file(hosts, host, file)}
+        for offset in range(0, len(app_files) or 1, apps.MAX_ASKED):
+            with anyio.fail_after(ANSWER_SECONDS):
+                body = apps.ask_stock(app_files[offset : offset + apps.MAX_ASKED])
+                inventory = Stock.parse(await hosts.post(host, apps.STOCK, body))
+            missing |= inventory.lacks.intersection(app_files)
         return inventory._replace(lacks=frozenset(missing))
-
-    async def _has_file(self, hosts: HostTransport, host: int, file: File) -> bool:
-        """Whether a host serves a file. A description is downloaded only once to find that out."""
-        if file.room == KEYS:
-            return await files.has_file(file.name, hosts, host)
-        cache_key = hosts.hosts[host].url, file.name
-        if file.room == DESCRIPTIONS and cache_key in self._seen_descriptions:
-            return True
-        with anyio.fail_after(files.PIECE_TIMEOUTS[-1]):
-            body = apps.ask(file.name, "bundle" if file.room == BUNDLES else "description")
-            is_served = apps.read_answer(await hosts.post(host, apps.ASK, body)) is not None
-        if not is_served:
-            self._seen_descriptions.discard(cache_key)
-        elif file.room == DESCRIPTIONS:
-            self._seen_descriptions.add(cache_key)
-        return is_served
 
     async def find_hosts_with_capacity(
         self, hosts: HostTransport, family: Sequence[AppFiles], min_hosts: int

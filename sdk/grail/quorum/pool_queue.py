@@ -184,8 +184,7 @@ class _QueuePlace:
                     await self.transport.tell(self.operator, "turn/done", request)
 
     def _build_request(self, *, parked: bool) -> dict[str, str | bool]:
-        request: dict[str, str | bool] = {"what": self.guard_id.hex(), "ticket": self.ticket}
-        return {**request, "parked": True} if parked else request  # earlier hosts refuse this field
+        return {"what": self.guard_id.hex(), "ticket": self.ticket, "parked": parked}
 
     async def _send_keepalives(self, *, parked: bool) -> None:
         """Report regularly that the place is still in use. Otherwise the host gives it away."""

@@ -116,7 +116,6 @@ def _asked() -> tuple[list[Frame], list[bytes]]:
         Frame(kinds.FIRST_ROSTER_SIGN, roster_fields(world().first_roster.roster)),
         Frame(kinds.FIRST_ROSTER_ACCEPT, world().first_roster.fields()),
         Frame(kinds.RECORD, world().deploy_record().fields()),
-        kinds.spent_frame(world().deploy.serialize(), world().chain.prove(world().deploy.txid), []),
         Frame(kinds.HISTORY, _history().fields()),
         Frame(kinds.ANCESTORS, _history().fields()),
         *_next_roster(),

@@ -14,12 +14,11 @@ import grail
 from grail.apps.zkbtc.peg_in import SETTLE, draft_peg_in
 from grail.apps.zkbtc.peg_out import draft_peg_out
 from grail.bitcoin.psbt import Psbt
-from grail.bitcoin.spv import is_coinbase
 from grail.bitcoin.tx import Tx, TxIn
 from grail.connection.connection import Wallet
 from grail.draft.assembled import Act
 from grail.draft.draft import Draft, Purse
-from grail.errors import Refused
+from grail.errors import InvalidInput, Refused
 from grail.node.node import NodeSync
 from grail.payments.known_apps import select_needed_bundles
 from grail.payments.signing import prepare_request
@@ -262,20 +261,11 @@ def test_S26_an_uncompressed_key_locks_nothing(scene: Scene) -> None:
     scene.alice_is_served()
 
 
-def test_G10_a_coinbase_shown_as_a_conflict_frees_and_freezes_nothing(scene: Scene) -> None:
-    """All coinbases name the same input, and every coin descends from one."""
-    node, rival = scene.node, scene.peg_out(scene.alice)
-    path = [tx := scene.signed(scene.peg_out(scene.mallory))]
-    while not is_coinbase(path[0]):
-        path.insert(0, Tx.parse(node.getrawtransaction(path[0].inputs[0].outpoint.txid)))
-    block = node.getbestblockhash()
-    coinbase = node.getblock_txids(block)[0]
-    raw, proof = node.getrawtransaction(coinbase, block), node.inclusion(coinbase, block)
-    frame = frames.spent_frame(raw, proof, [each.serialize_unsigned() for each in path])
-    scene.replies(frame, scene.hosts)
-    assert scene.taken_by(rival) == str(tx.txid)
-    scene.net.mine()
-    scene.alice_is_served()
+def test_G10_no_host_relays_a_report_of_a_conflict(scene: Scene) -> None:
+    """An enclave of release 0.3 would take a coinbase for a conflict, and free a lock."""
+    service = next(iter(scene.net.network.operators)).host.service
+    with pytest.raises(InvalidInput):
+        scene.call(service.relay, Frame("spent", []))
 
 
 def old_decision(scene: Scene, blocks: int) -> Frame:

@@ -8,7 +8,6 @@ from collections import Counter
 import msgspec
 import pytest
 
-from grail.errors import InvalidInput
 from grail.quorum import pool_queue
 from grail.quorum.transport import Host
 from grail_host.serving import pool_queues
@@ -21,16 +20,14 @@ class OneHost:
 
     hosts = (Host("", ""),)
 
-    def __init__(self, *, parks=True):
-        self.queues, self.parks = pool_queues.TurnQueues(lambda: 0.0), parks
+    def __init__(self):
+        self.queues = pool_queues.TurnQueues(lambda: 0.0)
         self.users = {AB: None, BC: None}
         self.log = []
 
     async def tell(self, _operator, path, body):
         if path == "turn/done":
             return msgspec.to_builtins(self.queues.end_turn(pool_queues.TurnDone(**body)))
-        if "parked" in body and not self.parks:
-            raise InvalidInput("unknown field")
         return msgspec.to_builtins(await self.queues.request_turn(pool_queues.TurnAsked(**body)))
 
     async def newest(self):
@@ -59,9 +56,8 @@ def run(*users):
     asyncio.run(main())
 
 
-@pytest.mark.parametrize("parks", [True, False], ids=["this host", "a released host"])
-def test_routes_in_both_orders_and_steady_users_all_get_their_turns(parks):
-    host = OneHost(parks=parks)
+def test_routes_in_both_orders_and_steady_users_all_get_their_turns():
+    host = OneHost()
     wishes = [[AB], [BC]] * 7 + [[AB, BC], [BC, AB]] * 3
 
     async def steady(who):

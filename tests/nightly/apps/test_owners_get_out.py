@@ -78,7 +78,6 @@ def test_I13_a_network_of_0_6_upgrades_with_its_apps_and_serves_old_wallets(user
     ) as net:
         assert net.stdout.readline() == b"up\n"
         users("save", python=old)
-        users("flood", 1)  # a new wallet with the old hosts
         net.communicate(b"\n")
     with Devnet.start("net", progress=str) as devnet:
         users("withdraw", 40_000, python=old)
@@ -86,4 +85,4 @@ def test_I13_a_network_of_0_6_upgrades_with_its_apps_and_serves_old_wallets(user
         users("flood", 1, python=old)
         users("withdraw", 60_000)
         for folder in folders(devnet).values():
-            assert len([*folder.glob("kept/descriptions/[0-9a-f]*")]) == 12
+            assert len([*folder.glob("kept/descriptions/[0-9a-f]*")]) == 11

@@ -22,7 +22,6 @@ from grail.apps.zkbtc.rules import ZkBtc
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import REGTEST, Network
 from grail.bitcoin.psbt import Psbt
-from grail.bitcoin.spv import Inclusion
 from grail.bitcoin.tx import Tx, TxIn, sighashes
 from grail.contract.circuits.compiler import CompiledApp
 from grail.crypto.frost import aggregate
@@ -400,12 +399,6 @@ def double_spend(own: Coin) -> Tx:
     """What the owner of a coin does with it instead."""
     spends = TxIn(own.outpoint, witness=(bytes(64),))
     return Tx(2, (spends,), (TxOut(own.sats - 10_000, ALICE.script),), 0)
-
-
-def show_spend(enclave: Enclave, tx: Tx, proof: Inclusion, *path: Tx) -> Reply:
-    """Show a spend in a block, and the unconfirmed ones that die with it."""
-    frame = frames.spent_frame(tx.serialize(), proof, [each.serialize() for each in path])
-    return ask(enclave, frame.kind, frame.body)
 
 
 def open_round(enclave: Enclave, number: int, request: SigningRequest) -> Reply:

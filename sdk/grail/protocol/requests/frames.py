@@ -57,8 +57,8 @@ The frames from `link/dial` to `roster/view` are for enclaves that attest to eac
 Other operators may send `link/answer`, `link/carry` and `roster/view`. Only the enclave's own host
 may send the other frames of this group. Anybody may send `attest` (attestation/challenge.py).
 
-`spent`, `epoch/closed` and `epoch/told` are for enclaves of release 0.3, whose locks end only by a
-proof of a conflict (`grail_host.old_enclaves`). Newer enclaves answer them with null.
+`epoch/closed` and `epoch/told` are for enclaves of release 0.3, which begin an epoch only with
+closing messages (`grail_host.old_enclaves`). Newer enclaves answer them with null.
 
 `history` makes the enclave check transactions in full, back to those that minted the tokens. If a
 quorum signed an incorrect transaction, the reply has its txid, and the enclave signs only roster
@@ -79,7 +79,6 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Annotated, Any, Final
 
-from grail.bitcoin.spv import Inclusion
 from grail.codec import MAX_BYTES, MAX_ITEMS, decode, encode
 from grail.errors import DecodeError, TooLarge, Unavailable
 from grail.protocol.rounds.messages import (
@@ -130,7 +129,6 @@ EPOCH_CLOSE: Final = "epoch/close"
 EPOCH_CLOSED: Final = "epoch/closed"
 EPOCH_TOLD: Final = "epoch/told"
 BODY: Final = "body"
-SPENT: Final = "spent"
 HISTORY: Final = "history"
 ANCESTORS: Final = "ancestors"
 GRANT: Final = "grant"
@@ -164,7 +162,7 @@ frames carry key shares for a whole roster, with attestation documents."""
 
 SHORT: Final = frozenset(KINDS) - {
     *(HEADERS, RECORD, VOTE, OPEN, PROMISE, BALLOT, COMMIT, SHARE),
-    *(EPOCH_CLOSED, SPENT, HISTORY, ANCESTORS, GRANT),
+    *(EPOCH_CLOSED, HISTORY, ANCESTORS, GRANT),
 }
 """The kinds of frames that have the limit `MAX_SHORT`."""
 
@@ -401,11 +399,6 @@ def ballot_frame(
 def body_frame(family: Family) -> Frame:
     """Ask for the signing request of a family, and for its decision if there is one."""
     return Frame(BODY, bytes(family))
-
-
-def spent_frame(raw: bytes, inclusion: Inclusion, path: Sequence[bytes] = ()) -> Frame:
-    """Report a transaction in a block, and the unconfirmed transactions that it makes invalid."""
-    return Frame(SPENT, written([raw, inclusion, path]))
 
 
 def read_vote(body: Any) -> bytes:
