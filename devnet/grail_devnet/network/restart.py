@@ -62,6 +62,9 @@ ENCLAVE_SECONDS = 60.0
 """Timeout in seconds for an enclave's start. It usually takes one second, and longer on a busy
 machine."""
 
+PERMANENT_LOCKS_MARKER = "grail/rounds/spent.py"
+"""Only the builds whose locks never lapse have this file."""
+
 
 async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[str]) -> None:
     """Restart the dead processes of these nodes (operators' or Bitcoin's), and wait for them.
@@ -342,9 +345,15 @@ def format_upgrade_advice(file: NetworkFile) -> str:
             and json.loads(measurement_file.read_bytes())["0"] in running_pcr0s
         )
         if is_in_use and not _is_installed_build(build):
+            reason = f"the enclaves of devnet {file.name} do not run this version's build"
+            if (build / APP_PREFIX / PERMANENT_LOCKS_MARKER).exists():
+                reason = (
+                    f"devnet {file.name} must be upgraded: its enclaves are of release 0.3, in "
+                    "which a failed request can lock a coin until the upgrade"
+                )
             return (
-                f"the enclaves of devnet {file.name} do not run this version's build. Run "
-                f"`grail devnet upgrade --name {file.name}`, which keeps all keys and coins"
+                f"{reason}. Run `grail devnet upgrade --name {file.name}`, which keeps all keys "
+                "and coins"
             )
     return ""
 
