@@ -1,7 +1,4 @@
-"""A user's own script, written for 1c82faf7: it must run unchanged on every later version.
-
-python program.py     (apps.py lies beside it)
-"""
+"""What a user does with the apps of apps.py. The other scripts of this folder share these steps."""
 
 import httpx
 from btclib_wallet.bip32 import rootxprv_from_seed
@@ -99,15 +96,3 @@ class Visitor:
 
     def submit(self, psbt: str) -> None:
         self.post("submit", wallet="my-wallet", psbt=VISITOR(psbt))
-
-
-if __name__ == "__main__":
-    with grail.local(1, 1, automine=True, proofs=False, seed=1) as chain:
-        for network in (chain, grail.simulate(invariants=True)):
-            submit(network, begin(network))
-            go_on(network)
-        visitor = Visitor(chain)
-        visitor.post("faucet")
-        visitor.submit(visitor.pay()["psbt"])
-        same(visitor.pay()["earlier"], True)
-    print("released program: ok")

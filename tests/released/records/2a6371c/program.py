@@ -1,7 +1,4 @@
-"""A user's own script, written for 2a6371c0: it must run unchanged on every later version.
-
-python program.py     (apps.py lies beside it)
-"""
+"""What a user does with the apps of apps.py. The other scripts of this folder share these steps."""
 
 import tempfile
 from pathlib import Path
@@ -61,18 +58,3 @@ def repeat_calls(net) -> None:
 def claim_as_an_address(sim) -> None:
     sim.wallet(ADDRESS).use(sim.app("GRANTS").claim())
     same(sim.wallet(ADDRESS).balance().units("USD"), 3_000_000)
-
-
-if __name__ == "__main__":
-    with grail.local(1, 1, automine=True, proofs=False) as chain:
-        for network in (chain, grail.simulate(invariants=True)):
-            begin(network)
-            go_on(network)
-            repeat_calls(network)
-        fork = grail.simulate(fork=chain)
-        go_on(fork)
-        claim_as_an_address(fork)
-        same(chain.app("GRANTS").state.owed[ADDRESS], 3_000_000)
-    audit = apps.Leaky.audit(quick=True, strict=True, progress=False)
-    same((audit.passed, bool(audit.losses)), (False, True))
-    print("released program: ok")

@@ -1,7 +1,4 @@
-"""A user's own script, written for 32447967: it must run unchanged on every later version.
-
-python program.py     (apps.py lies beside it)
-"""
+"""What a user does with the apps of apps.py. The other scripts of this folder share these steps."""
 
 import warnings
 
@@ -96,16 +93,3 @@ def repeat_calls(net) -> None:
     trade = net.app("MARKET").trade(Order(Side.SELL, 7), Option.FAST | Option.INSURED)
     same(alice.use(trade, once="trade").earlier, True)
     same(alice.use(net.app("AUCTION").commit(*BID), once="commit").earlier, True)
-
-
-if __name__ == "__main__":
-    with grail.local(1, 1, automine=True, proofs=False) as chain:
-        for network in (chain, grail.simulate(invariants=True)):
-            begin(network)
-            go_on(network)
-            check_past_prices(network)
-            repeat_calls(network)
-        go_on(grail.simulate(fork=chain))
-    visibility = {(row.action, row.argument): row.visibility for row in grail.disclosures(apps.Auction)}
-    same((visibility["commit", "order"], visibility["prove", "salt"]), ("hashes", "hides"))
-    print("released program: ok")

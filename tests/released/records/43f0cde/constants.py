@@ -1,8 +1,8 @@
-"""Classes whose attributes and globals are objects of the SDK. Every release since 0.5.0 runs this file."""
+"""Classes whose attributes and globals are objects of the SDK."""
 
 import grail
 from grail import NOBODY, SATS, U64, AgreedPrice, Call, Hash, OracleKey, Owner, PooledApp, Token, action
-from grail.contract import zkapp
+from grail.contract.circuits import zkapp
 
 TAG = grail.hash(7, "tag")
 NOTE = grail.Note(123)

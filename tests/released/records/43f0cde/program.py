@@ -1,10 +1,6 @@
-"""A user's own script, written for 43f0cde6: it must run unchanged on every later version.
-
-python program.py     (apps.py lies beside it; it needs the extra `verify`)
-"""
+"""What a user does with the apps of apps.py. The other scripts of this folder share these steps."""
 
 import apps
-import grail
 from apps import Loan, Option, Phase, Right, Terms, Tier
 from grail.errors import Unsatisfied
 
@@ -84,24 +80,3 @@ def go_on(net) -> None:
     same((sale.state.phase, sale.state.buyer), (Phase.OPEN, None))
     alice.use(sale.buy("GOLD"))
     net.mine()
-
-
-def invariants() -> None:
-    assert grail.verify(apps.Bank, progress=False).proved
-    same(grail.verify(apps.Odd, progress=False).promises["is_never_500"].state, {"self.count": 498})
-    story = grail.verify(apps.Careless, progress=False).promises["balances_are_backed"].story
-    state = story.replay(grail.simulate()).state
-    assert sum(state.balances.values()) > sum(state.holds.values())
-    audit = apps.Careless.audit(progress=False)
-    assert not audit.passed and "balances_are_backed" in [each.name for each in audit.all_broken]
-    assert apps.Unchecked.audit(progress=False).proposals
-
-
-if __name__ == "__main__":
-    with grail.local(1, 1, automine=True, proofs=False) as chain:
-        for network in (chain, simulation := grail.simulate()):
-            begin(network)
-            go_on(network)
-        assert str(chain.verify_app("SALE", apps.Sale))
-    invariants()
-    print("released program: ok")

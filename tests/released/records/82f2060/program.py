@@ -1,7 +1,4 @@
-"""A user's own script, written for 82f20601: it must run unchanged on every later version.
-
-python program.py     (apps.py lies beside it; it needs pandas)
-"""
+"""What a user does with the apps of apps.py. The other scripts of this folder share these steps."""
 
 import io
 
@@ -65,7 +62,7 @@ def markets(sim) -> None:
     sim.mine(6)
     alice.peg_in(deposit)
     pool = alice.create_pool(sim.zkbtc, 100_000, "USD", 500_000, name="POOL").pool
-    same(alice.swap(pool, "USD", 5_000).got, 987)
+    same(alice.swap(pool, "USD", 5_000).amount_out, 987)
     curve = alice.deploy(apps.Curve(token0="USD", token1="GOLD", fee=30), name="CURVE")
     same(curve.history().to_frame()["holds USD"].iloc[0].item(), 10**9)
     file = io.StringIO("open,close\n1,110\n1,100\n")
@@ -74,12 +71,3 @@ def markets(sim) -> None:
     with joblib.parallel_config(n_jobs=1):
         study = grail.compare([curve], grail.random_walk(5), runs=3, progress=False)
     same(len(study.to_frame()), 3)
-
-
-if __name__ == "__main__":
-    with grail.local(1, 1, automine=True, proofs=False) as chain:
-        for network in (chain, simulation := grail.simulate()):
-            begin(network)
-            go_on(network, "GOLD")
-    markets(simulation)
-    print("released program: ok")

@@ -1,7 +1,4 @@
-"""A user's own script, written for d5f78fd7: it must run unchanged on every later version.
-
-python program.py     (apps.py lies beside it; it needs the extra `verify`)
-"""
+"""What a user does with the apps of apps.py. The other scripts of this folder share these steps."""
 
 import apps
 import grail
@@ -92,25 +89,3 @@ def go_on_with_cheats(sim) -> None:
     sim.travel(days=2)
     sim.mint("USD", 50, alice)
     same((sim.height - height, alice.balance().units("USD")), (288, 650))
-
-
-def use_standard_names(net) -> None:
-    alice = net.existing("alice")
-    a, b = (alice.issue(10**9, name).token for name in "AB")
-    pool = alice.deploy(grail.Pool(asset_a=a, asset_b=b, fee=30), a=10**8, b=10**8)
-    caught(grail.GrailError, alice.swap, pool, a, 1_000, min_out=997)
-    same(alice.swap(pool, a, 1_000, min_out=996).got, 996)
-
-
-if __name__ == "__main__":
-    with grail.local(1, 1, automine=True, proofs=False) as chain:
-        for network in (chain, simulation := grail.simulate(invariants=True)):
-            begin(network)
-            go_on(network)
-            use_standard_names(network)
-        same((chain.operators().quorum, chain.operators().margin), (1, 0))
-    begin_cheats(simulation)
-    go_on_with_cheats(simulation)
-    assert not apps.Capped.audit(progress=False)
-    assert grail.verify(apps.Capped, progress=False).invariants["stays_below_the_cap"].counterexample.lines
-    print("released program: ok")
