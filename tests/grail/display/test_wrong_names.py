@@ -161,9 +161,9 @@ def test_an_upgrade_leads_to_the_page_on_migration(variables):
 
 
 @pytest.mark.parametrize("base", [grail.PooledApp, object])
-def test_an_apps_class_whose_cell_ran_again_leads_to_cloudpickle(base, monkeypatch):
+def test_an_apps_class_whose_cell_ran_again_leads_to_grail_dump(base, monkeypatch):
     old, new = (type("Jar", (base,), {"__module__": "__main__"}) for _ in range(2))
     monkeypatch.setattr(sys.modules["__main__"], "Jar", new, raising=False)
     with pytest.raises(pickle.PicklingError) as caught:
         pickle.dumps(old)
-    assert ("cloudpickle" in explain_pickling_error(caught.value)) == (base is not object)
+    assert ("grail.dump" in explain_pickling_error(caught.value)) == (base is not object)

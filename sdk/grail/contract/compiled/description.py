@@ -53,7 +53,7 @@ from grail.runtime.copying import Immutable
 from grail.zk.location import unsatisfied
 from grail.zk.refusal_kinds import insert_field_name
 
-# Importers and pickles find every part of a description here.
+# Importers find every part of a description here.
 __all__ = [
     "HASHES",
     "OPPOSITE",
