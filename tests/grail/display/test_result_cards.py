@@ -143,7 +143,7 @@ LOSS = Alarm("strangers_gain_nothing", "", (*STEPS, "zoe gains"))
         ({"locks": (LOSS,)}, "verdict"),
         ({"losses": (LOSS,)}, "verdict"),
         ({"unused": ("take never succeeds",)}, "verdict"),
-        ({"broken": "solvent", "story": STEPS}, "verdict bad"),
+        ({"broken": "solvent", "counterexample": STEPS}, "verdict bad"),
     ],
 )
 def test_only_an_unqualified_pass_is_green(members, classes):

@@ -119,7 +119,7 @@ def test_the_api_counts_btc_in_its_texts_only_on_request(served):
     plain, scaled = served.get("quote", **wish), served.get("quote", in_btc=True, **wish)
     assert plain["texts"]["amount"] == "2,000,000 sats of zkBTC"
     assert scaled["texts"]["amount"] == "0.02 BTC of zkBTC"
-    assert (scaled["amount"], scaled["price_impact_percent"]) == ("2000000", "0.99")
+    assert (scaled["amount_in"], scaled["price_impact_percent"]) == ("2000000", "0.99")
 
 
 def test_a_preview_keeps_the_released_text_of_held_zkbtc(served):
