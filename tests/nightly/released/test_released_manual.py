@@ -21,5 +21,5 @@ def test_a_page_that_fails_earlier_than_on_its_release_needs_an_upgrade_step(tmp
     }.items():
         (tmp_path / name).write_text(f"```python\n{code}\n```\n")
     pages = ["broken.md", "documented.md", "incomplete.md"]
-    changelog = "## Next\n- documented.md, docs/broken.md\n\n## 0.14.0\n- broken.md\n"
+    changelog = "## Next\n- documented.md, how-to/broken.md\n\n## 0.14.0\n- broken.md\n"
     assert released_manual.check_pages("1c4cb8d", tmp_path, pages, changelog) == ["broken.md"]
