@@ -70,12 +70,11 @@ def test_no_product_is_proposed_if_the_reserves_need_a_call():
 
 
 @pytest.mark.parametrize(("reserves", "advice"), [(None, "reserves="), ("_reserves", "share fell")])
-def test_an_exchange_is_advised_about_reserves_and_its_json_stays(reserves, advice):
+def test_an_exchange_is_advised_about_reserves(reserves, advice):
     audit = run_audit(reserves, TAKES_RESERVES)
     assert advice in str(audit)
-    assert "worth()" not in str(audit)
-    assert "worth()" in audit.as_dict()["hints"][0]
-    assert advice not in str(audit.as_dict())
+    assert advice in str(audit.as_dict())
+    assert "worth()" not in str(audit) + str(audit.as_dict())
 
 
 @pytest.mark.parametrize("value", ["1", "tx.height"])
@@ -85,5 +84,4 @@ def test_an_outdated_height_is_displayed_only_if_the_app_reads_it(value):
     state = chain.execute(StepInput(OWNERS[0], "deploy", {}), None).state
     step = StepInput(OWNERS[0], "put", {}, late=2)
     line = format_step(chain, step, chain.execute(step, state))
-    assert "height" in line
-    assert ("height" in line.displayed) == ("height" in value)
+    assert ("height" in line) == ("height" in value)

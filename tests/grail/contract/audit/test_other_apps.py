@@ -125,7 +125,9 @@ def spot():
 def test_three_transactions_of_a_block_rob_a_lender_that_reads_the_spot_price(spot, monkeypatch):
     assert spot.promise == thief.INVARIANT_NAME
     calls = [
-        line.split()[2].partition("(")[0] for line in spot.counterexample if line.startswith("zoe")
+        line.split()[2].partition("(")[0]
+        for line in spot.counterexample
+        if line.startswith("zoe calls")
     ]
     assert calls == ["pair.sell", "borrow", "pair.sell"]
     assert robbed(spot, simulated, monkeypatch) > 0
