@@ -122,13 +122,13 @@ def check_pages(release: str, folder: Path, pages: list[str], changelog: str) ->
 def check_last_release(pages: list[str]) -> list[str]:
     """Check these pages of the last release, or all if there are none."""
     from drivers.released_install import files_of
-    from released_ids import RELEASES
+    from released_ids import RELEASE
 
-    folder = files_of(RELEASES[0])
+    folder = files_of(RELEASE)
     known = list_pages(folder)
     if unknown := [page for page in pages if page not in known]:
-        sys.exit(f"got {unknown[0]}, expected a page with Python of {RELEASES[0]}, as README.md")
-    return check_pages(RELEASES[0], folder, pages or known, (ROOT / "CHANGELOG.md").read_text())
+        sys.exit(f"got {unknown[0]}, expected a page with Python of {RELEASE}, as README.md")
+    return check_pages(RELEASE, folder, pages or known, (ROOT / "CHANGELOG.md").read_text())
 
 
 def main() -> int:
