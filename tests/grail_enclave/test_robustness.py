@@ -22,7 +22,7 @@ from grail.protocol.requests import frames
 from grail.protocol.requests.evidence import SigningRequest, TxEvidence
 from grail.protocol.requests.frames import Frame
 from grail.types import OutPoint, Txid
-from grail_enclave.enclave import IGNORED, RETIRED, Enclave
+from grail_enclave.enclave import IGNORED, Enclave
 from grail_enclave.rules import signing_rules
 from grail_enclave.rules.case import RequestCase
 from grail_enclave.rules.signing_rules import RULES, RequestRule, Stage
@@ -88,12 +88,6 @@ def test_A14_any_value_as_a_body(target: Enclave, kind: str, body: object) -> No
     harmless = frames.STATUS, frames.HEADERS, frames.BODY, frames.KEY_CARRIER
     kept = frames.KEYSTORE_ASK, frames.KEYSTORE_GET, frames.KEYSTORE_LIST
     assert name or kind in (*harmless, *kept, *IGNORED)
-
-
-@pytest.mark.parametrize("kind", RETIRED)
-@pytest.mark.parametrize("body", [None, b"", [b"", []]])
-def test_A14_a_frame_of_an_earlier_version_is_told_why(target: Enclave, kind: str, body: object):
-    assert hostile(target, Frame(kind, body).raw) == "Retired"
 
 
 @settings(
@@ -323,7 +317,6 @@ def test_A15_no_debug_verbs() -> None:
         "open",
         "promise",
         "ballot",
-        "sign",
         "commit",
         "share",
         "key/begin",
@@ -342,8 +335,6 @@ def test_A15_no_debug_verbs() -> None:
         "epoch/told",
         "body",
         "history",
-        "grant",
-        "newest",
     }
 
 

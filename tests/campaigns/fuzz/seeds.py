@@ -52,7 +52,7 @@ from grail.protocol.requests.link_frames import Sealed, carry_frame
 from grail.protocol.requests.roster import NextRoster, next_roster_fields, roster_fields
 from grail.protocol.rounds import messages as signed
 from grail.protocol.rounds.closing import Close, Closing
-from grail_enclave.enclave import RETIRED, Enclave
+from grail_enclave.enclave import Enclave
 
 ROOT = Path(__file__).resolve().parents[3]
 PUBLISHED = ROOT.parent / "shared" / "vectors"
@@ -110,7 +110,6 @@ def _asked() -> tuple[list[Frame], list[bytes]]:
         kinds.ballot_frame([each.promise for each in promised], [votes], raw),
         commit_frame(votes, raw),
         share_frame([read_offers(offers.unwrap())[0].commit], raw),
-        *(Frame(kind, [1, raw]) for kind in RETIRED),
         kinds.body_frame(votes[0].family),
         Frame(kinds.HEADERS, [header.serialize() for header in world().chain.headers[:5]]),
         Frame(kinds.FIRST_ROSTER_SIGN, roster_fields(world().first_roster.roster)),

@@ -21,7 +21,7 @@ from grail.protocol.roster.shown import RosterShown
 from grail.protocol.rounds import messages
 from grail.protocol.rounds.closing import Close
 from grail.wire import asked
-from grail_enclave.enclave import RETIRED, Enclave
+from grail_enclave.enclave import Enclave
 from grail_enclave.system.serve import Server
 
 BARE = frames.LINK_DIAL, frames.ROSTER_VIEW, frames.KEYSTORE_ASK
@@ -40,7 +40,7 @@ def read_body(found: Frame) -> None:
 
     if found.kind in _BY_HAND:
         _BY_HAND[found.kind](found.body)
-    elif found.kind not in RETIRED:
+    else:
         asked(seeds.attested()._handlers[found.kind], found.body, found.kind)
 
 

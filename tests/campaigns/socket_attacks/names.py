@@ -44,7 +44,6 @@ EXCEPTED = {
     "EpochBegins": "about changes of the roster: see test_epochs",
     "RosterDoubted": "about changes of the roster: see test_epochs",
     "MemberExpelled": "about members that provably lied: see test_expelled",
-    "Retired": "the answer to all frames of earlier versions: see test_signing_together",
     "SignerSighash": "about a signer's script; the enclave rejects the witness before that",
     "SpellIncorrect": "the name of a group of rules; each has its own error name",
     "ReadersFixed": "about users' secrets: see test_keystore",

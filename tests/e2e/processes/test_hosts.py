@@ -52,7 +52,7 @@ def test_D1_D2_a_real_host_is_served_to_its_own_callers_only(url, bearer):
         assert client.post(ask, content=STATUS, headers=page).status_code == 401
         assert client.options(ask, headers={"Origin": "http://evil.example"}).status_code == 403
         described = client.get("/openapi.json").json()
-        assert set(described["paths"]) >= {"/v1/status", "/v1/vote", "/v1/sign"}
+        assert set(described["paths"]) >= {"/v1/status", "/v1/vote", "/v1/share"}
         assert "server" not in client.get(ask).headers
 
 

@@ -9,7 +9,7 @@ from scenarios.enclave_world import World, ask, rule, sign, vote
 
 from grail.crypto.frost import Share
 from grail.errors import Refused
-from grail.protocol.requests.frames import GRANT, NEWEST, SIGN, Reply
+from grail.protocol.requests.frames import Reply
 from grail.protocol.requests.key_frames import read_offers, share_frame
 from grail.protocol.rounds.messages import Commit, Family
 from grail_enclave.enclave import Enclave
@@ -64,16 +64,6 @@ def test_F12_fewer_signers_or_others_get_no_share(asked: Asked) -> None:
     assert rule(asked.share(package[1:])) == "NotCommitted"
     assert rule(asked.share(package[:2])) == "NotCommitted"
     assert asked.share(package).refusal is None
-
-
-@pytest.mark.parametrize("kind", [SIGN, GRANT, NEWEST])
-def test_frames_of_released_versions_get_an_answer_that_says_what_took_their_place(
-    asked: Asked, kind: str
-) -> None:
-    reply = ask(asked.enclaves[0], kind, [b"anything"])
-    assert rule(reply) == "Retired"
-    assert reply.refusal is not None
-    assert reply.refusal.expected
 
 
 def test_F17_many_dealings_push_out_no_fresh_commitments() -> None:

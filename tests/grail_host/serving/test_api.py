@@ -138,7 +138,7 @@ def test_what_cannot_be_read_is_refused_by_the_enclave_and_signed(host):
         ("/v1/vote", b"", "Truncated"),
         ("/v1/vote", b"\xff", "DecodeError"),
         ("/v1/vote", b"\x82", "Truncated"),
-        ("/v1/vote", Frame(frames.SIGN, b"").raw, "DecodeError"),
+        ("/v1/vote", Frame(frames.SHARE, b"").raw, "DecodeError"),
         ("/v1/vote", b"\x82\x64none\x00", "DecodeError"),
         ("/v1/vote", frames.vote_frame(b"x").raw + b"\x00", "TrailingBytes"),
         ("/v1/vote", b"\x81" * 200, "TooDeep"),

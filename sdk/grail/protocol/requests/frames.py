@@ -38,7 +38,6 @@
     keystore/list        an owner's key                         [[owner, version]..] after that key
     keystore/ask         null                                   OneTimeKey
     keystore/open        sealed Question                        sealed parts
-    sign, grant, newest  any                                    refused: frames of earlier versions
 
 A roster is the list of operators, and its epoch is the time in which it is in charge.
 `next_roster/sign` asks an enclave to sign a proposed roster that includes this enclave.
@@ -111,7 +110,6 @@ VOTE: Final = "vote"
 OPEN: Final = "open"
 PROMISE: Final = "promise"
 BALLOT: Final = "ballot"
-SIGN: Final = "sign"
 COMMIT: Final = "commit"
 SHARE: Final = "share"
 KEY_BEGIN: Final = "key/begin"
@@ -131,8 +129,6 @@ EPOCH_TOLD: Final = "epoch/told"
 BODY: Final = "body"
 HISTORY: Final = "history"
 ANCESTORS: Final = "ancestors"
-GRANT: Final = "grant"
-NEWEST: Final = "newest"
 LINK_DIAL: Final = "link/dial"
 LINK_ANSWER: Final = "link/answer"
 LINK_CARRY: Final = "link/carry"
@@ -162,7 +158,7 @@ frames carry key shares for a whole roster, with attestation documents."""
 
 SHORT: Final = frozenset(KINDS) - {
     *(HEADERS, RECORD, VOTE, OPEN, PROMISE, BALLOT, COMMIT, SHARE),
-    *(EPOCH_CLOSED, HISTORY, ANCESTORS, GRANT),
+    *(EPOCH_CLOSED, HISTORY, ANCESTORS),
 }
 """The kinds of frames that have the limit `MAX_SHORT`."""
 
