@@ -8,9 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.comparison import plots
-from grail.comparison.backtest import MEASURES, Columns
 from grail.comparison.estimates import Estimate, estimate_mean
-from grail.comparison.results import format_rejection_lines, scale_measures
+from grail.comparison.results import MEASURES, Columns, format_rejection_lines, scale_measures
 from grail.display import Cell, Html, Table, pandas
 from grail.display.amounts import NO_DECIMALS, Denominations, PriceScale
 from grail.display.user_input import as_given, nearest

@@ -7,9 +7,9 @@ from concentrated_liquidity import Q96, RangePool
 
 import grail
 from grail import U64, Call, Token, action
-from grail.comparison.arbitrage import PRECISION
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
+from grail.market.arbitrage import PRECISION
 
 X = 10**12
 WALK = grail.random_walk(15, seed=1)

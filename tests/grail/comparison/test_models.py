@@ -14,7 +14,8 @@ from reference_models.amm_models import Accounts, Product, Ranges, best_profit
 
 import grail
 from grail import U64, Call, Token, action
-from grail.comparison.backtest import FEE_MEASURES, Backtest
+from grail.comparison.measures.backtest import FEE_MEASURES, Backtest
+from grail.market.agents import Agents
 
 
 class Unstated(grail.PooledApp):
@@ -117,18 +118,17 @@ def judged(kind, seed, *, stated, steps=12):
     traders = grail.Traders(size=10 ** chance.uniform(-4, -2), seed=seed)
     books, missed, halves = [], [0.0], []
 
-    class Watched(Backtest):
-        def run_step(self, market_price, *rest):
-            if not books:
-                books.append(Accounts(model, self.market_price))
-            books[0].begin(market_price)
-            super().run_step(market_price, *rest)
+    class WatchedAgents(Agents):
+        def play_step(self, price, *rest):
+            books[0].begin(price)
+            self.market = Fraction(price)
+            super().play_step(price, *rest)
             books[0].end()
 
-        def take_arbitrage(self):
-            market = Fraction(self.market_price)
+        def take_arbitrage(self, listing):
+            market = self.market
             best, had = best_profit(model, market), books[0].value(model.held)
-            super().take_arbitrage()
+            super().take_arbitrage(listing)
             gained = had - books[0].value(model.held)
             assert gained >= -5 * max(market, 1)
             if best:
@@ -137,6 +137,11 @@ def judged(kind, seed, *, stated, steps=12):
                     rounding += had / 10**15
                 missed.append(float((best - gained - rounding) / best))
 
+    class Watched(Backtest):
+        def __init__(self, *arguments):
+            super().__init__(*arguments)
+            books.append(Accounts(model, self.market_price))
+
         def execute_trade(self, side, fill):
             books[0].trade(side, fill.paid, fill.taken)
             halves.append(min(self.market_price, 1) / 2)
@@ -144,7 +149,8 @@ def judged(kind, seed, *, stated, steps=12):
 
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        patch.setattr("grail.comparison.backtest.Backtest", Watched)
+        patch.setattr("grail.comparison.measures.backtest.Backtest", Watched)
+        patch.setattr("grail.comparison.measures.backtest.Agents", WatchedAgents)
         [found] = grail.compare([app], walk, traders=traders).measured.values()
     true, warned = books[0].figures(), " ".join(str(each.message) for each in said)
     assert found["result"][-1] == pytest.approx(float(true["result"]), abs=1e-14)

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from grail.comparison.arbitrage import find_best_amount
+from grail.market.arbitrage import find_best_amount
 
 X = 10**12
 GUESSES = st.integers(10**5, 10**13)

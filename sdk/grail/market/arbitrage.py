@@ -9,8 +9,8 @@ from functools import cache
 
 from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.client.exchanges.market import Fill, Quotes
-from grail.comparison.interpolation import MIN_PROFIT_UNITS, PRECISION, interpolate_best_trade
 from grail.errors import InvalidInput
+from grail.market.interpolation import MIN_PROFIT_UNITS, PRECISION, interpolate_best_trade
 
 ProfitFunction = Callable[[int], float | None]
 """What a trade of this amount gains; None if the exchange refuses it."""

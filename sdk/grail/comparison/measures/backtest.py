@@ -1,41 +1,31 @@
-"""Plays a market on one exchange, and keeps its accounts."""
+"""Measures one exchange while a market's agents trade on it."""
 
 from __future__ import annotations
 
 import math
-import re
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from grail.client.exchanges.declarations import FeeUnits, StatedFee, find_stated_fee
+from grail.client.exchanges.declarations import FeeUnits, StatedFee
 from grail.client.exchanges.market import ROUNDING_UNITS, Fill
-from grail.comparison import fees
-from grail.comparison.arbitrage import minimize_payment
-from grail.comparison.arbitrageur import MAX_TRADES, Arbitrageur
-from grail.comparison.dilution import Dilution
-from grail.comparison.holdings import describe_other_holdings
 from grail.comparison.market import Order
-from grail.comparison.step_hook import OnStep, StepHook
-from grail.comparison.venue import Venue, copy_without_history
+from grail.comparison.measures import fees
+from grail.comparison.measures.dilution import Dilution
+from grail.comparison.measures.holdings import describe_other_holdings
+from grail.comparison.measures.step_hook import OnStep, StepHook
+from grail.comparison.plots import DEPTH_RANGE
+from grail.comparison.results import MEASURES, Columns
 from grail.errors import InvalidInput
+from grail.market.agents import Agents
+from grail.market.listing import Listing, Role
+from grail.market.venue import Venue, copy_without_history
 from grail.protocol.charms.app import Contract
 from grail.simulation.world import World
 
-DEPTH_RANGE = 0.02
-"""Depth is what an exchange trades within this share of the market's price."""
-
-MEASURES = (
-    *("market", "price", "value", "volume", "arbitrage"),
-    *("fees", "impermanent loss", "result", "LVR", "depth"),
-)
-
 FEE_MEASURES = ("fees", "impermanent loss", "LVR")
 """The measures that need each trade's fee."""
-
-Columns = dict[str, list[float | None]]
 
 
 @dataclass(frozen=True)
@@ -68,33 +58,32 @@ class Played(NamedTuple):
     is_dilution_unchecked: bool = False
 
 
-class Backtest:
-    """An exchange in a market. Prices and values are in units of the token that is not `base`."""
+class Backtest(Listing):
+    """An exchange alone in a copy of its simulation, without miners' fees or limits on calls.
+
+    Prices and values are in units of the token that is not `base`.
+    """
 
     def __init__(self, entry: ExchangeSetup, on_step: OnStep | None = None) -> None:
         self.venue = venue = Venue(copy_without_history(entry.world), entry.contract, entry.index)
+        super().__init__(venue.name, entry.base, venue, entry.market)
         self.hook = None if on_step is None else StepHook(on_step, venue, entry.funds)
         self.liquidity_factor = 1.0  # by which the hook has grown the reserves
         self.has_liquidity_changes = False
         self.counts_all_holdings = entry.counts_all_holdings
-        self.base = entry.base
         self.market_price = entry.market
         self.initial_reserves = venue.market.reserves
         self.dilution = Dilution(venue, self.value_reserves)
-        self.arbitrageur = Arbitrageur(venue, self._orient_price(self.market_price))
         self.growth = 1.0  # the factor by which fees have grown the reserves
         self.rebalancing_loss = self.volume = self.arbitrage = 0.0
         self.rounding = self.turnover = 0.0  # both as shares of the value
-        self.refused: Counter[str] = Counter()
-        self.warnings: dict[str, str] = {}
         self._largest_trade = 0.0, 0, 0  # the value, the side and the units of the largest trade
-        self._reasons: dict[str, str] = {}
+        self._value_before = self._untraded_value = self._growth_before = 1.0  # of this step
         sizes = (
             self.arbitrageur.compute_reserves_value(0),
             self.arbitrageur.compute_reserves_value(1),
         )
-        stated_fee = find_stated_fee(venue.state.app.plain, venue.name)
-        self.fee = stated_fee or fees.MeasuredFee(venue, sizes)
+        self.fee = venue.stated_fee or fees.MeasuredFee(venue, sizes)
 
     def check_holdings(self) -> None:
         """Warn if trial calls show that the exchange holds more than its reserves."""
@@ -123,10 +112,6 @@ class Backtest:
             else:
                 yield fees.describe_product_fee_mismatch(fee, self.venue)
 
-    def _orient_price(self, price: float) -> float:
-        """Convert between the price of `base`, and that of the exchange's first token."""
-        return 1 / price if self.base else price
-
     def value_amount(self, side: int, units: float, price: float | None = None) -> float:
         """The value of an amount, by default at the market's price."""
         return units * (price or self.market_price) if side == self.base else units
@@ -137,34 +122,25 @@ class Backtest:
 
     def measure_price(self) -> float | None:
         """The exchange's own price, without its fee. None if it cannot be measured."""
-        price = self.arbitrageur.measure_mid_price()
-        return price and self._orient_price(price)
+        price = self.venue.read_declared_price() or self.arbitrageur.measure_mid_price()
+        return price and self.orient_price(price)
 
-    def run_step(self, market_price: float, orders: Sequence[Order], start_value: float) -> None:
-        """Move the market. The arbitrageur trades first, and again after each trader."""
+    def begin_step(self, market_price: float) -> None:
+        """Let a block pass, move the market, and run the hook."""
         venue = self.venue
-        value_before = self.value_reserves(venue.market.reserves)
+        self._value_before = self.value_reserves(venue.market.reserves)
         venue.mine(keep_history=self.hook is not None)
-        self.market_price, self.arbitrageur.price = market_price, self._orient_price(market_price)
+        self.market_price = market_price
         if self.hook is not None:
-            value_before *= self._run_hook(self.hook)
-        untraded_value = self.value_reserves(venue.market.reserves)
-        growth = self.growth
-        self.take_arbitrage()
-        for order in orders:
-            side = self.base if order.sells else 1 - self.base
-            units = int(order.size * start_value / self.value_amount(side, 1))
-            if (fill := venue.market.tried(side, units)) is None:
-                self._record_rejection(side, units)
-                continue
-            fill = minimize_payment(venue.market, side, fill)
-            min_value_out = self.value_amount(side, fill.paid) * (1 - order.tolerance)
-            if self.value_amount(1 - side, fill.taken) >= min_value_out:
-                self.volume += self.execute_trade(side, fill)
-                self.take_arbitrage()
-        # A rebalancing portfolio makes the same trades at the market's price, and so loses nothing.
-        without_fees = self.value_reserves(venue.market.reserves) * growth / self.growth
-        self.rebalancing_loss += (untraded_value - without_fees) / value_before
+            self._value_before *= self._run_hook(self.hook)
+        self._untraded_value = self.value_reserves(venue.market.reserves)
+        self._growth_before = self.growth
+
+    def end_step(self) -> None:
+        """Add the step's LVR. A rebalancing portfolio would trade at the market's price."""
+        value = self.value_reserves(self.venue.market.reserves)
+        without_fees = value * self._growth_before / self.growth
+        self.rebalancing_loss += (self._untraded_value - without_fees) / self._value_before
 
     def _run_hook(self, hook: StepHook) -> float:
         """Run the hook, and return the factor by which it has changed the reserves' value.
@@ -174,7 +150,10 @@ class Backtest:
         """
         before = self.venue.market.reserves
         self.dilution.update()
-        hook.run(self.market_price)
+        main_utxo = self.venue.state.pool
+        hook.run(self.market_price, self.base)
+        if self.venue.state.pool is not main_utxo:
+            self.arbitrageur.forget_curve()
         after = self.venue.market.reserves
         if after == before:
             return 1.0
@@ -199,33 +178,18 @@ class Backtest:
             )
         return factor
 
-    def take_arbitrage(self) -> None:
-        """Trade for as long as the exchange's price, with its fee, beats the market's."""
-        arbitrageur = self.arbitrageur
-        for side in (0, 1):
-            if not arbitrageur.trade_to_price(
-                side, arbitrageur.price, self._execute_arbitrage_trade
-            ):
-                self.warnings["limit"] = (
-                    f"limits its trades, and {MAX_TRADES} in a row did not bring it to the "
-                    "market's price: its losses are underestimated. Use smaller price steps"
-                )
-        for side in (0, 1):
-            if not arbitrageur.get_rate(side).units and self.venue.market.reserves[1 - side]:
-                reason = self._record_rejection(
-                    side, int(arbitrageur.compute_reserves_value(side) / 1_000)
-                )
-                if reason and not arbitrageur.get_rate(1 - side).units:
-                    self.warnings["stuck"] = f"has rejected all trades in a step: {reason}"
+    def explain_rejection(self, side: int, units: int) -> str:
+        """See `Listing`."""
+        return self.venue.get_rejection_reason(side, units)
 
-    def _execute_arbitrage_trade(self, side: int, fill: Fill) -> None:
-        self.arbitrage += self.execute_trade(side, fill)
-
-    def _record_rejection(self, side: int, units: int) -> str:
-        """Count a rejection. Those that differ only in numbers count as the first of them."""
-        if reason := units > 0 and self.venue.get_rejection_reason(side, units):
-            self.refused[self._reasons.setdefault(normalize_rejection(reason), reason)] += 1
-        return reason or ""
+    def send(self, role: Role, side: int, fill: Fill) -> str:
+        """See `Listing`. Raises `InvalidInput` if the app pays less than it has quoted."""
+        value = self.execute_trade(side, fill)
+        if role == "arbitrage":
+            self.arbitrage += value
+        else:
+            self.volume += value
+        return ""
 
     def execute_trade(self, side: int, fill: Fill) -> float:
         """Make a trade, and return its value.
@@ -243,6 +207,7 @@ class Backtest:
             rate = self.arbitrageur.get_rate(side).units
             trade = venue.execute_trade(side, fill, show_prints=True)
             fee = self.fee.compute_fee(venue, trade, rate)
+        self.arbitrageur.record_trade(side, fill)
         if fee is None:
             self.growth = math.nan
         elif trade.paid:
@@ -261,10 +226,25 @@ class Backtest:
         """Return the value that trades within `DEPTH_RANGE` of the market: both sides' mean."""
         sides = (self.base, 1 - DEPTH_RANGE), (1 - self.base, 1 + DEPTH_RANGE)
         payments = (
-            (s, self.arbitrageur.measure_depth(s, self._orient_price(self.market_price * n)))
-            for s, n in sides
+            (side, self._measure_payment(side, self.orient_price(self.market_price * factor)))
+            for side, factor in sides
         )
         return sum(self.value_amount(*payment) for payment in payments) / 2
+
+    def _measure_payment(self, side: int, price: float) -> int:
+        """Return the units that arbitrage would pay at another price, without trading."""
+        if (predicted := self.arbitrageur.predict_payment(side, price)) is not None:
+            return predicted
+        venue = self.venue.copy()
+        payments = []
+
+        def send(side: int, fill: Fill) -> bool:
+            payments.append(fill.paid)
+            venue.execute_trade(side, fill)
+            return True
+
+        self.arbitrageur.fork(venue, side).trade_to_price(side, price, send, 0, once=True)
+        return sum(payments)
 
     def compute_measures(self) -> tuple[float | None, ...]:
         """`MEASURES` without the depth. Gains are shares of what the first reserves are worth."""
@@ -313,17 +293,12 @@ class Backtest:
             )
         return Played(
             columns,
-            dict(self.refused),
+            dict(self.rejections),
             self.dilution.collect_warnings() | self.warnings,
             self.has_liquidity_changes,
             is_diluted=self.dilution.stake < 1,
             is_dilution_unchecked=self.dilution.is_unchecked,
         )
-
-
-def normalize_rejection(reason: str) -> str:
-    """Return a rejection's message and line, without the numbers that failed."""
-    return re.sub(r"(?<![:\w])(?<!line )-?\d[\d,]*", "", reason)
 
 
 def choose_sample_steps(steps: int, count: int) -> list[int]:
@@ -347,12 +322,15 @@ def run_backtest(  # noqa: PLR0917 -- one caller
     Without `advance`, only these steps are kept.
     """
     backtest = Backtest(entry, on_step)
+    agents = Agents([backtest], start_value)
     sample_steps = {*sampled}
     check_steps = {*sampled[::5]}
     columns: Columns = {key: [] for key in MEASURES}
     for step, price in enumerate(path):
         if step:
-            backtest.run_step(price, next(orders), start_value)
+            backtest.begin_step(price)
+            agents.play_step(price, next(orders))
+            backtest.end_step()
         if step in check_steps:
             backtest.arbitrageur.check_probes()
         if step in check_steps or step == sampled[-1]:

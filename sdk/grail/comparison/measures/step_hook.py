@@ -6,9 +6,9 @@ import inspect
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from grail.comparison.venue import Venue
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.market.venue import Venue
 from grail.simulation.apps import Running, SimulatedApp
 from grail.simulation.network import Simulation
 
@@ -61,8 +61,10 @@ class StepHook:
         self._app = SimulatedApp(self._sim, venue.state.app)
         self._step = 0
 
-    def run(self, price: float) -> None:
-        """Call the hook, and show its changes to the venue. Its errors pass through."""
+    def run(self, price: float, base: int) -> None:
+        """Call the hook with the price of the side `base`. Its errors pass through."""
+        tokens = self._venue.tokens
+        self._sim.world.reference_prices = {(tokens[base], tokens[1 - base]): price}
         self._step += 1
         try:
             self._on_step(self._sim, self._app, price)

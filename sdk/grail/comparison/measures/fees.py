@@ -8,7 +8,7 @@ from typing import Any
 
 from grail.client.exchanges.declarations import FeeUnits, StatedFee, fee_share_to_units
 from grail.client.exchanges.market import Fill, Quotes
-from grail.comparison.venue import Trade, Venue
+from grail.market.venue import Trade, Venue
 
 MIN_EXACT_RESERVE = 10**7
 """A curve that is no constant product shows its exact fee only with reserves of so many units."""

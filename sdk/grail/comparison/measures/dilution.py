@@ -11,11 +11,11 @@ from itertools import islice, product
 from typing import NamedTuple
 
 from grail.client.exchanges.market import ROUNDING_UNITS, Quotes
-from grail.comparison.venue import TRADER, Venue
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.datatypes.abi.scalars import OWNER, U64, U128
 from grail.contract.datatypes.own_tokens.fields import list_own_token_fields
 from grail.contract.language.settings import get_locked_shares
+from grail.market.venue import TRADER, Venue
 from grail.simulation.markets import get_builtin_pool_state
 from grail.simulation.plans import QuotePlan
 

@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from contextlib import suppress
 from itertools import product
 
-from grail.comparison.venue import TRADER, Venue
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.datatypes.abi.scalars import OWNER, TOKEN
 from grail.errors import GrailError
+from grail.market.venue import TRADER, Venue
 from grail.simulation.plans import QuotePlan, collect_effects
 
 MAX_DRAINING_TRADES = 24

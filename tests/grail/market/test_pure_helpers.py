@@ -7,10 +7,10 @@ import pytest
 import stable_swap
 
 import grail
-from grail.comparison import venue
-from grail.comparison.pure_helpers import _cache_results, cache_pure_helpers
 from grail.contract.execution.plain.app import PlainApp
 from grail.contract.execution.plain.numbers import Quotient, Signed, Unsigned
+from grail.market import venue
+from grail.market.pure_helpers import _cache_results, cache_pure_helpers
 
 MODULE = """
 import random

@@ -1,17 +1,21 @@
-"""`Venue`: an exchange in a private copy of its simulation, on which trades are cheap."""
+"""`Venue`: a simulated exchange whose quotes are cheap, since they take no snapshot of it."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, NoReturn
 
-from grail.client.exchanges.declarations import ExchangeState, find_stated_reserves
-from grail.client.exchanges.market import Fill, Quotes, Run, get_pair_sales
-from grail.comparison.pure_helpers import cache_pure_helpers
+from grail.client.exchanges.class_trades import snapshot_map
+from grail.client.exchanges.declarations import ExchangeState, find_stated_fee, find_stated_reserves
+from grail.client.exchanges.market import COARSE_UNITS, Fill, Quotes, Run, get_pair_sales
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.execution.plain.app import NO_SENDER
+from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.maps import get_map_writes
+from grail.contract.execution.plain.refusal import Refusal
 from grail.errors import GrailError, InvalidInput, Unsatisfied
+from grail.market.arbitrageur import MarginalRate
+from grail.market.pure_helpers import cache_pure_helpers
 from grail.protocol.charms.app import Contract, script_fe
 from grail.simulation.log import Log
 from grail.simulation.markets import build_market, get_exchange_state, read_exchange_state
@@ -19,11 +23,14 @@ from grail.simulation.plans import Plan, collect_effects
 from grail.simulation.world import World, make_simulated_script
 
 TRADER = script_fe(make_simulated_script("the-market"))
-"""The sender of all trades. He needs no balance."""
+"""The sender of `Venue.execute_trade`, who needs no balance."""
+
+MAX_IDLE_CALLS = 20
+"""Maximum number of calls in a row that only move an exchange's state, as across a gap."""
 
 
 class _Quoted(Plan):
-    """A call that prints nothing. As a `Run.then`, it waits for `Venue.execute_trade`."""
+    """A call that prints nothing. As a `Run.then`, it waits for `Venue.plan_trade`."""
 
     def show(self) -> None:
         """Do nothing."""
@@ -64,7 +71,7 @@ def _drop_logs(world: World) -> None:
 
 
 class Venue:
-    """An exchange that changes `world`. `market` quotes it, and holds until the next change.
+    """An exchange in `world`. `market` quotes it, and holds until the next change.
 
     The market's `reserves` are those that the class declares, or else all holdings.
     """
@@ -85,6 +92,10 @@ class Venue:
         self.tokens = [fields[sale.field] for sale in self.sales]
         self._token_indices = [self.state.tokens.index(token, 1) for token in self.tokens]
         self.stated_reserves = find_stated_reserves(self.state.app.plain, self.name)
+        self.stated_fee = find_stated_fee(self.state.app.plain, self.name)
+        source = self.market.source
+        has_price = source is not None and self.market.declared_price is not None
+        self._read_price = source.read_price if source is not None and has_price else None
         self._all_tokens = [token.fe for token in self.market.tokens]
         self._calls = []
         for sale, token, other in zip(self.sales, self.tokens, self.tokens[::-1], strict=True):
@@ -108,6 +119,36 @@ class Venue:
     def read_state(self) -> ExchangeState:
         """Return the state on which the class computes its fee and its reserves."""
         return read_exchange_state(self.world, self.state, TRADER)
+
+    def read_state_after(self, tx: PlainCall) -> ExchangeState:
+        """Return the state that a call would leave."""
+        maps = [*map(snapshot_map, self.state.maps, map(get_map_writes, tx.maps))]
+        return self.read_state()._replace(main_utxo=tx.main_utxo_after, maps=maps)
+
+    def read_fixed_fee(self) -> float | None:
+        """See `QuoteSource`."""
+        if self.stated_fee is None or self.stated_fee.is_method:
+            return None
+        try:
+            return float(self.stated_fee.read_share(self.read_state()))
+        except Refusal:  # the exchange is paused
+            return None
+
+    def read_declared_price(self, after: Fill | None = None) -> float | None:
+        """Return the price that the class declares, now or after a trade; None if it has none."""
+        if self._read_price is None:
+            return None
+        if after is None:
+            return self._read_price(self.read_state())
+        return self._read_price(self.read_state_after(get_quoted_plan(after).tx))
+
+    def read_reserves_after(self, tx: PlainCall) -> tuple[int, int]:
+        """Return the reserves that a call would leave."""
+        if self.stated_reserves is None:
+            first, second = self._token_indices
+            return tx.main_utxo_after.holds[first], tx.main_utxo_after.holds[second]
+        declared = self.stated_reserves.read_reserves(self.read_state_after(tx), self._all_tokens)
+        return declared[self.tokens[0]], declared[self.tokens[1]]
 
     def reload(self, world: World) -> None:
         """Continue in a world that other code has changed, or has replaced by an undo."""
@@ -136,7 +177,27 @@ class Venue:
             pass
         return ""
 
-    def quote_idle_call(self, side: int, units: int) -> Fill | None:
+    def find_idle_call(self, side: int, units: int) -> Fill | None:
+        """See `QuoteSource`."""
+        fill = self.market.tried(side, units) or self._quote_idle_call(side, units)
+        return fill if fill and fill.taken < COARSE_UNITS and 2 * fill.paid <= units else None
+
+    def measure_rate_past_gap(self, side: int, units: int) -> MarginalRate | None:
+        """See `QuoteSource`. The rate is 0 if the app accepts the call and does nothing at all."""
+        venue = self
+        for count in range(MAX_IDLE_CALLS):
+            if (call := venue.find_idle_call(side, units)) is None:
+                rate = float(venue.market.rate(side)) if count else 0
+                return MarginalRate(rate, idle_calls=count) if rate else None
+            if not call.paid and not venue.changes_state(call):
+                return MarginalRate(0)
+            if not count:
+                venue = venue.copy()
+                call = venue.find_idle_call(side, units) or call
+            venue.execute_trade(side, call)
+        return None
+
+    def _quote_idle_call(self, side: int, units: int) -> Fill | None:
         """The call for this offer, if the app takes at most half of it and gives nothing."""
         try:
             run = self._simulate_swap(side, units)
@@ -148,30 +209,38 @@ class Venue:
 
     def changes_state(self, fill: Fill) -> bool:
         """Whether a call changes more than the app's clock."""
-        tx = _get_quoted_plan(fill).tx
+        tx = get_quoted_plan(fill).tx
         names = self.state.app.plain.main_kind.names
         fields = zip(names, self.state.pool.fields, tx.main_utxo_after.fields, strict=True)
         return any(a != b for name, a, b in fields if name != "last_block") or any(
             map(get_map_writes, tx.maps)
         )
 
-    def execute_trade(self, side: int, quote: Fill, *, show_prints: bool = False) -> Trade:
-        """Execute a trade that was quoted in this state. `show_prints` lets the app print.
+    def plan_trade(self, side: int, quote: Fill, sender: int, *, show_prints: bool) -> Plan:
+        """Return a sender's call for a trade that was quoted in this state.
 
-        Raises `InvalidInput` if the app treats the trader worse than it has quoted.
+        Raises `InvalidInput` if the app treats the sender worse than it has quoted.
         """
-        plan = _get_quoted_plan(quote)
-        run = quote.run
-        old_reserves = self.market.reserves
+        plan = get_quoted_plan(quote)
         if plan.tx.reads_sender or plan.others or plan.called or plan.coins:
-            run = self._rerun_as_trader(side, quote)
-            plan = _get_quoted_plan(quote._replace(run=run))
+            plan = get_quoted_plan(quote._replace(run=self._rerun_as(sender, side, quote)))
+        plan.sender = sender
+        plan.height = self.world.height  # a quote that has not read the height may be older
         if show_prints and self.state.app.plain.code.has_looks:
-            Plan(self.world, self.state, plan.name, plan.arguments, plan.sender)
+            Plan(self.world, self.state, plan.name, plan.arguments, sender)
+        return plan
+
+    def execute_trade(self, side: int, quote: Fill, *, show_prints: bool = False) -> Trade:
+        """Apply a trade to the app alone, which suits only a private copy of a simulation.
+
+        Raises as `plan_trade` does.
+        """
+        plan = self.plan_trade(side, quote, TRADER, show_prints=show_prints)
+        old_reserves = self.market.reserves
         for effect, arguments in collect_effects([plan]):
             effect(*arguments)
         self._rebuild_market()
-        gets = run.gets
+        gets = [plan.gets[index] for index in self._token_indices]
         new_reserves = self.market.reserves
         to_others = (
             old_reserves[0] - gets[0] - new_reserves[0],
@@ -179,11 +248,11 @@ class Venue:
         )
         return Trade(side, quote, -gets[side], gets[1 - side], old_reserves, to_others)
 
-    def _rerun_as_trader(self, side: int, quote: Fill) -> Run:
+    def _rerun_as(self, sender: int, side: int, quote: Fill) -> Run:
         message = f"{self.name} pays the simulated trader less than it quotes"
         hint = "one wallet makes all trades, so a price must not depend on the sender's history"
         try:
-            run = self._simulate_swap(side, quote.offered, TRADER)
+            run = self._simulate_swap(side, quote.offered, sender)
         except Unsatisfied as exc:
             raise InvalidInput(f"{message}: {exc.args[0]}", hint=hint) from exc
         if (amount_out := run.gets[1 - side]) < quote.taken or -run.gets[side] > quote.offered:
@@ -240,7 +309,8 @@ class Venue:
         )
 
 
-def _get_quoted_plan(fill: Fill) -> Plan:
+def get_quoted_plan(fill: Fill) -> Plan:
+    """Return the call that has given one of a venue's quotes."""
     plan: Any = fill.run.then
     assert isinstance(plan, _Quoted)
     return plan

@@ -7,8 +7,8 @@ from typing import NamedTuple
 import pytest
 
 from grail.client.exchanges.market import Fill
-from grail.comparison.arbitrage import find_best_trade
-from grail.comparison.interpolation import PRECISION, interpolate_best_trade
+from grail.market.arbitrage import find_best_trade
+from grail.market.interpolation import PRECISION, interpolate_best_trade
 
 PROBE = 10**6
 

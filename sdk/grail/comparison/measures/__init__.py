@@ -1,0 +1,1 @@
+"""What `grail.compare` measures while a market's agents trade on one exchange."""

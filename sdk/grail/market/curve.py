@@ -1,0 +1,111 @@
+"""Predicts the quotes of an exchange that is locally a constant product, to save runs of it.
+
+A prediction only proposes an amount. Every trade is a run of the action, which must confirm it.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+from grail.client.exchanges.market import Fill, Quotes
+
+SAMPLE_DIVISOR = 1_000
+"""The smaller trades of a fit have this fraction of the reserves' value."""
+
+MAX_DEPTH_ERROR = 0.02
+"""A fit is discarded if rounding blurs the exchange's depth by more than this share."""
+
+
+def _estimate_rounding(fill: Fill) -> float:
+    return 1.5 / fill.paid + 1 / fill.taken
+
+
+def _compute_unit_cost(fill: Fill) -> float:
+    return fill.paid / (fill.taken + 0.5)
+
+
+def _is_whole(fill: Fill | None) -> bool:
+    return fill is not None and fill.paid == fill.offered
+
+
+class Curve(NamedTuple):
+    """A constant product of virtual `reserves`, in which a payment counts `1 - fee` times.
+
+    `price_error` and `depth_error` bound the relative errors of the reserves' ratio and size.
+    """
+
+    reserves: tuple[float, float]
+    fee: float
+    price_error: float
+    depth_error: float
+
+    @property
+    def price(self) -> float:
+        """Units of the second token for one of the first, without the fee."""
+        return self.reserves[1] / self.reserves[0]
+
+    def compute_rate(self, side: int) -> float:
+        """Return the units that one unit buys in a tiny trade."""
+        return (1 - self.fee) * self.reserves[1 - side] / self.reserves[side]
+
+    def find_best_trade(self, side: int, unit_value: float) -> tuple[float, float]:
+        """Return the best payment and its profit, if an output is worth `unit_value` inputs."""
+        growth = max(math.sqrt(self.compute_rate(side) * unit_value) - 1, 0)
+        amount = self.reserves[side] * growth / (1 - self.fee)
+        return amount, amount * growth
+
+    def _compute_impact(self, side: int, fill: Fill) -> float:
+        return (1 - self.fee) * fill.paid / self.reserves[side]
+
+    def compute_tolerance(self, side: int, fill: Fill) -> float:
+        """Return the share by which a trade's unit cost may differ from the prediction."""
+        depth_error = self._compute_impact(side, fill) * (self.depth_error + self.fee)
+        return self.price_error + depth_error + _estimate_rounding(fill)
+
+    def predicts(self, side: int, fill: Fill | None) -> bool:
+        """Whether a run has given what this curve predicts."""
+        if fill is None or not _is_whole(fill):
+            return False
+        predicted_cost = (1 + self._compute_impact(side, fill)) / self.compute_rate(side)
+        deviation = abs(_compute_unit_cost(fill) / predicted_cost - 1)
+        return deviation <= self.compute_tolerance(side, fill)
+
+    def after(self, side: int, fill: Fill) -> Curve:
+        """Return the curve after a predicted trade. A precise trade also corrects the price."""
+        impact = self._compute_impact(side, fill)
+        reserve_in = self.reserves[side]
+        reserve_out = self.reserves[1 - side]
+        error = self.price_error
+        if (rounding := _estimate_rounding(fill)) < error:
+            reserve_out = reserve_in * (1 + impact) / (1 - self.fee) / _compute_unit_cost(fill)
+            error = rounding
+        # Some exchanges add the fee to their reserves, and others keep it apart.
+        error += 2 * impact * (self.depth_error + self.fee)
+        reserves = reserve_in * (1 + impact), reserve_out / (1 + impact)
+        ordered = (reserves[1], reserves[0]) if side else reserves
+        return Curve(ordered, self.fee, error, self.depth_error)
+
+
+def fit_curve(quotes: Quotes, fee: float, sizes: tuple[float, float]) -> Curve | None:
+    """Fit a curve to two trial trades, and check it with a third in the other direction.
+
+    `sizes` has the value of both reserves in units of each token. Returns None if no curve fits.
+    """
+    units = int(sizes[0] / SAMPLE_DIVISOR)
+    small = quotes.tried(0, units)
+    large = quotes.tried(0, 4 * units) if _is_whole(small) else None
+    if small is None or large is None or not _is_whole(large):
+        return None
+    rise = _compute_unit_cost(large) - _compute_unit_cost(small)
+    rounding = _estimate_rounding(small) + _estimate_rounding(large)
+    if rise * MAX_DEPTH_ERROR <= rounding * _compute_unit_cost(small):
+        return None
+    slope = rise / (large.paid - small.paid)
+    spot_cost = _compute_unit_cost(small) - slope * small.paid
+    if spot_cost <= 0:
+        return None
+    reserves = (1 - fee) * spot_cost / slope, 1 / slope
+    curve = Curve(reserves, fee, 1.5 * rounding, rounding * spot_cost / rise)
+    reverse = quotes.tried(1, int(2 * sizes[1] / SAMPLE_DIVISOR))
+    return curve if curve.predicts(1, reverse) else None
