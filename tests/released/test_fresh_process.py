@@ -106,21 +106,16 @@ def test_a_recorded_receipt_states_an_older_version_before_any_moved_name(releas
         assert [find_name(*each) for each in names] == names, name
 
 
-def test_the_names_before_the_version_of_a_wallet_or_a_handle_have_not_moved():
+def test_the_pickle_of_a_simulation_a_wallet_or_a_handle_starts_with_the_version():
     sim = grail.simulate()
     alice = sim.wallet("alice")
     for token in "AB":
         alice.issue(10**9, token)
     alice.create_pool("A", 10**7, "B", 10**7, name="AB")
     watched = sim.import_wallet("carol", GENERATOR_KEY)
-    starts = [read_start(pickle.dumps(each, 5))[0] for each in (alice, watched, sim.app("AB"))]
-    assert {name for names in starts for name in names} == {
-        ("grail.simulation.wallet", "SimulatedWallet"),
-        ("grail.simulation.watch_only", "WatchOnlyWallet"),
-        ("grail.simulation.apps", "SimulatedApp"),
-        ("grail.storage.pickles", "_load"),
-        ("grail.storage.pickles", "_check_version"),
-    }
+    start = [("grail.storage.pickles", "_load"), ("grail.storage.pickles", "_check_version")]
+    for each in sim, alice, watched, sim.app("AB"):
+        assert read_start(pickle.dumps(each, 5)) == (start, VERSION)
 
 
 def test_each_recorded_release_is_listed():
