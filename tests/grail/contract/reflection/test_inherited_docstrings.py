@@ -38,13 +38,17 @@ def net():
 
 
 @pytest.mark.parametrize("deploys_replaced", [True, False])
-def test_an_app_opens_with_its_class_from_before_and_after_a_reload(module, net, deploys_replaced):
+def test_across_a_reload_an_app_opens_without_its_class(module, net, deploys_replaced):
     replaced = module.Meter
     newest = importlib.reload(module).Meter
-    deployed, opened = (replaced, newest) if deploys_replaced else (newest, replaced)
+    deployed, other = (replaced, newest) if deploys_replaced else (newest, replaced)
     alice = net.wallet("alice")
     alice.deploy(deployed, name="METER")
-    meter = net.app("METER", opened)
+    assert net.app("METER", deployed).name == "METER"
+    with pytest.raises(InvalidInput) as caught:
+        net.app("METER", other)
+    assert 'net.app("METER")' in caught.value.hint
+    meter = net.app("METER")
     alice.use(meter.add())
     assert meter.state.total == 6
 
