@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any
 
+from grail.client.rising_numbers import check_rises
 from grail.client.trade_limits import Quoted, Written
 from grail.display.user_input import SLIPPAGE
 from grail.errors import DecodeError
@@ -52,6 +53,7 @@ def check_action(first: Quoted, current: Quoted, *, label: str, slippage: int) -
     """Compare the quotes of one action, as a call does when it is built again."""
     if not first.is_partly_filled(current) or slippage != SLIPPAGE:
         first.check(current, label, slippage, CAUSE_SINCE_FIRST_PSBT)
+    check_rises(first, current, label, slippage)
 
 
 def _name_place(write: Written) -> str:

@@ -1,4 +1,4 @@
-"""Warns if other calls have sharply raised a number that may be the sender's price or debt.
+"""Rejects a call if others have sharply raised a number that may be its sender's price or debt.
 
 The default limit rejects a lower number under the sender's key, which protects balances and shares.
 An app does not declare which direction is better, so a higher number can be a loss too.
@@ -7,31 +7,59 @@ An app does not declare which direction is better, so a higher number can be a l
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
-from grail.calls.user_warnings import warn
-from grail.client.name_clashes import AppWarning
-from grail.client.trade_limits import MAX_SLIPPAGE, Quoted, Written
+from grail.client.trade_limits import (
+    MAX_SLIPPAGE,
+    SEND_PREVIEW_HINT,
+    Quoted,
+    Written,
+    find_min_slippage,
+    stale,
+)
+from grail.display.amounts import replace_hint
+from grail.errors import Refused
 
 LARGE_RISE = 1_000
-"""The largest rise without a warning, in basis points. A larger `slippage` replaces it."""
+"""The largest rise that passes, in basis points. A larger `slippage` replaces it."""
 
 
-def warn_of_rises(
-    expected: Quoted, current: Quoted, action: str, slippage: int, seen_warnings: set[str]
+def check_rises(
+    expected: Quoted,
+    current: Quoted,
+    action: str,
+    slippage: int,
+    override_hint: str = "",
+    *,
+    advice: str = SEND_PREVIEW_HINT,
 ) -> None:
-    """Warn of each large rise that may be a loss. A rebuilt call repeats no `seen_warnings`."""
+    """Raise `LimitMissed` for a large rise that may be a loss.
+
+    `advice` says how to preview the call. `override_hint` replaces it for a call without previews.
+    """
+    check = partial(_raise_for_rise, expected, current, action)
+    try:
+        check(slippage)
+    except Refused as error:
+        needed = find_min_slippage(check)
+        hint = f"{advice}; or allow it with slippage={needed} or --slippage {needed}"
+        replace_hint(error, override_hint or hint)
+        raise
+
+
+def _raise_for_rise(expected: Quoted, current: Quoted, action: str, slippage: int) -> None:
     for name, before, after in _iter_doubtful_rises(expected, current, slippage):
-        outcome = f"sets {name} to {after.value:,} instead of {before.value or 0:,}"
+        old, new = before.value or 0, after.value
+        outcome = f"sets {name} to {new:,} instead of {old:,}"
         if after.is_update:
-            outcome = f"changes {name} by {after.change:+,} instead of {before.change:+,}"
+            old, new = before.change or 0, after.change
+            outcome = f"changes {name} by {new:+,} instead of {old:+,}"
         message = (
-            f"{action} now {outcome}, because the app's state has just changed. The default limit "
-            "rejects only a lower value, but a higher price or debt may be a loss for you. To "
-            "limit both directions, send a preview: alice.use(app.preview(alice, ...))"
+            f"not sent: {action} now {outcome}, because the app's state has just changed. "
+            "A higher price or debt would be a loss for you"
         )
-        if message not in seen_warnings:
-            seen_warnings.add(message)
-            warn(AppWarning(message))
+        error = stale(message, new, old, has_decimals=current.has_decimals)
+        raise error.with_code("limit_missed", entry=name, quoted=old, current=new)
 
 
 def _iter_doubtful_rises(

@@ -29,7 +29,7 @@ from grail.commands.shared_options import (
 )
 from grail.commands.terminal import READ_EXITS, Json, emit
 from grail.commands.wallet import FeeLimit
-from grail.display.user_input import MAX, outpoint
+from grail.display.user_input import MAX, keep_unit, outpoint
 from grail.types import OutPoint
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ def place(
         terms = desk.sell(
             token,
             MAX if amount == MAX else read_amount(net, "AMOUNT", amount, token),
-            min_out=read_optional_amount(net, "--min-out", min_out, *bought),
+            min_out=keep_unit(min_out, read_optional_amount(net, "--min-out", min_out, *bought)),
             price=price,
             slippage=slippage,
             blocks=blocks,

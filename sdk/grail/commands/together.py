@@ -12,6 +12,7 @@ from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.commands.shared_options import open_app
 from grail.display import amount
 from grail.display.amounts import get_denominations
+from grail.display.user_input import keep_unit
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -87,10 +88,8 @@ def split_token_limit(text: str) -> tuple[str, str]:
     return token, f"-{number.lstrip('-')}" if ":-" in text else number
 
 
-def read_token_limits(net: Connection, texts: Sequence[tuple[str, str]]) -> dict[str, int]:
+def read_token_limits(net: Connection, texts: Sequence[tuple[str, str]]) -> dict[str, int | str]:
     """Resolve the results of `split_token_limit`. The strictest limit of each token counts."""
-    limits: dict[str, int] = {}
-    for text in texts:
-        token, units = read_token_amount(net, *text)
-        limits[token] = max(units, limits.get(token, units))
-    return limits
+    amounts = ((*read_token_amount(net, name, text), text) for name, text in texts)
+    ascending = sorted(amounts, key=lambda amount: amount[1])
+    return {token: keep_unit(text, units) for token, units, text in ascending}

@@ -156,7 +156,9 @@ class OrderDesk(Renderable):
     ) -> OrderTerms:
         """Write an order for `wallet.place`. Nothing is sent. Raises `InvalidInput`.
 
-        `wallet.place` raises `Refused` for a market order whose price impact takes three quarters.
+        `wallet.place` raises `Refused` for a market order that loses over a tenth, and more than
+        its `slippage`, to its price impact. It also rejects a limit far below the market, since
+        that order would not wait as a stop-loss does.
 
         - `amount`: "max" sells all that the placing wallet can spend, and is quoted only then.
         - `min_out` or `price`: the limit, after the exchange's fee. `price="70_000 USD"` is for one

@@ -42,8 +42,8 @@ def warn_of_large_trade(plan: Plan) -> None:
             return
 
 
-def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
-    """Give the warnings for a new order that has a minimum. See `check_order`."""
+def check_order_limit(world: World, state: AppState, order: Order, written_minimum: object) -> None:
+    """Check a new order that has a minimum. See `check_order`."""
     escrow = state.app.outline.escrow
     views = Views(world, state)
     fields = order.coin.fields
@@ -83,6 +83,7 @@ def warn_of_order_limit(world: World, state: AppState, order: Order) -> None:
         sats,
         quote_payout,
         tokens=world.labels.denominations,
+        written_minimum=written_minimum,
     )
 
 

@@ -117,7 +117,7 @@ function renderOrderChoice(view, choose) {
 function renderSwapOrderForm({ quote, wallet, give, get }, error) {
   const wasTooSlow = error === OVERTAKEN || ["LimitMissed", "Expired", "ChainFull"].includes(error.error) || [...OVERTAKEN_RULES, ...EXPIRED_RULES].includes(error.rule);
   if (!quote.order_blocks || error.paid || !(wasTooSlow || error === AS_ORDER)) return null;
-  const order = { wallet, give: give.id, amount: quote.amount_in, min_out: quote.min_out, blocks: quote.order_blocks, in_btc: [give, get].some(isInBtc) };
+  const order = { wallet, give: give.id, amount: quote.amount_in, min_out: `${quote.min_out} units`, blocks: quote.order_blocks, in_btc: [give, get].some(isInBtc) };
   const advice = error.error === "LimitMissed" ? `An order waits up to ${order.blocks} blocks for the same minimum, and costs a tip.` : ORDER_ADVICE;
   return element(
     "form",

@@ -11,6 +11,7 @@ const card = {
   offer: null, // the quote on display, with its attempt and the text of its fields
   requests: 0, // only the answer to the newest request for a quote is shown
   accepted: null, // the newest quote for this input that needs no further consent
+  isLossStated: false, // whether the button has asked the user to accept a high cost
   timer: null,
   lastTxid: null,
 };
@@ -82,6 +83,7 @@ function describeSwapButton(form) {
   const shortfall = !attempt.wasSent && describeShortfall(quote.amount_in, give);
   if (shortfall) return [shortfall, false];
   if (hasPriceMoved(quote)) return ["The price moved. Accept the new quote", true];
+  if (quote.has_high_cost && card.isLossStated) return [`Accept a loss of ${quote.cost_percent} % and swap`, true];
   return [nameActor(`Swap ${formatAmount(quote.amount_in, give)}`, wallet), true];
 }
 
@@ -145,6 +147,7 @@ function discardQuote() {
   if (!form) return;
   card.requests++;
   card.accepted = null;
+  card.isLossStated = false;
   showOffer(form, null);
   clearTimeout(card.timer);
   card.timer = setTimeout(fetchQuote, TYPING_PAUSE_MS);
@@ -220,7 +223,7 @@ async function followSteps(offer, response, onStep) {
 
 async function sendSwap(form, offer) {
   const { quote, attempt, wallet, give, get } = offer;
-  const body = { wallet, give: give.id, amount: quote.amount_in, pools: quote.pool_ids, tokens: quote.token_ids, min_out: quote.min_out, in_btc: [give, get].some(isInBtc) };
+  const body = { wallet, give: give.id, amount: quote.amount_in, pools: quote.pool_ids, tokens: quote.token_ids, min_out: `${quote.min_out} units`, in_btc: [give, get].some(isInBtc) };
   const summary = `${formatAmount(quote.amount_in, give)} → at least ${formatAmount(quote.min_out, get)}`;
   const typed = form.elements.amount.value;
   const isRepeat = attempt.wasSent;
@@ -265,6 +268,11 @@ document.addEventListener("submit", async (event) => {
   if (JSON.stringify(fields) !== offer.text || attemptOf(form, fields) !== offer.attempt) return discardQuote();
   if (hasPriceMoved(offer.quote)) {
     card.accepted = offer.quote;
+    return showSwapButton();
+  }
+  // The request has a limit, which replaces the wallet's own bound on the loss.
+  if (offer.quote.has_high_cost && !card.isLossStated && !offer.attempt.unanswered) {
+    card.isLossStated = true;
     return showSwapButton();
   }
   card.requests++;

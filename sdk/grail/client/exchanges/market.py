@@ -378,6 +378,10 @@ class Quotes:
             return None
         return source.read_price(source.read_state())
 
+    def small_offer(self, side: int) -> int:
+        """An offer that pays the fee which `rate` includes, and is not dominated by rounding."""
+        return self._get_cached_rate(side).accepted
+
     @property
     def price(self) -> float | None:
         """Units of the second token for one of the first: as declared, or else as estimated."""

@@ -1,14 +1,15 @@
-"""Warns of a call or an order whose price impact is large for its app."""
+"""Finds a call or an order whose price impact is large for its app, by a smaller trial."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
-from grail.apps.pool.fairness import check_limit, check_size, format_limit, size_warning
+from grail.apps.pool.price_impact import TradeLoss, is_loss_too_high
+from grail.apps.pool.stated_limits import check_minimum_scale, format_limit, warn_of_low_minimum
 from grail.calls.user_warnings import warn
 from grail.display import amount
-from grail.display.amounts import Denominations
+from grail.display.amounts import Denomination, Denominations
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 
 MUCH = 50_000
@@ -20,6 +21,9 @@ MAX_PRICE_RATIO = 4
 At this factor, a provider to a constant product loses a fifth of what he pays in.
 """
 
+MIN_TRIAL_UNITS = 1_000
+"""A trial trade of fewer units is too coarse to show a price."""
+
 QuoteFunction = Callable[[dict[str, int]], Mapping[str, int]]
 """Plans the call with other arguments, and returns what its sender gets."""
 
@@ -30,21 +34,28 @@ def format_large_trade_warning(
     tokens: Denominations,
     *planners: QuoteFunction,
 ) -> str:
-    """Return a warning if a trade gets a far worse price than a hundredth of it would; else "".
+    """Return a warning for `find_large_trade` or `format_lopsided_deposit_warning`; else ""."""
+    if loss := find_large_trade(arguments, flows, tokens, *planners):
+        return loss.describe()
+    return format_lopsided_deposit_warning(arguments, flows, tokens)
+
+
+def find_large_trade(
+    arguments: Mapping[str, int],
+    flows: Mapping[str, int],
+    tokens: Denominations,
+    *planners: QuoteFunction,
+) -> TradeLoss | None:
+    """Return the loss of a trade that gets a far worse price than a hundredth of it would.
 
     `arguments` has the call's arguments by name, and `flows` what its sender gets by token.
 
     The trade's size is the argument that equals what the sender pays or gets, or else the one whose
     name has "amount". A quick plan may come first: if it shows a fair price, no other is made.
-    A deposit of two tokens gets the warning of `_format_lopsided_deposit_warning`.
     """
     trade = sorted((units, token) for token, units in flows.items())
-    if [units > 0 for units, _ in trade] == [False, False, True]:
-        return _format_lopsided_deposit_warning(
-            arguments, [(-units, token) for units, token in trade[:2]], tokens
-        )
     if [units > 0 for units, _ in trade] != [False, True]:
-        return ""
+        return None
     (flow_in, token_in), (amount_out, token_out) = trade
     size_parameters = [
         name
@@ -54,33 +65,48 @@ def format_large_trade_warning(
     ]
     size_parameters += [name for name in arguments if "amount" in name]
     if not size_parameters or arguments[size_parameters[0]] < 100:
-        return ""
+        return None
     reduced_arguments = {**arguments, size_parameters[0]: arguments[size_parameters[0]] // 100}
-    warning = ""
+    pair = tokens.of_pair(token_in, token_out)
+    loss = None
     for plan in planners:
-        warning = ""
+        loss = None
         with suppress(GrailError):  # the app may refuse such a small amount
             small_flows = plan(reduced_arguments)
             small_trade = -small_flows.get(token_in, 0), small_flows.get(token_out, 0)
-            if not (
-                warning := size_warning(
-                    -flow_in, amount_out, small_trade, tokens.of_pair(token_in, token_out)
-                )
-            ):
+            if (loss := _compare_with_small_trade(-flow_in, amount_out, small_trade, pair)) is None:
                 break
             if (
                 small_trade[1]
                 == amount_out
                 == plan({**arguments, size_parameters[0]: 1}).get(token_out)
             ):
-                return ""  # a fixed reward has no price
-    return warning
+                return None  # a fixed reward has no price
+    return loss
 
 
-def _format_lopsided_deposit_warning(
-    arguments: Mapping[str, int], payments: list[tuple[int, str]], tokens: Denominations
+def _compare_with_small_trade(
+    amount_in: int,
+    amount_out: int,
+    small_trade: tuple[int, int],
+    tokens: tuple[Denomination, Denomination],
+) -> TradeLoss | None:
+    """Return a trade's loss if it is above the default bound. `small_trade` shows the price."""
+    if min(small_trade) < MIN_TRIAL_UNITS:
+        return None
+    fair = small_trade[1] * amount_in // small_trade[0]
+    reference = "the price for small amounts: this trade is large for this app"
+    loss = TradeLoss(amount_in, amount_out, fair, tokens, reference)
+    return loss if is_loss_too_high(loss.basis_points) else None
+
+
+def format_lopsided_deposit_warning(
+    arguments: Mapping[str, int], flows: Mapping[str, int], tokens: Denominations
 ) -> str:
     """Return a warning if a deposit takes a far smaller part of one offer than of the other."""
+    payments = [(-units, token) for token, units in flows.items() if units <= 0]
+    if (len(payments), len(flows)) != (2, 3):
+        return ""
     offers = sorted(units for name, units in arguments.items() if "amount" in name)
     if len(offers) != 2:
         return ""
@@ -108,12 +134,13 @@ def check_order(
     tokens: Denominations,
     keyword: str = "least",
     checks_size: bool = True,
+    written_minimum: object = None,
 ) -> None:
     """Warn if an order would move the price a lot, has a minimum far from the quote, or many sats.
 
     `quote_payout` returns what an order with these units and no minimum would get now, or raises
     `Unsatisfied`. Raises `InvalidInput` for an order of several tokens that nobody can fill.
-    Unset `checks_size` after `PathQuote.check_price_impact`, which has warned of the size already.
+    It is also raised if `written_minimum`, the user's own value, seems to count whole tokens.
     """
     try:
         payout = quote_payout(holdings)
@@ -126,12 +153,15 @@ def check_order(
             ) from None
     if len(holdings) == len(payout) == 1:
         [(token_in, amount_in)], [(token_out, amount_out)] = holdings.items(), payout.items()
-        check_limit(min_out, amount_out, tokens.of(token_out), waits=True, keyword=keyword)
+        check_minimum_scale(written_minimum, amount_out, tokens.of(token_out), keyword)
+        warn_of_low_minimum(min_out, amount_out, tokens.of(token_out), waits=True, keyword=keyword)
         if checks_size:
             with suppress(Unsatisfied):
                 small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
                 small_trade = amount_in // 100, small_out
-                check_size(amount_in, amount_out, small_trade, tokens.of_pair(token_in, token_out))
+                pair = tokens.of_pair(token_in, token_out)
+                if loss := _compare_with_small_trade(amount_in, amount_out, small_trade, pair):
+                    warn(UserWarning(loss.describe()))
         if min_out > 2 * amount_out:
             message = (
                 f"{label}: {format_limit(keyword, min_out, tokens.of(token_out))}, "

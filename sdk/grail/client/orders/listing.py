@@ -56,14 +56,19 @@ class DeskOrders:
         """See `OrderDesk.status`."""
         reader, placed = self._find(order)
         if placed is None:
-            return OrderStatus("undone")
+            return OrderStatus("undone" if reader.is_undone(order) else "unknown")
         return next(self._add_details(reader, [placed])).status
 
     def read_order(self, order: Any) -> tuple[Any, PlacedOrder]:
         """Return an order's desk as an app, and the order. Raises `InvalidInput` without one."""
         reader, placed = self._find(order)
-        if placed is None:
+        if placed is None and reader.is_undone(order):
             raise InvalidInput("this order was reverted: the network does not have its transaction")
+        if placed is None:
+            raise InvalidInput(
+                "the network does not have this order's transaction, but may have a fee bump of it",
+                hint="choose the order from desk.orders(), or `grail order list`",
+            )
         return reader.app, placed
 
     def warn_of_earlier_orders(self) -> None:

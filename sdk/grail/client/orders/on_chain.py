@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from operator import attrgetter
 from typing import Any
 
 from grail.bitcoin.tx import Tx
@@ -20,7 +21,7 @@ from grail.draft.escrow import TERMS_PREFIX, Terms
 from grail.errors import InvalidInput
 from grail.payments.block_state import charms_at
 from grail.payments.desk_choice import make_inverted_price_path
-from grail.payments.receipt import txid_of
+from grail.payments.receipt import Receipt, txid_of
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.app import script_fe
@@ -99,19 +100,45 @@ class ChainDeskReader(DeskReader):
     def find(self, order: Any) -> PlacedOrder | None:
         """See `DeskReader`. Each form of an order also stands for the fee bumps of its payment."""
         ledger = self._session.ledger
-        handle = getattr(order, "handle", order)
-        if isinstance(handle, str) and ":" in handle:
-            handle = OutPoint.from_text(handle)
-        first_txid = handle.txid if isinstance(handle, OutPoint) else txid_of(handle)
+        handle = _read_handle(order)
+        first_txid = handle.txid if isinstance(handle, OutPoint) else handle
         if (tx := find_live_version(self._session, first_txid)) is None:
             txids = self._session.outbox.find_payment_versions([first_txid])
             if isinstance(order, str) and not any(map(ledger.ever_seen, txids)):
                 raise self._make_unknown_order_error()  # it may be mistyped
-            return None
+            return self._find_fee_bump(order) if isinstance(order, PlacedOrder) else None
         for placed in self._iter_orders_in(self.app.views(_load_desk(self.app)), tx, None):
             if not isinstance(handle, OutPoint) or placed.handle.vout == handle.vout:
                 return placed
         raise self._make_unknown_order_error()
+
+    def is_undone(self, order: Any) -> bool:
+        """See `DeskReader`. A fee bump would spend the order's first input, and place an order."""
+        if (funding := self._find_funding(order)) is None:
+            return False
+        # `find` has compared the terms of a `PlacedOrder`. An id or a receipt has none.
+        return isinstance(order, PlacedOrder) or not self._list_orders_funded_by(funding)
+
+    def _find_funding(self, order: Any) -> OutPoint | None:
+        if isinstance(order, PlacedOrder):
+            return order.funding
+        if isinstance(order, Receipt) and order.flow and order.flow.spent:
+            return order.flow.spent[0].outpoint
+        handle = _read_handle(order)
+        tx = self._session.ledger.ever_seen(handle.txid if isinstance(handle, OutPoint) else handle)
+        return None if tx is None else tx.inputs[0].outpoint
+
+    def _find_fee_bump(self, order: PlacedOrder) -> PlacedOrder | None:
+        """Return the order with the same terms that spends the same input, if there is one."""
+        get_terms = attrgetter("owner", "direction.side", "amount_in", "least", "expires")
+        candidates = self._list_orders_funded_by(order.funding) if order.funding else []
+        return next((each for each in candidates if get_terms(each) == get_terms(order)), None)
+
+    def _list_orders_funded_by(self, funding: OutPoint) -> list[PlacedOrder]:
+        ledger = self._session.ledger
+        if (txid := ledger.spender(funding)) is None or (tx := ledger.ever_seen(txid)) is None:
+            return []
+        return [*self._iter_orders_in(self.app.views(_load_desk(self.app)), tx, None)]
 
     def add_typed_direction(self, order: PlacedOrder) -> PlacedOrder:
         """See `DeskReader`. Only the machine that has placed the order knows it."""
@@ -139,6 +166,7 @@ class ChainDeskReader(DeskReader):
         self, views: CoinViews, outpoint: OutPoint, terms: Terms, sats: int
     ) -> PlacedOrder:
         height = self._session.ledger.confirmed_at(outpoint.txid)
+        tx = self._session.ledger.ever_seen(outpoint.txid)
         return self._make_order(
             outpoint,
             views.owner(script_fe(terms.owner_script)),
@@ -146,6 +174,7 @@ class ChainDeskReader(DeskReader):
             charms_at(self._session, outpoint),
             tip=sats - CARRIER,
             take_back_at=None if height is None else height + terms.delay,
+            funding=None if tx is None else tx.inputs[0].outpoint,
         )
 
     def _add_outcome(self, order: PlacedOrder) -> PlacedOrder:
@@ -166,6 +195,14 @@ class ChainDeskReader(DeskReader):
                     payout = call.outs[row.output].get(self.pair[1 - order.direction.side], 0)
                     return replace(order, state=state, amount_out=payout * (state == "filled"))
         return replace(order, state="taken back")
+
+
+def _read_handle(order: Any) -> OutPoint | Txid:
+    """Return the outpoint of an order or of its id, or the txid of a receipt."""
+    handle = getattr(order, "handle", order)
+    if isinstance(handle, str) and ":" in handle:
+        return OutPoint.from_text(handle)
+    return handle if isinstance(handle, OutPoint) else txid_of(handle)
 
 
 def find_live_version(session: Session, txid: Txid) -> Tx | None:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from grail.client.exchanges.market import Quotes
-from grail.client.orders.limits import check_order_terms, quote_market_limit
+from grail.client.orders.limits import check_order_terms, find_limit_error, quote_market_limit
 from grail.client.orders.terms import OrderOptions, OrderRequest, OrderTerms
 from grail.client.orders.views import STATES_BY_ACTION, Direction, PlacedOrder
 from grail.contract.app_class.call import DEPLOY
@@ -86,11 +86,15 @@ class DeskReader(ABC):
 
     @abstractmethod
     def find(self, order: Any) -> PlacedOrder | None:
-        """Return an order, or None if it was undone. Raises `InvalidInput` for all else."""
+        """Return an order, or None if the network lacks it. Raises `InvalidInput` for all else."""
 
     @abstractmethod
     def is_open(self, outpoint: OutPoint) -> bool:
         """Whether an order is still open. This takes constant time."""
+
+    def is_undone(self, order: Any) -> bool:  # noqa: ARG002
+        """Whether an order that `find` lacks has certainly no version under another id."""
+        return True
 
     def add_typed_direction(self, order: PlacedOrder) -> PlacedOrder:
         """Set `is_price_inverted`, if that costs more than a keeper should pay for each order."""
@@ -111,15 +115,18 @@ class DeskReader(ABC):
         return order if request.is_max else self.complete_order(order, request.amount_in)
 
     def complete_order(self, order: OrderTerms, units: int) -> OrderTerms:
-        """Return an order with this amount and its limit. Warns as a swap does."""
+        """Return an order with this amount and its limit. Only `place` raises its `price_error`."""
         request = order.request.with_amount(units)
         market = self.build_market()
-        least, price_error = request.min_out, None
-        if not least:
+        if request.min_out:
+            order = replace(order, request=request, least=request.min_out)
+            order = replace(order, price_error=find_limit_error(order, market))
+        else:
             confirmed = self.build_market(confirmed=True)
             least, price_error = quote_market_limit(market, confirmed, order.direction, request)
-        order = replace(order, request=request, least=least, price_error=price_error)
-        check_order_terms(order, market, self.labels)
+            order = replace(order, request=request, least=least, price_error=price_error)
+        if order.price_error is None:
+            check_order_terms(order, market, self.labels)
         return order
 
     def get_direction(self, side: int) -> Direction:
@@ -138,6 +145,7 @@ class DeskReader(ABC):
         tip: int,
         take_back_at: int | None,
         is_price_inverted: bool = False,
+        funding: OutPoint | None = None,
     ) -> PlacedOrder:
         """Return the view of an open escrow, whose fields are `numbers`."""
         _mark, least, expires = numbers
@@ -155,6 +163,7 @@ class DeskReader(ABC):
             is_well_formed=units.count(0) == 1,
             height=self.height,
             is_price_inverted=is_price_inverted,
+            funding=funding,
         )
 
     def _make_unknown_order_error(self) -> InvalidInput:

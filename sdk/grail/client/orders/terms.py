@@ -11,15 +11,14 @@ from typing import Any, TypedDict
 
 from grail import codec
 from grail.bitcoin.addresses import MAX_RECOVERY
-from grail.calls.user_warnings import warn
 from grail.client.call_options import read_slippage
 from grail.client.orders.views import Direction
 from grail.contract.app_class.utxo_classes import SATS
 from grail.display import Renderable, amount
-from grail.display.user_input import MAX, as_given, is_max_word, limit
+from grail.display.user_input import MAX, as_given, is_max_word, limit, split_amount
 from grail.draft.app_call import MAX_AMOUNT
 from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, SERVICE_MARGIN, check_delay
-from grail.errors import InvalidInput, LimitMissed, Refused, WrongArguments
+from grail.errors import GrailError, InvalidInput, LimitMissed, Refused, WrongArguments
 from grail.payments.prepared_call import PreparedCall
 from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import find_price_token, parse_exchange_rate, read_units
@@ -51,11 +50,13 @@ class OrderOptions(TypedDict, total=False):
 class OrderRequest:
     """The user's arguments as numbers. They identify a repeat, which has another quote and height.
 
-    A market order has no `min_out`. `blocks` and `delay` are None unless the user has chosen them.
+    A market order has no `min_out`, or 0 to accept any price impact. `blocks` and `delay` are None
+    unless the user has chosen them.
 
     - `rate`: the user's `price`, as the units bought for one unit sold.
     - `is_price_inverted`: whether that price was typed in the first token of the exchange's pair.
     - `is_max`: whether the amount is "max". `amount_in` is then 0 until `with_amount`.
+    - `is_minimum_bare`: whether the user gave `min_out` without a unit.
     """
 
     amount_in: int
@@ -67,12 +68,13 @@ class OrderRequest:
     rate: Fraction | None = None
     is_price_inverted: bool = False
     is_max: bool = False
+    is_minimum_bare: bool = False
 
     def __post_init__(self) -> None:
         _check_range("amount", self.amount_in, 0 if self.is_max else 1, MAX_AMOUNT)
         _check_range("tip", self.tip, 0, MAX_AMOUNT)
         if self.min_out is not None:
-            _check_range("min_out", self.min_out, 1, MAX_AMOUNT)
+            _check_range("min_out", self.min_out, 0, MAX_AMOUNT)
         if self.delay is None:
             _check_range("blocks", self.lifetime, 1, MAX_RECOVERY - DEFAULT_RECOVERY_DELAY - 1)
         else:
@@ -107,6 +109,7 @@ class OrderRequest:
             None if price is None else parse_exchange_rate(labels, price, sold, bought),
             price is not None and find_price_token(labels, price, pair) == pair[0],
             is_max,
+            min_out is not None and split_amount(min_out) is None,
         )
         return request if is_max else request.with_amount(amount_in)
 
@@ -118,7 +121,7 @@ class OrderRequest:
     @property
     def is_market(self) -> bool:
         """Whether the user has stated no limit."""
-        return self.min_out is None and self.rate is None
+        return not self.min_out and self.rate is None
 
     @property
     def written_amount(self) -> int | str:
@@ -158,7 +161,7 @@ class OrderTerms(Renderable):
     request: OrderRequest
     least: int
     height: int
-    price_error: Refused | None = field(default=None, compare=False)
+    price_error: GrailError | None = field(default=None, compare=False)
 
     @property
     def expires(self) -> int:
@@ -209,7 +212,7 @@ class OrderTerms(Renderable):
         return replace(self, request=replace(self.request, delay=limit(delay, "blocks")))
 
     def check_price(self) -> None:
-        """Raise `Refused` (PriceUnfair) for a market order that was quoted at an unfair price."""
+        """Raise `Refused` (PriceUnfair) or `InvalidInput` for a mistaken price or limit."""
         if self.price_error is not None:
             raise copy(self.price_error)  # each caller may add to its message
 
@@ -236,19 +239,25 @@ class OrderTerms(Renderable):
         least, height, *amounts = read(tuple[int, ...], codec.decode(first), "an order's limit")
         if amounts not in ([], [self.request.amount_in]):
             return replace(self, height=height)  # and `check` rejects the PSBT
-        self.warn_of_first_limit(least)
-        return replace(self, least=least, height=height, price_error=None)
+        error = self.find_outdated_limit_error(least)
+        return replace(self, least=least, height=height, price_error=error)
 
-    def warn_of_first_limit(self, least: int) -> None:
-        """Warn if a repeat keeps a limit that is over a tenth below the one from `sell`."""
-        if 10 * least < 9 * self.least:
-            bought = self.direction.bought
-            message = (
-                f"this order was prepared before, with a minimum of {amount(least, bought)}. "
-                f"A new one would ask for {amount(self.least, bought)}, and somebody who trades "
-                "first may keep the difference. Place a limit order instead"
-            )
-            warn(UserWarning(message))
+    def find_outdated_limit_error(self, least: int) -> Refused | None:
+        """Return the error for a repeat whose first limit is over a tenth below this one."""
+        if 10 * least >= 9 * self.least:
+            return None
+        bought = self.direction.bought
+        error = Refused(
+            "PriceUnfair",
+            f"not sent: this order was prepared before, with a minimum of {amount(least, bought)}. "
+            f"A new one would ask for {amount(self.least, bought)}, and somebody who trades first "
+            "may keep the difference",
+            got=str(least),
+            expected=str(self.least),
+            hint="do not sign the earlier PSBT, and place a limit order with "
+            f"min_out={self.least}, or --min-out {self.least}",
+        )
+        return error.with_code("crossed_limit", token=bought.name, minimum=least, quote=self.least)
 
     def check(self, first: bytes) -> None:
         """Raise `LimitMissed` if the order's first PSBT has another limit or amount."""
@@ -289,7 +298,9 @@ class OrderTerms(Renderable):
             )
             rows.append(("limit price", price))
         if self.price_error is not None:
-            rows.append(("warning", "the price is unfair, so a wallet rejects this order"))
+            rows.append(
+                ("warning", "its price is unfair, so a wallet rejects this order")
+            )
         return (
             *rows,
             ("order expires", f"with block {self.expires:,}"),

@@ -19,7 +19,7 @@ from grail.protocol.charms.app import App
 from grail.types import OutPoint
 from grail.wallet.named_values import OwnerName, label_owner
 
-State = Literal["open", "filled", "refunded", "cancelled", "taken back", "undone"]
+State = Literal["open", "filled", "refunded", "cancelled", "taken back", "undone", "unknown"]
 
 STATES_BY_ACTION: dict[str, State] = {"fill": "filled", "refund": "refunded", "cancel": "cancelled"}
 
@@ -62,7 +62,8 @@ class OrderStatus(Renderable, _StatusFields):
     """A tuple of an order's `state`, and the `amount_out` that its fill has paid.
 
     The state is "open", "filled", "refunded", "cancelled" or "taken back". It is "undone" if the
-    network no longer has the order's transaction; then `order` is None.
+    network no longer has the order's transaction. It is "unknown" if this machine cannot tell
+    whether a fee bump has replaced that transaction. With these two, `order` is None.
     """
 
     order: PlacedOrder | None = None
@@ -85,6 +86,7 @@ class PlacedOrder(Renderable):
     - `quote`: what the exchange pays for an open order now; 0 if it does not take the whole amount.
     - `is_price_inverted`: whether its price was typed here, in the pair's first token.
     - `is_at_earlier_desk`: whether a later desk has replaced its desk on this machine.
+    - `funding`: the first input of its transaction on a chain, which a fee bump spends too.
     """
 
     handle: OutPoint
@@ -102,6 +104,7 @@ class PlacedOrder(Renderable):
     quote: int | None = field(default=None, compare=False)
     is_price_inverted: bool = field(default=False, compare=False)
     is_at_earlier_desk: bool = field(default=False, compare=False)
+    funding: OutPoint | None = field(default=None, compare=False)
 
     @property
     def status(self) -> OrderStatus:

@@ -11,7 +11,7 @@ from grail.client.exchanges.market import Quotes, get_pair_sales
 from grail.client.exchanges.paths import build_hops, quote_path
 from grail.client.together.checks import reject_options_of_the_whole
 from grail.client.together.linked import Linked, Source, get_formula
-from grail.client.together.receipts import BY_APP, Gain, flow_told
+from grail.client.together.receipts import BY_APP, flow_told
 from grail.client.together.routes import Order
 from grail.client.together.steps import MinimumOutput, TotalLimits
 from grail.contract.compiled.description import Description
@@ -115,20 +115,10 @@ class SwapSteps:
             yield sale.method.name, arguments
             units = self.previews[-1].gets.get(output, 0)
 
-    def check_quote(
-        self, markets: Sequence[Quotes], height: int, limits: TotalLimits, gains: Sequence[Gain]
-    ) -> None:
-        """Raise and warn as `wallet.swap` does. `gains` are those of the block's steps so far.
-
-        A block that must get back a token that it pays accepts any price.
-        """
-        order = self._order
-        kept = [token for token, minimum in limits.at_least.items() if minimum >= 0]
-        if any(gets.get(token, 0) < 0 for gets, _ in gains for token in kept):
-            hops = build_hops(markets, order.give, order.gets)
-            order.check_quote(quote_path(hops, order.size, buying=order.buying))
-        else:
-            order.quote(markets, height)
+    def check_quote(self, markets: Sequence[Quotes], height: int, limits: TotalLimits) -> None:
+        """Raise and warn as `wallet.swap` does. The block's limits count as the swap's own."""
+        accepted_loss = max(self._order.accepted_loss, limits.find_accepted_loss(self._names[:1]))
+        replace(self._order, accepted_loss=accepted_loss).quote(markets, height)
 
     def add_limits(self, limits: TotalLimits, last_step: int) -> TotalLimits:
         """Add the swap's limits, for each build. Steps that seem a repeat get no `check_quote`."""

@@ -19,12 +19,12 @@ from grail.client.find_app import find_app
 from grail.client.max_amount.whole_balance import WholeBalance
 from grail.client.orders.async_desk import AsyncOrderDesk
 from grail.client.orders.chosen_desks import find_chosen_desk, read_desk_orders
-from grail.client.orders.limits import quote_whole_order
+from grail.client.orders.limits import find_order_loss, quote_whole_order
 from grail.client.orders.listing import DeskOrders
 from grail.client.orders.terms import OrderTerms
 from grail.client.orders.views import PlacedOrder, State
 from grail.display import amount
-from grail.display.user_input import MAX, is_max_word
+from grail.display.user_input import MAX, is_max_word, keep_unit
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.values import (
     Amount,
@@ -169,7 +169,7 @@ async def _write_order(desk: AsyncOrderDesk, wish: OrderWish) -> OrderTerms:
     terms = await desk.sell(
         sold,
         MAX if is_max_word(wish.amount) else parse("amount", wish.amount, [sold]),
-        min_out=parse_optional("min_out", wish.min_out, bought),
+        min_out=keep_unit(wish.min_out, parse_optional("min_out", wish.min_out, bought)),
         price=wish.price,
         slippage=wish.slippage,
         blocks=wish.blocks,
@@ -192,7 +192,10 @@ async def preview_order(call: ApiCall, body: OrderToPreview) -> OrderPreview:
         call.warnings.extend(filter(None, [balance.describe_remainder()]))
     terms.check_price()
     units = terms.request.amount_in
-    amount_out = quote_whole_order(desk.reader.build_market(), terms.direction.side, units)
+    market = desk.reader.build_market()
+    amount_out = quote_whole_order(market, terms.direction.side, units)
+    if loss := find_order_loss(terms, market):  # the web UI asks before it sends such an order
+        call.warnings.append(loss.describe())
     return OrderPreview(str(units), str(terms.least), str(amount_out), terms.expires)
 
 
