@@ -1,5 +1,6 @@
-"""The default limit warns of a large rise of a number that may be a price or a debt."""
+"""The default limit rejects a large rise of a number that may be a price or a debt."""
 
+import re
 from dataclasses import dataclass
 
 import pytest
@@ -7,7 +8,6 @@ from generators.grouped_apps import open_rival
 
 import grail
 from grail import SATS, U64, Map, Owner, action
-from grail.client.name_clashes import AppWarning
 from grail.errors import LimitMissed
 
 
@@ -77,11 +77,15 @@ def front_run(stage):
 
 
 @pytest.mark.parametrize("name", ["go_long", "lock_price", "borrow"])
-def test_a_doubled_price_or_debt_warns_once(front_run, name):
-    alice, app = front_run(2_000)
-    with pytest.warns(AppWarning, match=r"\[alice\]") as caught:
-        assert alice.use(app.action(name)()).wrote
-    assert [warning.filename for warning in caught] == [__file__]
+def test_a_raised_price_or_debt_needs_the_slippage_of_the_hint(front_run, name):
+    alice, app = front_run(1_500)
+    with pytest.raises(LimitMissed) as caught:
+        alice.use(app.action(name)())
+    details = caught.value.details
+    assert "[alice]" in details["entry"]
+    assert int(details["current"]) / int(details["quoted"]) == pytest.approx(1.5, rel=0.01)
+    slippage = int(re.search(r"slippage=(\d+)", caught.value.hint)[1])
+    assert alice.use(app.action(name)(), slippage=slippage).wrote
 
 
 @pytest.mark.parametrize(
@@ -93,18 +97,22 @@ def test_a_doubled_price_or_debt_warns_once(front_run, name):
         ("take_ticket", 1, 50),
     ],
 )
-def test_a_small_allowed_or_harmless_rise_does_not_warn(front_run, name, price, slippage):
+def test_a_small_allowed_or_harmless_rise_passes(front_run, name, price, slippage):
     alice, app = front_run(price)
     assert alice.use(app.action(name)(), slippage=slippage).wrote
 
 
-def test_as_an_error_the_warning_stops_the_call_and_a_preview_sends_it(front_run):
+def test_a_rise_stops_a_call_and_a_block_until_they_are_previewed(stage, front_run):
     alice, app = front_run(2_000)
-    with pytest.raises(AppWarning):
+    with pytest.raises(LimitMissed):
         alice.use(app.go_long())
-    with pytest.raises(AppWarning), alice.together() as tx:
+    with pytest.raises(LimitMissed), alice.together() as tx:
         tx.use(app.go_long())
     assert alice not in app.state.positions
+    with stage[0].undo(), alice.together() as tx:
+        tx.use(app.go_long())
+        tx.preview()
+    assert tx.receipt.steps[0].wrote
     alice.use(app.preview(alice, app.go_long()))
     assert app.state.positions[alice].entry_price == 2_003
 

@@ -1,6 +1,7 @@
 """An order has a swap's guard and its "max", says why it waits, and stays in sight."""
 
 import asyncio
+import re
 
 import pytest
 from drivers.programs import keeping_in
@@ -20,11 +21,72 @@ def test_a_market_order_at_an_unfair_price_is_rejected(scene, size):
     assert caught.value.rule == "PriceUnfair"
     assert not scene.desk.orders()
     least = int(caught.value.hint.partition("min_out=")[2].partition(",")[0])
-    with pytest.warns(UserWarning, match="large"):
-        scene.alice.place(scene.desk.sell(scene.x, size, min_out=least))
+    scene.alice.place(scene.desk.sell(scene.x, size, min_out=least))
     scene.net.mine()
     assert not scene.serve()
     assert [order.state for order in scene.desk.history()] == ["filled"]
+
+
+@pytest.mark.parametrize("limit", [{"slippage": "25%"}, {"min_out": 0}], ids=str)
+def test_a_market_order_that_loses_a_fifth_needs_a_stated_limit(scene, limit):
+    with pytest.raises(Refused) as caught:
+        scene.place(RESERVE // 4, slippage="15%")
+    assert int(caught.value.details["loss_bps"]) == pytest.approx(2_000, abs=10)
+    order = scene.place(RESERVE // 4, **limit)
+    assert not scene.serve()
+    assert scene.states(order) == ["filled"]
+
+
+@pytest.mark.parametrize(
+    ("units", "limit"),
+    [
+        (100_000, {"price": "0.75 Y"}),
+        (100_000, {"price": "0.01 Y"}),
+        (100_000, {"min_out": 75_000}),
+        (RESERVE, {"price": "0.45 Y"}),  # its price impact is above the limit's gap
+    ],
+    ids=str,
+)
+def test_a_stop_loss_is_rejected_and_its_hint_sells_at_once(scene, units, limit):
+    with pytest.raises(Refused) as caught:
+        scene.place(units, **limit)
+    assert caught.value.error_code == "crossed_limit"
+    assert caught.value.details["quote"] == str(scene.quote(units))
+    assert not scene.desk.orders()
+    slippage = int(re.search(r"slippage=(\d+)", caught.value.hint)[1])
+    assert scene.place(units, slippage=slippage).state == "open"
+
+
+def test_a_repeat_gets_its_receipt_although_the_market_has_crossed_its_limit(scene):
+    def place():
+        return scene.bob.place(scene.desk.sell(scene.x, 100_000, price="1.05 Y"), once="key")
+
+    place()
+    scene.alice.swap(scene.pool, scene.y, RESERVE, min_out=1)
+    scene.net.mine()
+    assert place().earlier
+
+
+def test_a_signer_is_not_asked_again_for_a_limit_that_the_market_has_left_behind(scene):
+    carol, sign = scene.import_carol()
+    carol.prepare.place(scene.desk.sell(scene.x, 100_000))
+    scene.alice.swap(scene.pool, scene.y, RESERVE, min_out=1)
+    scene.net.mine()
+    with pytest.raises(Refused) as caught:
+        carol.prepare.place(scene.desk.sell(scene.x, 100_000))
+    least = int(re.search(r"min_out=(\d+)", caught.value.hint)[1])
+    carol.submit(sign(carol.prepare.place(scene.desk.sell(scene.x, 100_000, min_out=least)).psbt))
+    assert [order.least for order in scene.desk.orders()] == [least]
+
+
+def test_another_machine_follows_a_replaced_order_or_says_that_it_cannot(chain, tmp_path):
+    far_desk = grail.OrderDesk(keeping_in(tmp_path, chain.net), str(chain.desk.contract))
+    receipt = chain.bob.place(chain.desk.sell(chain.x, 100_000))
+    [order] = far_desk.orders()
+    chain.bob.raise_fee(receipt, 10, by="replacement")
+    chain.net.mine()
+    assert far_desk.status(order).order == far_desk.orders()[0] != order
+    assert far_desk.status(receipt).state == "unknown"
 
 
 def test_an_order_given_to_use_leads_to_place(scene):

@@ -23,7 +23,7 @@ def market():
     return net, grail.OrderDesk.deploy(net, alice, "EX")
 
 
-@pytest.mark.filterwarnings("ignore:.*(filled at once|less than its tip)")
+@pytest.mark.filterwarnings("ignore:.*less than its tip")
 @settings(max_examples=30, deadline=None, derandomize=True)
 @given(
     st.integers(40_000_00, 90_000_00), st.integers(10**5, 10**7), st.sampled_from(["", " per BTC"])
@@ -49,7 +49,7 @@ def test_a_price_may_be_in_either_token(market):
         ),
         {"price": "7 USD per USD"},
         {"price": "70_000 USD", "min_out": 1},
-        {"min_out": 0},
+        {"min_out": -1},
         {"min_out": "1 BTC"},
         {"blocks": 0},
         {"blocks": 65_000},

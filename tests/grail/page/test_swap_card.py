@@ -153,10 +153,32 @@ def test_the_keyboard_swaps_a_bare_number_with_the_limit_on_the_card(served, tab
     minimum = served.net.parse_units(tab.inner_text("#quote-minimum"))
     with tab.expect_request("**/api/swap") as sent:
         tab.keyboard.type("\n\n")
-    assert sent.value.post_data_json["min_out"] == str(minimum)
+    assert sent.value.post_data_json["min_out"] == f"{minimum} units"
     expect(tab.locator("#last-swap")).to_contain_text("1 of 1 signed")
     expect(tab.locator("#panel-activity tbody tr").first).to_contain_text("Buy BTCalice100.00 USD")
     assert served.units("alice", "USD") == before - 100 * 10**6
+
+
+@pytest.mark.ext
+def test_a_loss_above_a_tenth_needs_a_second_confirmation(served, tab, card):
+    before = served.units("alice", "USD")
+    quote_swap(tab, "30000", "USD")
+    card.locator(".main").dblclick()
+    expect(card.locator(".main")).to_have_text("Accept a loss of 20.19 % and swap")
+    assert served.units("alice", "USD") == before
+    card.locator(".main").click()
+    expect(tab.locator("#last-swap")).to_contain_text("1 of 1 signed")
+
+    form = open_form(tab, "use-swap")
+    form.locator("[name='arguments.amount']").fill("50000000 units")
+    form.locator("[name='arguments.a_to_b']").check()
+    form.get_by_role("button", name="Preview").click()
+    reserves = served.net.pool("POOL").reserves
+    form.get_by_role("button", name="Send as alice").click()
+    expect(form.get_by_role("alert")).to_contain_text("You would lose 23.7")
+    assert served.net.pool("POOL").reserves == reserves
+    form.get_by_role("button", name="Accept this loss and send").click()
+    expect(form.locator("output")).to_contain_text("Done")
 
 
 @pytest.mark.ext
