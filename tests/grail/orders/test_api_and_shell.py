@@ -82,11 +82,17 @@ def test_a_repeat_names_its_order_also_when_the_transaction_is_final(chain, api)
     assert (repeat["earlier"], repeat.get("escrow")) == (True, first["escrow"])
 
 
-def test_a_preview_warns_of_a_far_limit_and_rejects_bad_input(chain, api):
+def test_a_preview_states_a_large_loss_and_rejects_bad_input(chain, api):
     wish = {"give": "X", "amount": "100000"}
-    preview = api.post(f"{ORDERS}/preview", **wish, price="0.1 Y per X")
-    assert (preview["min_out"], preview["amount_out"]) == ("10000", str(chain.quote()))
-    assert len(preview["warnings"]) == 1
+    preview = api.post(f"{ORDERS}/preview", **wish, price="0.99 Y per X")
+    assert (preview["min_out"], preview["amount_out"]) == ("99000", str(chain.quote()))
+    assert not preview.get("warnings")
+    large = api.post(f"{ORDERS}/preview", give="X", amount=str(10**10), price="0.49 Y per X")
+    assert "49.93 %" in large["warnings"][0]
+    crossed = api.post(f"{ORDERS}/preview", 409, **wish, price="0.1 Y per X")
+    assert crossed["error_code"] == "crossed_limit"
+    slippage = int(crossed["hint"].rpartition('"slippage": ')[2])
+    assert 9_990 < int(api.post(f"{ORDERS}/preview", **wish, slippage=slippage)["min_out"]) <= 10**4
     for mistake in ({"price": ""}, {"price": "0 Y"}, {"blocks": 0}, {"give": "zkBTC"}):
         api.post(f"{ORDERS}/preview", 400, **wish | mistake)
 

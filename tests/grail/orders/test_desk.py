@@ -173,16 +173,6 @@ def test_L16_an_order_that_is_prepared_again_keeps_its_limit_and_is_placed_once(
     assert desk.orders()[1].least < terms.least
 
 
-def test_a_kept_limit_that_is_now_far_below_the_market_warns(scene):
-    carol, _ = scene.import_carol()
-    first = scene.desk.sell(scene.x, 100_000)
-    carol.prepare.place(first)
-    scene.alice.swap(scene.pool, scene.y, RESERVE // 12)
-    scene.net.mine()
-    with pytest.warns(UserWarning, match=f"{first.least:,}"):
-        carol.prepare.place(scene.desk.sell(scene.x, 100_000))
-
-
 def test_the_web_uis_rows_have_the_terms_too_and_end_with_the_fee(chain):
     carol, _ = chain.import_carol()
     with pytest.raises(SignatureNeeded) as caught:

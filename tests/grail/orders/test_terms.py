@@ -65,9 +65,7 @@ def test_wrong_options_are_rejected(market, options):
         market[1].sell("zkBTC", "0.01 BTC", **options)
 
 
-@pytest.mark.parametrize(
-    "options", [{"price": "7_000 USD"}, {"min_out": 700}, {"price": "700_000 USD"}, {"tip": 0}]
-)
+@pytest.mark.parametrize("options", [{"min_out": 1}, {"price": "700_000 USD"}, {"tip": 0}])
 def test_a_likely_mistake_warns(market, options):
     with pytest.warns(UserWarning, match="min_out|tip"):
         market[1].sell("zkBTC", "0.01 BTC", **options)
@@ -79,14 +77,24 @@ def test_a_likely_mistake_warns(market, options):
         ("zkBTC", "0.01 BTC", {"price": "60_000 USD"}, "60,000.00 USD per BTC"),
         ("USD", "650 USD", {"price": "72_000 USD"}, "71,999.98 USD per BTC"),
         ("zkBTC", "0.01 BTC", {"min_out": "400 USD"}, "40,000.00 USD per BTC"),
-        ("zkBTC", 1_499, {}, "1,499 sats"),
-        ("USD", "0.5 USD", {}, "766 sats"),
+        ("zkBTC", "0.01 BTC", {"price": "7_000 USD"}, "7,000.00 USD per BTC"),
+        ("zkBTC", "0.01 BTC", {"min_out": 700}, "0.0007 USD"),
         ("zkBTC", "5 BTC", {}, "5.00 BTC"),
     ],
 )
-def test_a_crossed_limit_a_tiny_order_and_a_large_one_warn_once(market, token, size, limit, fact):
+def test_a_crossed_limit_and_a_large_order_are_rejected(market, token, size, limit, fact):
+    net, desk = market
+    with pytest.raises(grail.GrailError, match=fact):
+        net.wallet("alice").place(desk.sell(token, size, **limit))
+    assert not desk.orders()
+
+
+@pytest.mark.parametrize(
+    ("token", "size", "fact"), [("zkBTC", 1_499, "1,499 sats"), ("USD", "0.5 USD", "766 sats")]
+)
+def test_an_order_below_its_tip_warns_once(market, token, size, fact):
     with pytest.warns(UserWarning, match=fact) as caught:
-        market[1].sell(token, size, **limit)
+        market[1].sell(token, size)
     assert len(caught) == 1
 
 

@@ -8,6 +8,8 @@ from contextlib import suppress
 from grail.apps.pool.price_impact import TradeLoss, is_loss_too_high
 from grail.apps.pool.stated_limits import check_minimum_scale, format_limit, warn_of_low_minimum
 from grail.calls.user_warnings import warn
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.description_checks.sales import resolve_pairs
 from grail.display import amount
 from grail.display.amounts import Denomination, Denominations
 from grail.errors import GrailError, InvalidInput, Unsatisfied
@@ -23,6 +25,8 @@ At this factor, a provider to a constant product loses a fifth of what he pays i
 
 MIN_TRIAL_UNITS = 1_000
 """A trial trade of fewer units is too coarse to show a price."""
+
+_SMALL_TRADE_PRICE = "the price for small amounts: this trade is large for this app"
 
 QuoteFunction = Callable[[dict[str, int]], Mapping[str, int]]
 """Plans the call with other arguments, and returns what its sender gets."""
@@ -85,6 +89,54 @@ def find_large_trade(
     return loss
 
 
+def find_trade_parameter(app: Description, action: str) -> str:
+    """Return the name of an action's amount, if the app's `Trades` names that action; else ""."""
+    pairs = [] if app.trades is None else resolve_pairs(app, app.trades)
+    sales = (sale for pair in pairs for sale in pair)
+    return next((sale.amount for sale in sales if sale.method.name == action), "")
+
+
+def find_declared_trade_loss(
+    arguments: Mapping[str, int],
+    parameter: str,
+    flows: Mapping[str, int],
+    tokens: Denominations,
+    *planners: QuoteFunction,
+) -> TradeLoss | None:
+    """As `find_large_trade`, for an exchange's action whose `parameter` is known to be its size.
+
+    It also measures trades of few units. Their rounding counts in favor of the trade.
+    """
+    trade = sorted((units, name) for name, units in flows.items() if name != "sats")
+    if len(trade) < 2 or not trade[0][0] < 0 < trade[-1][0]:
+        return None
+    (flow_in, token_in), (amount_out, token_out) = trade[0], trade[-1]
+
+    def measure_fair_output(plan: QuoteFunction) -> int | None:
+        estimates = []
+        for divisor in (100, 10):  # a hundredth may be too coarse, or below the app's minimum
+            with suppress(GrailError):
+                small = plan({**arguments, parameter: max(-flow_in // divisor, 1)})
+                small_in, small_out = -small.get(token_in, 0), small.get(token_out, 0)
+                is_precise = min(small_in, small_out) >= MIN_TRIAL_UNITS
+                if small_in > 0:
+                    estimates.append(small_out * -flow_in // (small_in + (not is_precise)))
+                if is_precise:
+                    break
+        return max(estimates, default=None)
+
+    loss = None
+    for plan in planners:
+        loss = None
+        if (fair := measure_fair_output(plan)) is None:
+            continue
+        pair = tokens.of_pair(token_in, token_out)
+        loss = TradeLoss(-flow_in, amount_out, fair, pair, _SMALL_TRADE_PRICE)
+        if not is_loss_too_high(loss.basis_points):
+            return None
+    return loss
+
+
 def _compare_with_small_trade(
     amount_in: int,
     amount_out: int,
@@ -95,8 +147,7 @@ def _compare_with_small_trade(
     if min(small_trade) < MIN_TRIAL_UNITS:
         return None
     fair = small_trade[1] * amount_in // small_trade[0]
-    reference = "the price for small amounts: this trade is large for this app"
-    loss = TradeLoss(amount_in, amount_out, fair, tokens, reference)
+    loss = TradeLoss(amount_in, amount_out, fair, tokens, _SMALL_TRADE_PRICE)
     return loss if is_loss_too_high(loss.basis_points) else None
 
 

@@ -298,9 +298,7 @@ class OrderTerms(Renderable):
             )
             rows.append(("limit price", price))
         if self.price_error is not None:
-            rows.append(
-                ("warning", "its price is unfair, so a wallet rejects this order")
-            )
+            rows.append(("warning", "its price is unfair, so a wallet rejects this order"))
         return (
             *rows,
             ("order expires", f"with block {self.expires:,}"),

@@ -8,10 +8,13 @@ import re
 import cloudpickle
 import pytest
 from drivers.outside_wallet import OutsideWallet
+from hypothesis import given, settings
+from hypothesis import strategies as st
 from scenarios.page_world import Served
 
 import grail
 from grail import U64, Call, Token
+from grail.apps.batch.rules import Exchange
 from grail.commands import pool as pool_commands
 from grail.commands import wallet as wallet_commands
 from grail.errors import InvalidInput, Refused
@@ -48,6 +51,15 @@ def net(request):
     return open_pool(grail.simulate()) if is_simulated else request.getfixturevalue("chain")
 
 
+@pytest.fixture
+def alice(net):
+    return net.wallet("alice")
+
+
+def read_eth_reserve(net):
+    return next(iter(net.pool("POOL").reserves.values()))
+
+
 def reject(net, call, *args, **kwargs):
     """Return the error of a call that must not move the pool."""
     before = net.pool("POOL").reserves
@@ -73,6 +85,23 @@ def test_the_bound_is_a_tenth(net, alice):
         "fair_out": "22332800000",
     }
     assert alice.swap("POOL", "ETH", "11.1 ETH").amount_in == 11_100_000
+
+
+@settings(max_examples=30, derandomize=True)
+@given(st.integers(10**3, 10**12), st.sampled_from(["ETH", "USD"]))
+def test_the_loss_follows_the_constant_product(units, token):
+    """Paying x into a reserve R gives R / (R + x) of the price."""
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    for name in "ETH", "USD":
+        alice.issue(10**13, name)
+    alice.create_pool("ETH", 10**9, "USD", 10**9, name="POOL")
+    loss = 10_000 * 0.997 * units / (10**9 + 0.997 * units)
+    if loss < 999:
+        assert alice.swap("POOL", token, units).amount_out
+    elif loss > 1_001:
+        error = reject(sim, alice.swap, "POOL", token, units)
+        assert int(error.details["loss_bps"]) == pytest.approx(loss, abs=1.1)
 
 
 @pytest.mark.parametrize(
@@ -130,15 +159,17 @@ def test_the_bare_minimum_of_an_order_is_a_mistake_of_units():
     net = open_pool(grail.simulate())
     alice = net.wallet("alice")
     desk = grail.OrderDesk.deploy(net, alice, "POOL")
-    least, fields = {"least": 1_900}, {"expires": 100}
-    for arguments, keywords in (
-        ([desk.sell("ETH", "1 ETH", min_out=1_900)], {}),
-        ([desk.app, {"ETH": "1 ETH"}], least | fields),
+    batch = alice.deploy(
+        Exchange(asset_a="ETH", asset_b="USD", fee=30), a="100 ETH", b="200_000 USD"
+    )
+    for place in (
+        lambda minimum: alice.place(desk.sell("ETH", "1 ETH", min_out=minimum)),
+        lambda minimum: alice.place(batch, {"ETH": "1 ETH"}, least=minimum),
     ):
-        error = reject(net, alice.place, *arguments, **keywords)
+        error = reject(net, place, 1_900)
         assert error.error_code == "missing_unit"
-    assert not desk.orders()
-    alice.place(desk.sell("ETH", "1 ETH", min_out=error.hint.split('"')[1]))
+        place(error.hint.split('"')[1])
+    assert len(desk.orders()) == len(batch.positions) == 1
 
 
 def swap_in_block(wallet, size=LARGE, **limits):
@@ -174,7 +205,7 @@ def test_on_a_chain_the_action_of_an_exchange_has_the_bound_of_a_swap(chain):
             t.use(pool.swap(LARGE, a_to_b=True))
 
     error = reject(chain, alice.use, pool.swap(LARGE, a_to_b=True))
-    assert error.details == reject(chain, alice.swap, pool, "ETH", LARGE).details
+    assert int(error.details["loss_bps"]) == pytest.approx(1_996, abs=25)
     slippage = read_hint(error.hint, "slippage")
     reject(chain, alice.use, pool.swap(LARGE, a_to_b=True), slippage=slippage - 1)
     assert read_hint(reject(chain, use_in_block).hint, "slippage") == slippage
@@ -186,7 +217,16 @@ def test_on_a_chain_the_action_of_an_exchange_has_the_bound_of_a_swap(chain):
     ):
         with chain.undo():
             way_out()
-            assert chain.pool("POOL").reserves["ETH"] == 125_000_000
+            assert read_eth_reserve(chain) == 125_000_000
+
+
+def test_on_a_chain_a_pool_of_few_units_has_the_bound_too(chain):
+    alice = chain.wallet("alice")
+    alice.create_pool("ETH", 20_000, "USD", 20_000, name="TINY")
+    tiny = chain.app("TINY")
+    for units in 2, 15, 150, 1_500:
+        assert alice.use(tiny.swap(units, a_to_b=True)).gets["ETH"] == -units
+    assert reject(chain, alice.use, tiny.swap(5_000, a_to_b=True)).error_code == "unfair_price"
 
 
 def test_a_simulated_use_may_crash_a_pool_and_its_replay_follows():
@@ -195,7 +235,7 @@ def test_a_simulated_use_may_crash_a_pool_and_its_replay_follows():
         sim.wallet("alice").use(sim.app("POOL").swap("10_000 ETH", a_to_b=True))
     with grail.local(1, 1, proofs=False) as net:
         sim.replay(net)
-        assert net.pool("POOL").reserves["ETH"] == 10_100 * 10**6
+        assert read_eth_reserve(net) == 10_100 * 10**6
 
 
 def test_the_json_api_states_the_loss_and_keeps_the_unit_of_a_minimum(chain):
@@ -215,7 +255,7 @@ def test_the_json_api_states_the_loss_and_keeps_the_unit_of_a_minimum(chain):
         with chain.undo():
             served.post("apps/POOL/use/swap", **use, slippage=read_hint(hint, "slippage"))
         preview = served.post("apps/POOL/preview/swap", **use)
-        assert "19.96 %" in preview["loss_warning"]
+        assert "lose 19.7" in preview["loss_warning"]
         served.post("apps/POOL/use/swap", **use, preview=preview["id"])
 
 
