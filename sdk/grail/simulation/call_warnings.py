@@ -32,11 +32,11 @@ from grail.types import OutPoint, Txid
 _PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
 
 
-def warn_of_large_trade(plan: Plan) -> None:
+def warn_of_large_trade(plan: Plan, slippage: int = 0) -> None:
     """Warn of a large trade. This costs a run, so payments below 1 % of a reserve skip it."""
     for units, reserve in zip(plan.gets, plan.tx.main_utxo_after.holds):  # noqa: B905 -- faster
         if units < 0 and -100 * units > reserve:
-            if message := format_size_warning(plan):
+            if message := format_size_warning(plan, slippage):
                 plan.balances()  # an error comes before a warning
                 warn(UserWarning(message))
             return

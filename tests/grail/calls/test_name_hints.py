@@ -78,11 +78,12 @@ def test_a_trade_keeps_its_limit(network, *, method, arguments, keyword, met, mi
     assert trade("POOL", **arguments, **{keyword: met}, once="key").earlier
 
 
-def test_a_minimum_of_zero_keeps_the_default_protection(network):
+def test_a_minimum_of_zero_keeps_the_default_slippage(network):
     alice = network.wallet("alice")
-    with pytest.raises(grail.Refused) as caught:
-        alice.swap("POOL", "GOLD", 10**8, min_out=0)
-    assert caught.value.rule == "PriceUnfair"
+    quote = network.pool("POOL").quote("GOLD", 1_000)
+    alice.swap("POOL", "GOLD", 10**8, min_out=0)
+    with pytest.raises(grail.errors.LimitMissed):
+        alice.swap(quote, min_out=0)
 
 
 def test_wait_takes_a_timeout(network):

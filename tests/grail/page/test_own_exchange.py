@@ -178,12 +178,15 @@ def test_a_preview_has_the_limit_that_sending_keeps(served):
     assert (quote["amount_out"], quote["min_out"]) == ("1974", "1777")
 
 
-def test_a_large_trade_has_a_warning_in_its_preview_and_is_not_refused_for_it(served):
+def test_a_large_trade_needs_the_preview_that_states_its_loss(served):
     assert previewed(served, "sell", token="TOK", paid="100000")["warnings"] == []
     sale = {"token": "TOK", "paid": "2000000"}
-    [warning] = previewed(served, "sell", **sale)["warnings"]
+    preview = previewed(served, "sell", **sale)
+    [warning] = preview["warnings"]
     assert "994,974 GOLD" in warning
-    assert served.post("apps/AMM/use/sell", wallet="alice", arguments=sale)["warnings"] == [warning]
+    call = {"wallet": "alice", "arguments": sale}
+    assert served.post("apps/AMM/use/sell", 409, **call)["error_code"] == "unfair_price"
+    assert served.post("apps/AMM/use/sell", preview=preview["id"], **call)["gets"]["GOLD"]
 
 
 def test_a_refusal_speaks_to_the_user_of_the_page(served):

@@ -25,7 +25,6 @@ def sim():
     return sim
 
 
-@pytest.mark.filterwarnings("ignore:.*would buy")
 def test_a_quote_and_a_route_show_what_the_swap_pays(sim):
     random = Random(0)
     offers = [{"amount": random.randrange(150 * 10**6, 600 * 10**6)} for _ in range(20)]

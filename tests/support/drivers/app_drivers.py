@@ -143,7 +143,8 @@ class Compiled:
                 strict=True,
             )
         ]
-        gets = self.ids[who].use(self.app.action(action)(*values)).gets
+        call = self.app.action(action)(*values)
+        gets = self.ids[who].use(call, slippage="100%").gets  # only the app's rules may reject
         return {token: units for token, units in gets.items() if token != "sats"}
 
     def wait(self, blocks):

@@ -37,10 +37,11 @@ def format_large_trade_warning(
     flows: Mapping[str, int],
     tokens: Denominations,
     *planners: QuoteFunction,
+    accepted_loss: int = 0,
 ) -> str:
     """Return a warning for `find_large_trade` or `format_lopsided_deposit_warning`; else ""."""
     if loss := find_large_trade(arguments, flows, tokens, *planners):
-        return loss.describe()
+        return loss.describe() if is_loss_too_high(loss.basis_points, accepted_loss) else ""
     return format_lopsided_deposit_warning(arguments, flows, tokens)
 
 

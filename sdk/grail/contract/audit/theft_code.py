@@ -33,6 +33,7 @@ from grail.contract.audit.steps import (
     StepInput,
 )
 from grail.contract.audit.thief import ExecutedStep, PriceTheft
+from grail.contract.compiled.description_checks.sales import find_declared_trades
 from grail.contract.datatypes.abi.flat_fields import nest_value
 from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.declarations.list_parameters import ListType
@@ -242,13 +243,15 @@ class TheftScript:
         if not move.step.action:
             yield _NO_WAIT
             return
-        yield "with zoe.together() as t:"
+        yield "with zoe.together(slippage=10_000) as t:"
         yield f"    t.use({self._format_call(move.step)})"
         if swap:
             yield f"    t.use(pool.swap({abs(swap):_}, a_to_b={swap > 0}))"
 
     def _format_use(self, step: StepInput) -> str:
-        slippage = ", slippage=10_000" if self._others else ""
+        # A wallet would reject a large trade at an exchange, or one at a price just moved.
+        may_trade = self._others or find_declared_trades(self.chain.app) is not None
+        slippage = ", slippage=10_000" if may_trade else ""
         return f"{step.sender}.use({self._format_call(step)}{slippage})"
 
     def _format_call(self, step: StepInput) -> str:

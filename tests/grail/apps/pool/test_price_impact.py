@@ -233,6 +233,8 @@ def test_a_simulated_use_may_crash_a_pool_and_its_replay_follows():
     sim = open_pool(grail.simulate())
     with pytest.warns(UserWarning, match="large for this app"):
         sim.wallet("alice").use(sim.app("POOL").swap("10_000 ETH", a_to_b=True))
+    with sim.undo():  # a limit that a chain accepts gives no warning
+        sim.wallet("alice").use(sim.app("POOL").swap("10_000 ETH", a_to_b=True), slippage="60%")
     with grail.local(1, 1, proofs=False) as net:
         sim.replay(net)
         assert read_eth_reserve(net) == 10_100 * 10**6

@@ -96,12 +96,10 @@ def test_slippage_covers_a_price_that_an_app_reads_or_gets(w, monkeypatch):
     w.alice.transfer("GOLD", 10**6, w.bob)
     w.net.mine()
     buy = w.vault.preview(w.bob, w.vault.buy(10**6))
-    with pytest.warns(UserWarning, match="price"):
-        w.alice.use(w.pool.swap(10**9, False))
+    w.alice.use(w.pool.swap(10**9, False), slippage="100%")
     with pytest.raises(LimitMissed):  # the pool has just moved, and the lender has not
         w.bob.use(w.lender.borrow(10**6))
-    with pytest.warns(UserWarning, match="price"):
-        w.alice.use(w.pool.swap(3 * 10**9, True))
+    w.alice.use(w.pool.swap(3 * 10**9, True), slippage="100%")
     with pytest.raises(LimitMissed):
         w.bob.use(buy)
 
@@ -288,8 +286,7 @@ def honest_parts(w, thief):
     [p.other_visit] = parts(w.box, "visit", [2, 4], sender=w.saver)
     [p.own_unlock] = parts(w.box, "unlock", 1)
     with net.undo():  # the thief plans these calls for states that he would like
-        with pytest.warns(UserWarning, match="price"):
-            alice.use(w.pool.swap(2 * 10**9, True))
+        alice.use(w.pool.swap(2 * 10**9, True), slippage="100%")
         p.large_loan, _ = parts(w.lender, "borrow", 10**6)
         alice.use(w.saver.save_and_buy(9_000, 10_000))
         alice.use(w.governor.resign(own))

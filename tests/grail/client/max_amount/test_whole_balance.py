@@ -113,7 +113,6 @@ def test_a_repeat_finishes_the_first_call_although_more_has_arrived(net, bob, na
 
 @on_chain
 @pytest.mark.parametrize("once", [None, "leave"])
-@pytest.mark.filterwarnings("ignore:.*price impact")
 def test_a_repeat_does_not_sell_later_units_to_reach_its_limit(net, bob, once):
     give(net, "USD", bob, 30_000)
     with interrupted():
@@ -137,7 +136,6 @@ def test_a_repeat_under_a_key_does_not_count_the_reserve_of_the_pool(net, bob):
 
 
 @on_chain
-@pytest.mark.filterwarnings("ignore:.*price impact")
 def test_the_repeat_of_a_circular_swap_does_not_sell_later_units(net, bob):
     alice = net.wallet("alice")
     alice.create_pool("USD", 11 * 10**7, "GOLD", 10**8, name="DEAR")

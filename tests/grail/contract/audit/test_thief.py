@@ -68,7 +68,7 @@ def test_the_printed_theft_moves_the_money_on_a_network(app, transactions, capsy
         page = (Path(__file__).parents[4] / "docs/how-to/audit.md").read_text()
         page, code = (re.sub(r"\d[\d_]*", "#", text) for text in (page, audit.theft))
         assert all(f"    {line}\n" in page for line in code.splitlines()[-4:-1])
-    assert audit.theft.count("zoe.together()") == transactions
+    assert audit.theft.count("zoe.together(") == transactions
 
     before, theft = audit.theft.split("\n\n")
     names = {"grail": grail, app.__name__: app}
