@@ -81,7 +81,7 @@ def test_a_trade_keeps_its_limit(network, *, method, arguments, keyword, met, mi
 def test_a_minimum_of_zero_keeps_the_default_slippage(network):
     alice = network.wallet("alice")
     quote = network.pool("POOL").quote("GOLD", 1_000)
-    alice.swap("POOL", "GOLD", 10**8, min_out=0)
+    alice.swap("POOL", "GOLD", 10**6, min_out=0)
     with pytest.raises(grail.errors.LimitMissed):
         alice.swap(quote, min_out=0)
 

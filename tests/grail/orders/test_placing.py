@@ -47,6 +47,7 @@ def test_a_market_order_that_loses_a_fifth_needs_a_stated_limit(scene, limit):
     ],
     ids=str,
 )
+@pytest.mark.filterwarnings("ignore:min_out=996 is far below")  # a slippage of 99 %
 def test_a_stop_loss_is_rejected_and_its_hint_sells_at_once(scene, units, limit):
     with pytest.raises(Refused) as caught:
         scene.place(units, **limit)
