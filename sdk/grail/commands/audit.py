@@ -25,7 +25,9 @@ Effort = Annotated[
 
 Quick = Annotated[bool, typer.Option("--quick", help="Skip the slow test of each rule.")]
 
-Strict = Annotated[bool, typer.Option("--strict", help="Also fail if the app may lose money.")]
+Strict = Annotated[
+    bool, typer.Option("--strict/--no-strict", help="Fail if the app may lose money.")
+]
 
 Deploy = Annotated[
     list[str] | None,
@@ -37,14 +39,14 @@ Deploy = Annotated[
 ]
 
 
-@app.command(epilog=format_epilog("app audit jar.py --strict", LOCAL_EXITS))
+@app.command(epilog=format_epilog("app audit jar.py --quick", LOCAL_EXITS))
 def audit(
     source: ClassSpec,
     *,
     seed: Seed = 1,
     effort: Effort = 1,
     quick: Quick = False,
-    strict: Strict = False,
+    strict: Strict = True,
     deploy: Deploy = None,
     as_json: Json = False,
 ) -> None:
@@ -52,7 +54,7 @@ def audit(
 
     The audit checks each method with @grail.invariant, and built-in invariants: first with all
     rules, then with one rule removed at a time. No network is needed. Exit code 1: an invariant is
-    broken, an action never works, no invariant covers a rule, or --strict found a possible loss.
+    broken, the app may lose money, an action never works, or no invariant covers a rule.
     """
     from grail.contract.audit.report import audit as audit_class  # slow to import
 

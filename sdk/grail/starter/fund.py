@@ -2,7 +2,7 @@
 
 The receiver can also contribute, from another wallet, so a met goal does not prove wide support.
 Change this file, then run `pytest`: the tests use the app on a network in their own process.
-`grail app audit fund.py:Fund --strict` finds losses, and rules that no invariant covers.
+`grail app audit fund.py:Fund` finds losses, and rules that no invariant covers.
 
 If you add a fee, round it explicitly: `tx.pay_in(SATS, grail.ceil_div(sats, 100))`. If you add
 interest, read `tx.blocks_since_last` once, in `before` and outside any `if`: each read resets it.

@@ -42,7 +42,7 @@ jobs:
       - name: costs
         run: grail app costs fund.py:Fund --check
       - name: audit
-        run: grail app audit fund.py:Fund --strict
+        run: grail app audit fund.py:Fund
       - name: proofs
         run: grail app verify fund.py:Fund
       - name: notebook

@@ -52,8 +52,10 @@ def test_a_changed_copy_without_its_rule_fails_with_a_story() -> None:
     assert "calls take(amount=" in done.stdout
 
 
-@pytest.mark.parametrize(("options", "exit_code"), [((), 0), (("--strict",), 1)])
-def test_a_possible_loss_fails_only_with_strict(here, monkeypatch, options, exit_code) -> None:
+@pytest.mark.parametrize(
+    ("options", "exit_code"), [((), 1), (("--strict",), 1), (("--no-strict",), 0)]
+)
+def test_a_possible_loss_fails_by_default(here, monkeypatch, options, exit_code) -> None:
     monkeypatch.setattr(report, "SEEDS", 1)
     source = (here / "open.py").read_text().replace("owner: grail.Owner", "limit: U64")
     (here / "tap.py").write_text(source)

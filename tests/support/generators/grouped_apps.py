@@ -324,7 +324,7 @@ def compare_audits(seed):
     verdicts = []
     for is_grouped in (False, True):
         spelling = Spelling(seed, is_grouped=is_grouped)
-        audit = spelling.app.audit(progress=False)
+        audit = spelling.app.audit(progress=False, strict=False)
         assert not audit.raised, f"{audit}\n{spelling.source}"
         assert bool(audit) == (spelling.bug is None), f"{audit}\n{spelling.source}"
         verdicts.append(audit.unused if audit else audit.promise)

@@ -242,11 +242,11 @@ def test_an_unpaid_trade_fails_and_shows_the_loss_first():
         assert "tx.pay_in" in text
 
 
-@pytest.mark.parametrize("strict", [False, True])
-def test_a_possible_loss_fails_only_a_strict_audit(strict):
-    audit = run_audit(TAP, strict=strict)
+@pytest.mark.parametrize("options", [{}, {"strict": False}])
+def test_a_possible_loss_fails_the_audit_by_default(options):
+    audit = run_audit(TAP, **options)
     assert str(audit).startswith("MAY LOSE MONEY")
-    assert bool(audit) is audit.passed is (not strict)
+    assert bool(audit) is audit.passed is bool(options)
     assert (audit.broken, audit.warnings) == ("", ())
     losses = json.loads(json.dumps(audit.as_dict()))["losses"]
     assert [loss["name"] for loss in losses] == [PROFIT, REPEAT]
