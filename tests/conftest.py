@@ -29,6 +29,7 @@ from harness.scale import read_scale
 from harness.seeds import is_seed_set
 from harness.skips import lacks, pytest_terminal_summary  # noqa: F401  (a hook)
 from harness.strict_displays import strict_displays  # noqa: F401  (a fixture)
+from harness.unchecked_deploys import unchecked_deploys  # noqa: F401  (a fixture)
 from harness.vectors import EXTERNAL_VECTORS, NO_EXTERNAL_VECTORS
 from httpx._transports import default
 from hypothesis import HealthCheck, Phase, settings

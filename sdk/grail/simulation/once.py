@@ -102,6 +102,11 @@ def _find_earlier_call(wallet: Owned, key: str) -> Any:
     )
 
 
+def has_used_key(wallet: Owned, key: str | None) -> bool:
+    """Return whether a wallet has made a call with this idempotency key."""
+    return key is not None and _find_earlier_call(wallet, key) is not None
+
+
 def find_earlier_deploy(
     wallet: Owned,
     key: str | None,

@@ -17,6 +17,7 @@ from grail.client.orders.listing import DeskOrders
 from grail.client.orders.reader import DeskReader, is_desk, make_no_desk_error
 from grail.client.orders.terms import OrderTerms
 from grail.client.orders.views import STATES_BY_ACTION, PlacedOrder
+from grail.contract.language.over_limit import OverLimit
 from grail.display.user_input import MAX
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract, script_fe
@@ -44,6 +45,8 @@ def deploy_desk(
     exchange_class = exchange_class or state.app.plain.rules.app
     desk = build_desk(exchange_class, market)
     if (error := forecast_desk_error(exchange_class)) is not None:
+        if not isinstance(error, OverLimit):
+            raise error
         message = f"this desk runs only in a simulation. On a chain, {error}. Hint: {error.hint}"
         warn(DeployWarning(message))
     options["name"] = options.get("name") or choose_desk_name(sim.world.labels, contract)

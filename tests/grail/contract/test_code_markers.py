@@ -60,7 +60,7 @@ def test_a_function_of_the_sdk_is_an_authors_method_if_they_assign_it():
     assert overrides_method(Right, "__floordiv__")
 
 
-@pytest.mark.filterwarnings("ignore::grail.DeployWarning")
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_a_compilation_clears_a_cache_that_holds_a_simulated_number():
     double = cache(lambda n: 2 * n)
 

@@ -191,26 +191,21 @@ def test_an_exchange_that_pays_or_charges_sats_has_no_desk(start, exchange, reas
         DeskScene.on(net, lambda w, x, y: w.deploy(exchange(x=x, y=y)))
 
 
-@pytest.mark.filterwarnings("ignore:this desk runs only in a simulation")
 @pytest.mark.parametrize("start", NETWORKS)
-def test_a_deploy_or_a_check_says_why_an_exchange_has_no_desk(start):
+def test_a_deploy_says_why_an_exchange_has_no_desk(start):
     def deploy(wallet, x, y):
         return wallet.deploy(HookedPool(token0=x, token1=y, hook=wallet.deploy(DynamicFee)), **BOTH)
 
     with start() as net, pytest.raises(InvalidInput, match=r"HookedPool cannot have.*interface"):
-        DeskScene.on(net, deploy).net.check()
+        DeskScene.on(net, deploy)
 
 
-def test_a_simulation_warns_of_a_desk_that_no_chain_accepts():
-    def deploy_hooked(wallet, x, y):
-        return wallet.deploy(HookedPool(token0=x, token1=y, hook=wallet.deploy(DynamicFee)), **BOTH)
-
+def test_a_simulation_warns_of_a_desk_that_is_too_large_for_a_chain():
     def deploy_v3(wallet, x, y):
         return wallet.deploy(PoolV3(token0=x, token1=y, root=2**96, fee=3_000, spacing=60))
 
-    for deploy, reason in (deploy_hooked, "interface"), (deploy_v3, "512"):
-        with pytest.warns(DeployWarning, match=reason):
-            DeskScene.on(grail.simulate(), deploy)
+    with pytest.warns(DeployWarning, match="512"):
+        DeskScene.on(grail.simulate(), deploy_v3)
 
 
 @pytest.mark.parametrize("exchange", [grail.Pool, Wrapper])

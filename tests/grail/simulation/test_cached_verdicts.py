@@ -93,7 +93,7 @@ def write(old="", new=""):
 
 
 def deploy(app):
-    """Deploy as a new process does. Returns the warnings, and the slow checks that have run."""
+    """Deploy as a new process does. Returns its warnings or error, and the slow checks that have run."""
     slow_checks = [
         (pooled_compiler, "_attempt_forecast"),
         (ignored_code, "find_departures"),
@@ -106,7 +106,10 @@ def deploy(app):
             stack.enter_context(patch.object(owner, name, wraps=getattr(owner, name)))
             for owner, name in slow_checks
         ]
-        grail.simulate().wallet("alice").deploy(app)
+        try:
+            grail.simulate().wallet("alice").deploy(app)
+        except grail.errors.InvalidInput as error:
+            warnings.warn(str(error), stacklevel=1)
     return [str(warning.message) for warning in caught], sum(spy.called for spy in spies)
 
 

@@ -9,7 +9,6 @@ import pytest
 from reference_models.two_meanings import app_of
 
 import grail
-from grail import DeployWarning
 from grail.errors import InvalidInput
 from grail.simulation import compiling
 
@@ -41,15 +40,11 @@ def app_with(*lines):
         (("self.fee = len(range(n))",), 5),
     ],
 )
-def test_a_deploy_warns_once_with_the_line_and_the_app_runs(alice, lines, at):
-    with pytest.warns(DeployWarning, match=rf"\.py:{at}: ") as said:
-        app = alice.deploy(app_with(*lines))
-    assert [each.filename for each in said] == [__file__]
-    alice.use(app.go(5))
-    assert app.state.fee == 5
-    alice.deploy(app_with(*lines))
-    with pytest.warns(DeployWarning):
-        alice.deploy(app_with(*lines, "self.fee += 1"))
+def test_each_deploy_raises_the_compilers_error_with_its_line(alice, lines, at):
+    for _ in range(2):
+        with pytest.raises(InvalidInput, match=rf"\.py:{at}: "):
+            alice.deploy(app_with(*lines))
+    assert not alice.simulation.world.apps
 
 
 def test_a_sweep_over_a_constant_is_checked_once(alice, monkeypatch):
@@ -99,12 +94,12 @@ def test_the_check_does_not_draw_from_the_users_generator(alice):
             self.last = dice.throw()
 
     before = random.getstate()
-    with pytest.warns(DeployWarning):
+    with pytest.raises(InvalidInput):
         alice.deploy(Throws)
     assert random.getstate() == before
 
 
-@pytest.mark.filterwarnings("ignore::grail.simulation.compiling.DeployWarning")
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_check_names_each_faulty_app_and_passes_over_replaced_ones(alice):
     sim = alice.simulation
     alice.deploy(app_with(IDLE), name="FEE")
@@ -137,11 +132,9 @@ class Parent(grail.PooledApp):
         tx.deploy(Child())
 
 
-def test_a_factory_warns_of_a_child_that_no_chain_would_take(alice):
-    with pytest.warns(DeployWarning, match=rf"\.py:{Child.start.__code__.co_firstlineno + 1}: "):
-        parent = alice.deploy(Parent)
-    with pytest.raises(InvalidInput):
-        alice.use(parent.create())
+def test_a_factory_is_rejected_with_a_child_that_no_chain_would_take(alice):
+    with pytest.raises(InvalidInput, match=rf"\.py:{Child.start.__code__.co_firstlineno + 1}: "):
+        alice.deploy(Parent)
 
 
 def test_a_deploy_warns_of_an_events_value_that_an_attribute_hides():
@@ -163,7 +156,7 @@ def test_a_bad_default_is_reported_at_its_field(alice, field, tmp_path):
         "    @grail.action\n    def go(self, tx):\n        self.count += 1\n"
     )
     vault = runpy.run_path(str(path))["Vault"]
-    with pytest.warns(DeployWarning), pytest.raises(InvalidInput) as rejected:
+    with pytest.raises(InvalidInput) as rejected:
         alice.deploy(vault)
     assert str(rejected.value).startswith("vault.py:3: Vault.seal: ")
     assert "wallet.py" not in str(rejected.value)

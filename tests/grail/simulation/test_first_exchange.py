@@ -81,10 +81,8 @@ def test_an_undeclared_field_gets_its_declaration(alice):
         def add(self, tx, amount: U64):
             self.volume += amount
 
-    with pytest.warns(grail.DeployWarning, match="(?s)volume: U64 = 0.*simulated calls"):
-        counter = alice.deploy(Counter())
     with pytest.raises(InvalidInput) as caught:
-        alice.use(counter.add(1))
+        alice.deploy(Counter())
     assert "volume: U64 = 0" in caught.value.hint
 
 

@@ -23,7 +23,6 @@ from grail.errors import (
     Unsatisfied,
 )
 from grail.simulation import changes, log
-from grail.simulation.compiling import DeployWarning
 
 SETTINGS = SimpleNamespace(extra=0)
 BONUS = 0
@@ -270,6 +269,7 @@ def test_a_call_that_is_never_sent_warns_at_its_line(till):
     assert "use(app.add(..))" in str(caught[0].message)
 
 
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_check_finds_a_class_that_cannot_be_deployed():
     class Looping(PooledApp):
         total: U64 = 0
@@ -281,8 +281,7 @@ def test_check_finds_a_class_that_cannot_be_deployed():
 
     sim = grail.simulate()
     alice = sim.wallet("alice")
-    with pytest.warns(DeployWarning):
-        alice.use(alice.deploy(Looping).count(3))
+    alice.use(alice.deploy(Looping).count(3))
     with pytest.raises(InvalidInput, match=f":{Looping.count.__code__.co_firstlineno + 2}:"):
         sim.check()
 

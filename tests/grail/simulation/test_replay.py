@@ -150,6 +150,7 @@ def replaced(alice):
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_a_replaced_class_is_left_out(sim, alice, net):
     old, new = replaced(alice)
     alice.use(new.fill(7))

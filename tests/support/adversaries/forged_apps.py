@@ -30,6 +30,7 @@ def deploy(wallet, app, edit=lambda same: same, **given):
         patch.object(
             pooled_compiler, "describe", lambda c, **_: forged if c is type(app) else true(c)
         ),
+        patch.object(pooled_compiler, "describe_for_deploy", lambda _, **__: forged),
         patch.object(related_apps, "check_app_field_classes", AsyncMock()),
     ):
         return wallet.deploy(app, **given)

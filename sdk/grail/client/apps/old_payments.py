@@ -11,7 +11,6 @@ from contextlib import suppress
 from itertools import islice
 from typing import cast
 
-from grail.calls.user_warnings import warn
 from grail.client.name_clashes import AppWarning
 from grail.contract.app_class.any_token.rejections import ADDED_TO_PAYMENT
 from grail.contract.compiled.description import Description, ExecutionPath, TokenOf
@@ -26,18 +25,17 @@ class OpenPaymentWarning(AppWarning):
     """An app of 0.6.0 lets a transaction's builder take tokens from the apps that call it."""
 
 
-def warn_of_unconstrained_payments(
+def explain_unconstrained_payments(
     ledger: Ledger, name: str, app: Contract, get_description: family.DescriptionLookup
-) -> None:
-    """Warn if the callers of an app can be robbed."""
+) -> str:
+    """Describe how the callers of an app can be robbed, or return ""."""
     if actions := find_unconstrained_actions(ledger, app, get_description):
-        warn(
-            OpenPaymentWarning(
-                f"{name} was compiled by 0.6.0. When an app calls its {' or '.join(actions)} "
-                "through an interface, the sender can take all that pay= and get= leave open. "
-                f"Take your money out of apps that call it; its author should deploy it again"
-            )
+        return (
+            f"{name} was compiled by 0.6.0. When an app calls its {' or '.join(actions)} "
+            "through an interface, the sender can take all that pay= and get= leave open. "
+            "Take your money out of apps that call it; its author should deploy it again"
         )
+    return ""
 
 
 def find_unconstrained_actions(

@@ -11,7 +11,7 @@ from typing import cast
 
 import anyio
 
-from grail.calls.user_warnings import warn_once
+from grail.calls.user_warnings import warn, warn_once
 from grail.client.apps import lookalikes, old_payments
 from grail.contract import shipped_cache
 from grail.contract.app_class.interfaces.signatures import check_app_offers, get_app_value_fields
@@ -73,14 +73,23 @@ def warn_of_unconstrained_payments(
     session: Session, app: Contract, description: Description | None = None
 ) -> None:
     """Warn if an app is one of 0.6.0 whose callers can be robbed."""
+    if defect := _explain_unconstrained_payments(session, app, description):
+        warn(old_payments.OpenPaymentWarning(defect))
 
+
+def _explain_unconstrained_payments(
+    session: Session, app: Contract, description: Description | None = None
+) -> str:
     @cache
     def get_description(vk: bytes) -> Description | None:
         return description if description and vk == app.vk else load_description_by_vk(session, vk)
 
     with suppress(GrailError):  # a call reports a damaged description
         name = session.labels.show(app.token)
-        old_payments.warn_of_unconstrained_payments(session.ledger, name, app, get_description)
+        return old_payments.explain_unconstrained_payments(
+            session.ledger, name, app, get_description
+        )
+    return ""
 
 
 async def fetch_description(
@@ -182,14 +191,20 @@ async def _open_peers(
 
 def warn_of_old_callees(session: Session, app: AppOnChain) -> None:
     """Warn of 0.6.0's unconstrained payments in an app, and in its family's app values."""
-    warn_of_unconstrained_payments(session, app.contract, app.description)
+    for defect in explain_old_callees(session, app):
+        warn(old_payments.OpenPaymentWarning(defect))
+
+
+def explain_old_callees(session: Session, app: AppOnChain) -> list[str]:
+    """Return the texts of `warn_of_old_callees`."""
+    defects = [_explain_unconstrained_payments(session, app.contract, app.description)]
     queue = [app]
     values = list[Contract]()
     for member in queue:
         queue += member.peers.values()
         values += find_app_values(session, member.description, member.pool_fields)
-    for contract in dict.fromkeys(values):
-        warn_of_unconstrained_payments(session, contract)
+    defects += (_explain_unconstrained_payments(session, value) for value in dict.fromkeys(values))
+    return list(filter(None, defects))
 
 
 def warn_of_lookalikes(name: str, app: AppOnChain, session: Session) -> None:

@@ -13,7 +13,6 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from typing import NamedTuple, cast
 
-from grail.calls.user_warnings import warn
 from grail.contract.app_class.other_apps.reads import SAME_APP
 from grail.contract.compiled.description import Description, ExecutionPath, Input, Terms
 from grail.draft.app_call import AppOnChain
@@ -26,13 +25,13 @@ PUBLIC_WIRES = 3
 """The wires before those of an action's facts: the halves of the digest, and the facts' hash."""
 
 
-def warn_of_stale_reads(name: str, app: AppOnChain) -> None:
-    """Warn if an app was compiled with a stale read, or took a field `token` for shares."""
+def explain_stale_reads(name: str, app: AppOnChain) -> str:
+    """Describe an app's stale read, or a field `token` that it takes for shares. Else return ""."""
     with suppress(LookupError, GrailError):  # a stranger's description may contradict itself
         for bug in _find_compiler_bugs(app):
             message = f"{name} was compiled by 0.5.0, and does not do what its Python says: {bug}"
-            warn(UserWarning(f"{message}. Its author should deploy it again"))
-            return
+            return f"{message}. Its author should deploy it again"
+    return ""
 
 
 def _find_compiler_bugs(app: AppOnChain) -> Iterator[str]:

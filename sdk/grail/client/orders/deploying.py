@@ -11,6 +11,7 @@ from grail.client.orders.fill_size import count_fill_values
 from grail.client.orders.reader import TOKEN_FIELDS
 from grail.contract.app_class.interfaces.signatures import uses_app_values
 from grail.contract.execution.merging.running import TooManyWays
+from grail.contract.language.over_limit import OverLimit
 from grail.contract.pooled_app import PooledApp
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.bundle import MAX_FACTS
@@ -68,12 +69,14 @@ def forecast_desk_error(exchange_class: type[PooledApp]) -> InvalidInput | None:
         return _make_unsuitable_error(exchange_class, _INTERFACE_REASON)
     if (count := count_fill_values(exchange_class)) > MAX_FACTS:
         reason = f"a fill reads and writes at least {count} values, expected at most {MAX_FACTS}"
-        return _make_unsuitable_error(exchange_class, reason)
+        return _make_unsuitable_error(exchange_class, reason, OverLimit)
     return None
 
 
-def _make_unsuitable_error(exchange_class: type, reason: str) -> InvalidInput:
-    return InvalidInput(
+def _make_unsuitable_error(
+    exchange_class: type, reason: str, error_class: type[InvalidInput] = InvalidInput
+) -> InvalidInput:
+    return error_class(
         f"{exchange_class.__name__} cannot have an order desk: {reason}",
         hint="swap on the exchange directly",
     )

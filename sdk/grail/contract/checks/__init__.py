@@ -2,6 +2,8 @@
 
 docs/internals/compiler.md says which check catches each kind of lost rule.
 
+`review` runs the checks of a class that compiles. It warns of doubts, and returns the flaws.
+
 Whether the running class is the one that its author sees:
 
 - `edited_source`, `snapshots`: compare it with its files, also under `%autoreload`.

@@ -23,6 +23,7 @@ from grail.contract.circuits.action_spec import ActionSpec
 from grail.contract.datatypes.bytes32.halves import list_high_field_names
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.other_apps import CompiledClass
+from grail.contract.language.over_limit import OverLimit
 from grail.errors import InvalidInput, Unsatisfied
 from grail.protocol.charms.bundle import (
     MAX_ACTIONS,
@@ -41,7 +42,7 @@ def check_classes(app: type[Pooled]) -> None:
     """Raise `InvalidInput` for too many coins or fields, and for a default that does not fit."""
     coins = coins_in(app)
     if len(coins) >= MAX_KINDS:
-        raise InvalidInput(
+        raise OverLimit(
             f"{app.__name__} has {len(coins)} classes of coins, expected at most {MAX_KINDS - 1}",
             hint="merge similar classes, with a field that distinguishes their coins",
         )
@@ -68,7 +69,7 @@ def _check_field_count(utxo_class: type[Held]) -> None:
         count_text = "too many" if count is None else f"{count}"
         sdk_field_count = 3 if issubclass(utxo_class, Pooled) else 1
         parts = [f"{name} takes {length:,}" for name, length in list_lengths.items()]
-        raise InvalidInput(
+        raise OverLimit(
             f"{utxo_class.__name__} has {count_text} fields, expected at most {MAX_FIELDS}: "
             + ", ".join([*parts, f"the SDK uses {sdk_field_count}"]),
             hint="move some data to guarded coins. Each list item counts as one field; a Bytes32 "
@@ -106,7 +107,7 @@ def check_identity_capacity(layout: Layout) -> None:
     if layout.journal:
         count -= len(layout.journal.fields)
     if layout.identity and count > MAX_FIELDS:
-        raise InvalidInput(
+        raise OverLimit(
             f"{layout.app.__name__} has {count} fields, expected at most {MAX_FIELDS}: "
             f"the SDK uses one for its {' and one for its '.join(layout.identity)}",
             hint="move some data to guarded coins",
@@ -129,7 +130,7 @@ def check_execution_paths(
                 ("open coins at its end", len(call.live) - 1, MAX_PORTS - 1),
             ):
                 if count > limit:
-                    raise InvalidInput(
+                    raise OverLimit(
                         f"{place(actions[name])}: {name} has {count} {subject}, "
                         f"expected at most {limit}",
                         hint="split the work into several calls",
@@ -137,7 +138,7 @@ def check_execution_paths(
     path_count = sum(map(len, runs.values()))
     if path_count > MAX_ACTIONS:
         largest_action = max(runs, key=lambda name: len(runs[name]))
-        raise InvalidInput(
+        raise OverLimit(
             f"{app.__name__} has {path_count} execution paths in its actions, expected at most "
             f"{MAX_ACTIONS}: {largest_action} has {len(runs[largest_action])}",
             hint="split the app in two, or allow fewer lengths of lists. An `if` adds a path only "
@@ -172,7 +173,7 @@ def check_action(method: Callable[..., object], spec: ActionSpec) -> None:
     name = method.__name__
     value_count = sum(width(fact, spec) for fact in spec.facts)
     if value_count > MAX_FACTS:
-        raise InvalidInput(
+        raise OverLimit(
             f"{place(method)}: {name} reads and writes {value_count} values, "
             f"expected at most {MAX_FACTS}",
             hint="take fewer coins in one call, or give the coins fewer fields and tokens",

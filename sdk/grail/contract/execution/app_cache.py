@@ -17,7 +17,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 from grail import codec
 from grail.contract.circuits import memory
@@ -40,7 +40,7 @@ from grail.contract.circuits.zkapp import TracedAction
 from grail.contract.compiled import app_bytes, compression
 from grail.contract.compiled.description import Description, ExecutionPath
 from grail.contract.datatypes.maps.journal import Journal
-from grail.contract.language.doubts import Doubt
+from grail.contract.language.doubts import Doubt, Flaw
 from grail.errors import DecodeError, GrailError, InvalidInput, TooLarge
 from grail.runtime.code_origin import (
     OURS,
@@ -180,6 +180,10 @@ class CachedApp:
     """The methods that have `Plan.is_last_attempt`. Only a whole compilation can tell."""
     warned_classes: WeakKeyDictionary[type, ClassSummary] = field(default_factory=WeakKeyDictionary)
     """Each class as it was when it got its warnings. An edit may leave the trace unchanged."""
+    flaws: WeakKeyDictionary[type, list[Flaw]] = field(default_factory=WeakKeyDictionary)
+    """The flaws of each of `warned_classes`. Each deploy raises them."""
+    reported_classes: WeakSet[type] = field(default_factory=WeakSet)
+    """The classes whose flaws have had their warnings."""
     comparisons: WeakKeyDictionary[type, dict[tuple[ClassSummary, bool], SampleFindings]] = field(
         default_factory=WeakKeyDictionary
     )

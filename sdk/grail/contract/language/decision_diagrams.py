@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from grail.errors import InvalidInput
+from grail.contract.language.over_limit import OverLimit
 
 Formula = int
 """The index of a formula's root node."""
@@ -16,7 +16,7 @@ MAX_STEPS = 500_000
 """A diagram can grow exponentially. Its work is counted, so every machine has the same limit."""
 
 
-class TooComplex(InvalidInput):
+class TooComplex(OverLimit):
     """The formulas of one run take more than `MAX_STEPS`."""
 
 

@@ -1,6 +1,6 @@
-"""Warnings about code that may give a wrong result, where no check can decide.
+"""What the checks find in code that compiles: doubts, which warn, and flaws, which stop a deploy.
 
-Many such forms are right, so they get a warning instead of an error.
+A flaw is no compile error, because an app that was deployed with it must still open with its class.
 """
 
 from __future__ import annotations
@@ -21,3 +21,15 @@ class Doubt(NamedTuple):
     def make_error(self) -> InvalidInput:
         """Return the compile error for this code, once it is known to be wrong."""
         return InvalidInput(f"{location.place(*self.line)}: {self.what}", hint=self.hint)
+
+
+class Flaw(Doubt):
+    """A certain mistake, such as a lost rule. A new deploy is rejected; other uses only warn."""
+
+    __slots__ = ()
+
+
+class Leak(Flaw):
+    """A flaw that shows a private value. Its warning is a `PrivacyWarning`."""
+
+    __slots__ = ()

@@ -254,7 +254,10 @@ def test_Z8_the_seed_s_keys_are_recognised_without_their_mark(net, ptau):
     setup = Setup(ptau or setup.ptau, (bytes(32),) * 2, single_party=False)
     bundle = Bundle.parse(replace(honest.compiled.bundle, setup=setup).serialize())
     liar = replace(honest, compiled=replace(honest.compiled, bundle=bundle))  # proves by the seed
-    with earlier_wallet(), patch.object(pooled_compiler, "describe", lambda _, **__: liar):
+    with (
+        earlier_wallet(),
+        patch.object(pooled_compiler, "describe_for_deploy", lambda _, **__: liar),
+    ):
         net.wallet("alice").deploy(Till, name="LIAR")
     with pytest.warns(UserWarning, match="proving key") if ptau else nullcontext():
         net.mine()  # no host has the keys that the bundle claims

@@ -90,7 +90,9 @@ def test_a_subclass_may_redeclare_a_field_that_an_inherited_price_names(olga):
 
 
 @pytest.mark.parametrize("names_token", [True, False])
-def test_several_prices_stand_apart_and_warn_unless_they_name_their_tokens(olga, names_token):
+def test_several_prices_stand_apart_and_warn_unless_they_name_their_tokens(
+    olga, names_token, monkeypatch
+):
     gold_price = Annotated[Price, PriceOf("tokens[1]", "tokens[0]", names_token=names_token)]
     oil_price = Annotated[Price, PriceOf("tokens[2]", "tokens[0]", names_token=names_token)]
 
@@ -106,7 +108,12 @@ def test_several_prices_stand_apart_and_warn_unless_they_name_their_tokens(olga,
                 price.require_signed(self.oracle, within=0, of=token)
             self.last = prices[0].of(10) + prices[1].of(1)
 
-    app = olga.deploy(Basket(tokens=["USD", "GOLD", "OIL"], oracle=olga))
+    basket = Basket(tokens=["USD", "GOLD", "OIL"], oracle=olga)
+    if not names_token:
+        with pytest.raises(InvalidInput, match=r"prices_0.*prices_1"):
+            olga.deploy(basket)
+        monkeypatch.setattr("grail.simulation.wallet.check_prices", lambda *_: None)  # an old app
+    app = olga.deploy(basket)
     olga.set_price(app, "3 USD per GOLD")
     with pytest.raises(InvalidInput, match="show: prices_1 is missing"):
         olga.use(app.show())

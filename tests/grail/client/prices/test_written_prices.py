@@ -169,7 +169,7 @@ def test_the_shell_and_the_web_ui_read_a_price_without_the_class(served, monkeyp
     assert '<span class="symbol">USD per ETH</span>' in page
 
 
-def test_a_field_with_wrong_names_only_warns(sim):
+def test_a_field_with_wrong_names_is_rejected(sim):
     class Typo(grail.PooledApp):
         usd: Token
         last: Annotated[U64, PriceOf("eth", "usd")] = 0
@@ -178,7 +178,7 @@ def test_a_field_with_wrong_names_only_warns(sim):
         def touch(self, _tx):
             self.last += 1
 
-    with pytest.warns(UserWarning, match="PriceOf"):
+    with pytest.raises(InvalidInput, match="PriceOf"):
         sim.wallet("alice").deploy(Typo(usd="USD"))
 
 

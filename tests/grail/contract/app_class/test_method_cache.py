@@ -214,7 +214,7 @@ def test_postponed_warnings_come_once_at_the_next_compilation(load):
     with pytest.warns(UserWarning, match="blocks_since_last"):
         describe(app)
     describe(app, warns=False)
-    check_class(app)
+    describe(app)
 
 
 def load_with_limit(load, setup, expression):

@@ -83,7 +83,7 @@ def test_one_error_names_each_mistake_once(body, tmp_path):
         describe(app)
     assert lines_in(pickle.loads(pickle.dumps(raised.value))) == wrong
     assert str(raised.value).splitlines()[1].endswith(raised.value.hint)
-    with pytest.raises((InvalidInput, grail.DeployWarning)) as raised:
+    with pytest.raises(InvalidInput) as raised:
         grail.simulate().wallet("alice").deploy(app)
     assert lines_in(raised.value) == wrong
 

@@ -1,4 +1,4 @@
-"""A rule or a test without effect gets a warning, unless its author means it to have none."""
+"""A rule or a test without effect stops a deploy, unless its author means it to have none."""
 
 import linecache
 import warnings
@@ -9,6 +9,7 @@ import pytest
 
 import grail
 from grail.contract.pipeline import pooled_compiler
+from grail.errors import InvalidInput
 
 FILES = count()
 
@@ -284,10 +285,17 @@ def deploy_in_simulation(app):
 
 
 @pytest.mark.parametrize(
-    "run", [deploy_in_simulation, pooled_compiler.check_class, pooled_compiler.describe]
+    "run", [deploy_in_simulation, pooled_compiler.check_class, pooled_compiler.describe_for_deploy]
 )
-def test_deploys_and_checks_warn_at_the_line(run):
+def test_deploys_and_checks_reject_at_the_line(run):
     app, marked = define_app(f"assert self.is_healthy, '{run.__name__}' #!")
-    with warnings.catch_warnings(record=True, action="always") as caught:
+    with pytest.raises(InvalidInput, match=rf"^rules\d+\.py:{marked[0]}: "):
         run(app)
+
+
+def test_a_compilation_without_a_deploy_warns_once_at_the_line():
+    app, marked = define_app("assert self.is_healthy, 'describe' #!")
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        pooled_compiler.describe(app)
+        pooled_compiler.describe(app)
     assert [(each.category, each.lineno) for each in caught] == [(UserWarning, marked[0])]

@@ -248,12 +248,16 @@ self.x = {READ} + {READ} #!
 
 
 @pytest.mark.parametrize("rest", ["", "for _ in range(300_000): pass", "---feed: Feed"])
-def test_a_simulated_deploy_warns_even_if_it_does_not_trace_the_class(alice, rest):
+def test_a_simulated_deploy_reports_them_even_if_it_does_not_trace_the_class(alice, rest):
     app = class_of(write_app(PITFALLS + rest))
     fields = {"feed": alice.deploy(app.go.__globals__["Feed"])} if "feed" in rest else {}
-    with pytest.warns(UserWarning, match=r":\d+: ") as caught:
+    with (
+        warnings.catch_warnings(record=True, action="always") as caught,
+        pytest.raises(grail.errors.InvalidInput) as rejected,
+    ):
         alice.deploy(app(**fields))
-    assert sorted(warning.lineno for warning in caught) == list_marked_lines(PITFALLS)
+    lines = map(int, re.findall(r"^<.*?>:(\d+): ", str(rejected.value), re.MULTILINE))
+    assert sorted([*lines, *(warning.lineno for warning in caught)]) == list_marked_lines(PITFALLS)
 
 
 def test_the_compiler_warns_with_a_cold_and_with_a_warm_cache(monkeypatch):

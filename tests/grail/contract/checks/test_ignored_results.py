@@ -1,14 +1,15 @@
-"""A helper's yes or no that nobody reads gets a warning, however it is spelled."""
+"""A helper's yes or no that nobody reads stops a deploy, however it is spelled."""
 
-import warnings
+import re
 
 import pytest
 from sample_apps.written_apps import write_app
 
 import grail
 from grail.contract.app_class.utxo_classes import collect_app_code
-from grail.contract.checks.dead_rules import find_ignored_results
+from grail.contract.checks.dead_rules import find_dead_rules
 from grail.contract.pipeline import pooled_compiler
+from grail.errors import InvalidInput
 from grail.simulation import compiling
 
 ABOVE = """
@@ -37,6 +38,9 @@ def list_errors(n):
 
 def explain(n):
     return (False, "too large") if n > limit(n) else (True, "")
+
+def quote(n):
+    return (n, False) if n > limit(n) else (2 * n, True)
 
 class Loan(NamedTuple):
     debt: U64
@@ -78,6 +82,11 @@ ANSWERS = [
     "return [is_small(n), is_small(n + 1)]",
     "if n > limit(n):\n return False\nassert self.is_open\nreturn self.is_open",
     "seen = [0]\nseen[0] = limit(n)\nif n > seen[0]:\n return False\nreturn True",
+    "if n > 9:\n return False\nself.total += n\nreturn True",
+    "if n > 9:\n return False\ntx.pay_in(SATS, n)\nreturn True",
+    "is_fine = n < 9\nif is_fine:\n self.total += n\nreturn is_fine",
+    "if n > 9:\n return 'too large'\nself.total += n\nreturn None",
+    "if n > limit(n):\n return n, False\nreturn n, True",
 ]
 
 TRACED_ANSWERS = [
@@ -86,6 +95,7 @@ TRACED_ANSWERS = [
     "if n > limit(n):\n return f'{n} is too large'",
     "if n > limit(n):\n return ValueError('too large')",
     "return [n < limit(n), self.is_open][0]",
+    "self._add(n)\nreturn n, self.is_open",
     "return ValueError(f'over {limit(n)}')",
 ]
 
@@ -95,9 +105,8 @@ OTHER_RESULTS = [
     "if n > 9:\n assert self.is_open\n return True\nreturn True",
     "return limit(n) + n",
     "return limit(n) if n > 9 else 0",
-    "self._add(n)\nreturn n, self.is_open",
-    "if n > 9:\n return False\nself.total += n\nreturn True",
-    "if n > 9:\n return False\ntx.pay_in(SATS, n)\nreturn True",
+    "self.total += n\nreturn True",
+    "is_fine = n < 9\nassert is_fine\nreturn n, is_fine",
     "if n > 9:\n return\nself._add(n)",
     "assert self.is_open\nreturn self.is_open",
     "is_fine = n < 9\ntx.require(is_fine, 'too large')\nreturn is_fine",
@@ -128,6 +137,9 @@ IGNORING_CALLS = [
     "is_fine = all(is_small(k) for k in (n, 1)) #!",
     "where(is_small(n), n, 0) #!",
     "CHECKS['size'](n) #!",
+    "self._try_add(n) #!",
+    "cost, is_fine = quote(n) #!\nself.total += cost",
+    "is_fine, reason = explain(n) #!\nassert reason == '', 'too large'",
 ]
 
 TRACED_CALLS = [
@@ -136,6 +148,7 @@ TRACED_CALLS = [
     "is_fine = lambda: is_small(n)\nis_fine() #!",
     "next(is_small(k) for k in (n, 1)) #!",
     "list_errors(n) #!",
+    "def add():\n if n > 9:\n  return False\n self.total += 1\n return True\nadd() #!",
     "for check in CHECKS.values():\n check(n) #!",
     "for check in (is_small, lambda k: is_small(k + 1)):\n check(n) #!",
     "functools.partial(is_small, n)() #!",
@@ -149,14 +162,16 @@ READING_CALLS = [
     "print(is_small(n))",
     "assert all(iter_checks(n))",
     "text = f'got {n}'",
-    "is_fine, reason = explain(n)\nassert reason == '', 'too large'",
+    "_, reason = explain(n)\nassert reason == '', 'too large'",
+    "_ = self._try_add(n)",
+    "cost, _ = quote(n)\nself.total += cost",
+    "cost, is_fine = quote(n)\nassert is_fine",
     "for step in (self._try_add, self._try_add):\n step(n)",
     "errors = []\nif n > 9:\n errors.append(f'{n} is large')\nassert not errors, 'invalid'",
     "checks = []\nalias = checks\nalias.append(is_small(n))\nassert all(checks)",
     "return is_small(n)",
     "flags = iter([False, is_small(n)])\nnext(flags)\nassert next(flags)",
     "flags = [is_small(n), False]\nflags.pop()\nassert flags[0]",
-    "def add():\n if n > 9:\n  return False\n self.total += 1\n return True\nadd()",
 ]
 
 
@@ -175,7 +190,7 @@ def list_traced(app):
 
 
 def list_untraced(app):
-    return format_places(find_ignored_results(collect_app_code(app), ["put"]))
+    return format_places(find_dead_rules(collect_app_code(app), ["put"]))
 
 
 @pytest.mark.parametrize("is_merged", [False, True])
@@ -207,10 +222,10 @@ def test_only_a_call_that_discards_the_answer_is_reported(call, is_merged):
     assert list_untraced(app) == ([] if call in TRACED_CALLS else places)
 
 
-def list_warned(run, app):
-    with warnings.catch_warnings(record=True, action="always") as caught:
+def list_rejected(run, app):
+    with pytest.raises(InvalidInput) as rejected:
         run(app)
-    return [f"{each.filename}:{each.lineno}" for each in caught]
+    return re.findall(r"^\S+:\d+", str(rejected.value), re.MULTILINE)
 
 
 RECORDS = """
@@ -251,20 +266,20 @@ def test_a_case_with_a_record_is_reported_if_it_never_matches(subject, case, is_
     assert list_traced(app) == places
 
 
-@pytest.mark.parametrize("run", [pooled_compiler.describe, pooled_compiler.check_class])
-def test_a_new_process_warns_again_with_the_caches_on_disk(run, monkeypatch):
+@pytest.mark.parametrize("run", [pooled_compiler.describe_for_deploy, pooled_compiler.check_class])
+def test_a_new_process_rejects_it_again_with_the_caches_on_disk(run, monkeypatch):
     for _ in range(3):
         monkeypatch.setattr(pooled_compiler, "_compiled_apps", {})
         app, places = write(answer=TRACED_ANSWERS[1])
-        assert list_warned(run, app) == places
+        assert list_rejected(run, app) == places
 
 
 @pytest.mark.parametrize("budget", [compiling.BUDGET, 0])
-def test_a_simulated_deploy_warns_also_of_a_class_that_it_does_not_trace(budget, monkeypatch):
+def test_a_simulated_deploy_also_rejects_a_class_beyond_its_budget(budget, monkeypatch):
     monkeypatch.setattr(compiling, "BUDGET", budget)
     monkeypatch.setattr(compiling, "_checked_versions", set())
     app, places = write()
-    assert list_warned(grail.simulate().wallet("alice").deploy, app) == places
+    assert list_rejected(grail.simulate().wallet("alice").deploy, app) == places
 
 
 def test_the_hint_to_ignore_an_answer_keeps_the_rules():

@@ -169,7 +169,7 @@ def test_a_result_has_as_many_values_as_its_type():
 
 
 @pytest.mark.parametrize("result", ["()", "(a, ...)", "(a, 1.5)", "(a,) * 65", "{'a': a}"])
-@pytest.mark.filterwarnings("ignore:App runs here")
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_other_results_are_refused_by_both(result):
     app = app_of(f"    @action\n    def go(self, tx, a: U64):\n        return {result}\n")
     with pytest.raises(InvalidInput, match="go returns"):

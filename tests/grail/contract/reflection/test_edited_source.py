@@ -142,19 +142,20 @@ def test_an_edit_of_code_that_the_app_does_not_use_is_silent(load, tmp_path, rec
 
 
 @pytest.mark.parametrize(
-    "tool",
+    ("tool", "report"),
     [
-        describe,
-        lambda app: app.audit(),
-        lambda app: grail.simulate().wallet("alice").deploy(app),
+        (describe, UserWarning),
+        (lambda app: app.audit(), UserWarning),
+        (lambda app: grail.simulate().wallet("alice").deploy(app), grail.errors.InvalidInput),
     ],
 )
-def test_each_tool_warns_of_a_class_from_before_a_reload(load, tmp_path, tool):
+def test_each_tool_reports_a_class_from_before_a_reload(load, tmp_path, tool, report):
     app = load()
     save(tmp_path, ["class constant"])
     importlib.reload(sys.modules["tap"])
-    with pytest.raises(UserWarning, match=r"reload\(tap\)"):
+    with pytest.raises(report) as reported:
         tool(app)
+    assert "reload(tap)" in getattr(reported.value, "hint", str(reported.value))
 
 
 def test_a_helper_whose_text_is_lost_raises_only_if_a_rule_may_be_lost(load, tmp_path):

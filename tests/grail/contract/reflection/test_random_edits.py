@@ -35,6 +35,7 @@ def deploy(app, log):
             result += str([name for name in dir(app) if is_invariant(getattr(app, name))])
         except grail.GrailError as error:
             result = f"raises {error}"
+            warnings.warn(error.hint)  # a hint to reload counts as a warning does
     with open(log, "a") as file:
         print(json.dumps([result, any("reload" in str(w.message) for w in caught)]), file=file)
 """

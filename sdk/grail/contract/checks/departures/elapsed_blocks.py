@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Collection, Hashable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from typing import Any
 
 from grail.contract.app_class.utxo_classes import fields_of, maps_of
@@ -16,10 +16,11 @@ from grail.contract.checks.departures.operations import (
     collect_reachable,
 )
 from grail.contract.datatypes.declarations.app_code import AppCode
-from grail.contract.language.doubts import Doubt
+from grail.contract.language.doubts import Doubt, Flaw
 from grail.zk import location
 
 _CLOCKS = frozenset({"height", "last_block", "blocks_since_last"})
+_PAYMENTS = "tx.pay_in", "tx.pay_out", "tx.mint", "tx.burn", "tx.mint_share", "tx.buy_shares"
 
 
 def _list_reads(path: SourcePath) -> list[Operation]:
@@ -102,25 +103,45 @@ def _is_repeated_accrual(first: Operation, second: Operation) -> bool:
     return all(targets.get(node, keys) == keys for node, keys in _collect_targets(second).items())
 
 
-def find_second_reads(path: SourcePath) -> Iterator[Doubt]:
-    """Yield a warning for each read that is always 0, unless it only repeats an accrual."""
-    reads = _list_reads(path)
-    for read in reads[1:]:
-        if read.uses and not _is_repeated_accrual(reads[0], read):
-            invocation, node = _find_reader(read)
-            yield Doubt(
-                invocation.locate(node),
-                "`tx.blocks_since_last` is 0 here, because an earlier read in the same call "
-                f"({location.place(*reads[0].line)}) has reset it",
-                "read it once, with `blocks = tx.blocks_since_last`, and use `blocks` everywhere. "
-                "To pass it from `before` to an action, store it in a field",
-            )
+def find_second_reads(paths: Sequence[SourcePath]) -> Iterator[Doubt]:
+    """Yield each read of a method that is 0, unless it only repeats an accrual.
+
+    It is a flaw if it is 0 on all paths. Otherwise, the paths with two reads may be impossible.
+    """
+    reads_by_path = list(filter(None, map(_list_reads, paths)))
+    first_nodes = {_find_reader(reads[0])[1] for reads in reads_by_path}
+    for first, *others in reads_by_path:
+        for read in others:
+            if read.uses and not _is_repeated_accrual(first, read):
+                invocation, node = _find_reader(read)
+                yield (Doubt if node in first_nodes else Flaw)(
+                    invocation.locate(node),
+                    "`tx.blocks_since_last` is 0 here, because an earlier read in the same call "
+                    f"({location.place(*first.line)}) has reset it",
+                    "read it once, with `blocks = tx.blocks_since_last`, and use `blocks` "
+                    "everywhere. To pass it from `before` to an action, store it in a field",
+                )
+
+
+def collect_changes_without_read(paths: Iterable[SourcePath]) -> set[str]:
+    """Return the parts of the state that some path changes without resetting the count."""
+    changes = set[str]()
+    for path in (path for path in paths if not _list_reads(path)):
+        for op in path.operations:
+            if op.opcode is Opcode.STORE:
+                changes.add(op.operands[0].field_name)
+            elif op.is_call(*_PAYMENTS):
+                changes |= {"holds", "shares"}
+    return changes - {""}
 
 
 def find_skipped_reads(
-    paths: Sequence[SourcePath], written_fields: Collection[str]
+    paths: Sequence[SourcePath], written_fields: Collection[str], unread_changes: set[str]
 ) -> Iterator[Doubt]:
-    """Yield a warning for each test of the app's state that decides whether an action reads."""
+    """Yield each test of the app's state that decides whether an action reads.
+
+    It is a flaw if it depends on `unread_changes`: then a call can enable the read of an old count.
+    """
     reading_paths = [path for path in paths if _list_reads(path)]
     reading_sides = {side for path in reading_paths for side in path.sides.items()}
     for path in (path for path in paths if not _list_reads(path)):
@@ -133,7 +154,7 @@ def find_skipped_reads(
             branch = path.branches[sites[0]]
             names = {op.name for op in collect_inputs(branch) if op.opcode is not Opcode.PARAMETER}
             if names & {*written_fields, "holds", "shares"} and not names & _CLOCKS:
-                yield Doubt(
+                yield (Flaw if names & unread_changes else Doubt)(
                     branch.line,
                     "this test can skip the read of `tx.blocks_since_last`. Only a read resets "
                     "the count, so the next read includes the skipped blocks",

@@ -19,7 +19,7 @@ from grail.contract.checks.departures.source_paths import Trees, list_source_pat
 from grail.contract.checks.function_values import collect_field_types, read_declared_types
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.values import Signed
-from grail.contract.language.doubts import Doubt
+from grail.contract.language.doubts import Doubt, Flaw
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 
@@ -30,7 +30,9 @@ def find_departures(code: AppCode) -> Iterator[Doubt]:
     # Several paths may give different reasons for the same advice.
     warnings: dict[object, Doubt] = {}
     for warning in _apply_rules(code, trees) if trees else ():
-        warnings.setdefault((warning.line, warning.hint), warning)
+        key = warning.line, warning.hint
+        if key not in warnings or isinstance(warning, Flaw):
+            warnings[key] = warning
     yield from warnings.values()
 
 
@@ -91,10 +93,11 @@ def _apply_rules(code: AppCode, trees: Trees) -> Iterator[Doubt]:
         for name in methods
         if needs_all_methods or _uses_attributes(code, name, {"pay_in"})
     }
+    action_paths = [path for name in actions_of(app) for path in paths_by_method.get(name, ())]
+    unread_changes = elapsed_blocks.collect_changes_without_read(action_paths)
     written_fields = {
         op.operands[0].field_name
-        for name in actions_of(app)
-        for path in paths_by_method.get(name, ())
+        for path in action_paths
         for op in path.operations
         if op.opcode is Opcode.STORE
     }
@@ -102,9 +105,9 @@ def _apply_rules(code: AppCode, trees: Trees) -> Iterator[Doubt]:
     for name, paths in paths_by_method.items():
         types = *field_types.items(), *read_declared_types(methods[name]).items()
         signed_names = {variable for variable, type_ in types if type_ is Signed}
-        yield from elapsed_blocks.find_skipped_reads(paths, written_fields - {""})
+        yield from elapsed_blocks.find_skipped_reads(paths, written_fields - {""}, unread_changes)
+        yield from elapsed_blocks.find_second_reads(paths)
         for path in paths:
-            yield from elapsed_blocks.find_second_reads(path)
             yield from elapsed_blocks.find_counts_per_user(path, code)
             yield from quotients.find_rounding_mistakes(path, view_functions, signed_names)
             yield from _find_overbooked_deposits(path)
@@ -155,7 +158,7 @@ def _find_inverted_bools(path: SourcePath) -> Iterator[Doubt]:
     for op in (op for op in path.operations if op.operator == "Invert"):
         if _is_python_bool(op.operands[0]):
             assert isinstance(op.node, ast.UnaryOp)
-            yield Doubt(
+            yield Flaw(
                 op.line,
                 f"`{ast.unparse(op.node)}` is always true: its operand is Python's own bool, "
                 "which `~` turns into -1 or -2",

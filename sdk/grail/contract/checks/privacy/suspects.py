@@ -1,4 +1,4 @@
-"""Finds code that breaks no promise, but probably shows what its author wants to hide."""
+"""Finds hashes that anybody can guess, and code that probably shows what should be hidden."""
 
 from __future__ import annotations
 
@@ -33,6 +33,7 @@ from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.datatypes.maps.hashes import NOTE_PART, Hash, Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.contract.execution.traced.call import TracedCall
+from grail.contract.language.doubts import Leak
 from grail.protocol.charms.fact_list import Name
 from grail.zk.r1cs import ONE
 
@@ -50,16 +51,24 @@ def find_likely_leaks(
     yield from _find_dropped_annotations(app)
     for calls in filter(None, runs.values()):
         types = dict(parameters(calls[0].method, app))
-        private_names = find_private_parameters(calls[0].method, app)
         has_secret = any(type_ in (Note, Secret) for type_ in types.values())
-        may_reveal = has_secret and len(calls) > 1
+        if has_secret and len(calls) > 1:
+            flows = [Dataflow.from_parameters(call, types) for call in calls]
+            yield from _find_revealing_forks(flows)
+
+
+def find_certain_leaks(
+    app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]
+) -> Iterator[Leak]:
+    """Yield each published hash from which anybody can find a private value or a member."""
+    for calls in filter(None, runs.values()):
+        types = dict(parameters(calls[0].method, app))
+        private_names = find_private_parameters(calls[0].method, app)
         has_private_key = any(_list_salt_inputs(name, types[name]) for name in private_names)
         may_link = Note in types.values() or has_private_key
-        if not (private_names or may_reveal or may_link):
+        if not (private_names or may_link):
             continue
         flows = [Dataflow.from_parameters(call, types) for call in calls]
-        if may_reveal:
-            yield from _find_revealing_forks(flows)
         for flow in flows if private_names else ():
             yield from _find_unsalted_hashes(flow, types, private_names)
         for flow in flows if may_link else ():
@@ -180,7 +189,7 @@ def _summarize_outputs(flow: Dataflow) -> object:
 
 def _find_unsalted_hashes(
     flow: Dataflow, types: Mapping[str, Any], private_names: Collection[str]
-) -> Iterator[Finding]:
+) -> Iterator[Leak]:
     salts = {salt for name, type_ in types.items() for salt in _list_salt_inputs(name, type_)}
     public_inputs = {
         source.input for source in flow.published | flow.looked_up if source.via is None
@@ -199,14 +208,16 @@ def _find_unsalted_hashes(
             if names := sorted(set(map(get_parameter_name, inputs)).intersection(private_names)):
                 text = (
                     f"{output.label} has a hash of {' and '.join(names)} without a salt, so "
-                    "anybody can find a private value by hashing guesses. Add a parameter "
-                    "`salt: grail.Note` to that hash, and not a hash that the app stores; to allow "
-                    "this, publish grail.reveal(hash)"
+                    "anybody can find a private value by hashing guesses"
                 )
-                yield output.line or _get_first_line(flow.call.method), text
+                hint = (
+                    "add a parameter `salt: grail.Note` to that hash, and not a hash that the app "
+                    "stores; to allow this, publish grail.reveal(hash)"
+                )
+                yield Leak(output.line or _get_first_line(flow.call.method), text, hint)
 
 
-def _find_linking_hashes(flow: Dataflow) -> Iterator[Finding]:
+def _find_linking_hashes(flow: Dataflow) -> Iterator[Leak]:
     """Find a nullifier such as `hash(leaf, "voted")`, which anybody can compute for each leaf."""
     if Name.SIGNER in flow.call.known:
         return  # the call shows its sender anyway
@@ -226,10 +237,13 @@ def _find_linking_hashes(flow: Dataflow) -> Iterator[Finding]:
                 text = (
                     f"{output.label} has a hash of a key that the call looks up. The keys of a map "
                     "and the items of a list are public, so anybody can find that key by hashing "
-                    'each. Hash the note itself, as in grail.hash(note, "spent"); to allow this, '
+                    "each"
+                )
+                hint = (
+                    'hash the note itself, as in grail.hash(note, "spent"); to allow this, '
                     "publish grail.reveal(hash)"
                 )
-                yield output.line or _get_first_line(flow.call.method), text
+                yield Leak(output.line or _get_first_line(flow.call.method), text, hint)
 
 
 def _collect_digests(sources: Iterable[Source]) -> set[Hashable]:

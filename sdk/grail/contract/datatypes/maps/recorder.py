@@ -34,6 +34,7 @@ from grail.contract.datatypes.values import (
     any_number,
     misused,
 )
+from grail.contract.language.over_limit import OverLimit
 from grail.contract.language.running import get_branch_guard
 from grail.errors import InvalidInput
 from grail.protocol.charms.bundle import MAX_FIELDS, MAX_FIELDS_V3
@@ -137,6 +138,7 @@ class Recorder:
             misused(
                 f"the method reads and writes maps more than {MAX_ACCESSES} times",
                 "use fewer keys in one call",
+                OverLimit,
             )
         terms = tuple(tuple(number.terms.items()) for number in numbers)
         self.accesses.append(Access(self._maps.index(shape), is_write, terms))
@@ -316,13 +318,13 @@ def build_journal(
     if not maps and not events:
         return None
     if len(maps) + len(events) > MAX_KINDS:
-        raise InvalidInput(f"the app has more than {MAX_KINDS} maps and events")
+        raise OverLimit(f"the app has more than {MAX_KINDS} maps and events")
     overflowing = [entry for entry in runs if not entry[1].fits_state(other_fields, MAX_FIELDS_V3)]
     if overflowing:
         action, run = max(overflowing, key=lambda entry: (len(entry[1].words), entry[1].count))
         sizes = Counter((shape.name, len(words)) for shape, words in run.entries)
         parts = ", ".join(f"{name}: {n} x {words} words" for (name, words), n in sizes.items())
-        raise InvalidInput(
+        raise OverLimit(
             f"{action} publishes {len(run.words)} words in {run.count} writes and events "
             f"({parts}), but the pool has room for {MAX_FIELDS_V3 - other_fields - 1} words in "
             f"{MAX_ENTRIES} writes and events",

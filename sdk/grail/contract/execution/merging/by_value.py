@@ -27,6 +27,7 @@ from grail.contract.execution.merging.numbers import (
 )
 from grail.contract.execution.merging.plan import get_merge_origins
 from grail.contract.execution.traced.refusals import RefusedHere
+from grail.contract.language.over_limit import OverLimit
 from grail.contract.language.running import NO_ITEM, get_flow
 from grail.zk import location
 
@@ -119,6 +120,7 @@ def look_up_symbolic_key(
         misused(
             f"the table has {len(table):,} items, expected at most {MAX_TABLE_SIZE:,}",
             "store the items in a Map, and pass its entries to deploy()",
+            OverLimit,
         )
     keys = list(table)
     flow = get_flow()

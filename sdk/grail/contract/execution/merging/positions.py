@@ -19,6 +19,7 @@ from grail.contract.execution.functions.text_length import length
 from grail.contract.execution.merging import by_value
 from grail.contract.execution.merging.conditions import branch, identity, reject_call
 from grail.contract.execution.merging.lookups import find_item_index
+from grail.contract.language.over_limit import OverLimit
 from grail.contract.language.running import NO_ITEM, get_flow, misused
 
 MAX_SLICE_LENGTHS = 8
@@ -103,6 +104,7 @@ def read_slice(
         misused(
             f"the table has {len(items):,} items, expected at most {by_value.MAX_TABLE_SIZE:,}",
             "store the items in a Map, and pass its entries to deploy()",
+            OverLimit,
         )
     starts = _Position(start, len(items))
     stops = _Position(stop, len(items))
@@ -112,6 +114,7 @@ def read_slice(
             f"this slice has {case_count:,} (start, stop) pairs, expected at most "
             f"{by_value.MAX_TABLE_SIZE:,}",
             _LOOP_HINT,
+            OverLimit,
         )
     if reduce is identity:
         _check_length_count(range(len(items)), starts, stops, step)
@@ -131,6 +134,7 @@ def _check_length_count(indices: range, starts: _Position, stops: _Position, ste
         misused(
             f"this slice may have {len(lengths)} lengths, expected at most {MAX_SLICE_LENGTHS}",
             f"pass it directly to sum, min, max, any, all or len; or {_LOOP_HINT}",
+            OverLimit,
         )
 
 

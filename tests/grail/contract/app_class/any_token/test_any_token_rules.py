@@ -115,7 +115,7 @@ def test_circuits_and_plain_python_agree_for_every_pattern_of_equal_tokens():
         "tx.open(self.Box(token=a), {a: n, b: n})",
     ],
 )
-@pytest.mark.filterwarnings("ignore::grail.DeployWarning")
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_what_no_call_could_do_soundly_is_refused_with_its_line(body):
     source = f"{BOX}        {body}\n"
     with pytest.raises(InvalidInput, match=r"written\d+\.py:7"):

@@ -8,13 +8,15 @@ from merged_methods import compare
 from reference_models.unique_apps import choices
 from sample_apps.private_actions import find_marked_place, make_app
 
-from grail.contract.checks.privacy.suspects import find_likely_leaks
+from grail.contract.checks.privacy.suspects import find_certain_leaks, find_likely_leaks
 from grail.contract.language.private import PrivacyError
 from grail.contract.pipeline.pooled_compiler import trace_trials
 
 
 def list_warned_places(app):
-    return [f"{file}:{line}" for (file, line), _ in find_likely_leaks(app, trace_trials(app).runs)]
+    runs = trace_trials(app).runs
+    findings = dict.fromkeys([*find_likely_leaks(app, runs), *find_certain_leaks(app, runs)])
+    return [f"{file}:{line}" for (file, line), *_ in findings]
 
 
 @pytest.mark.parametrize(

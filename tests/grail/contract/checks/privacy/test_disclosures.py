@@ -1,20 +1,20 @@
 """The report of what each action shows, and the warnings about likely leaks."""
 
 import pickle
-import warnings
 
 import pytest
 from sample_apps.private_actions import MAP, SET, find_marked_place, make_app
 
 import grail
-from grail.contract.checks.privacy.suspects import find_likely_leaks
+from grail.contract.checks.privacy.suspects import find_certain_leaks, find_likely_leaks
 from grail.contract.pipeline.pooled_compiler import trace_trials
 from grail.errors import InvalidInput
 
 
 def list_warned_places(app):
-    findings = dict.fromkeys(find_likely_leaks(app, trace_trials(app).runs))
-    return [f"{file}:{line}" for (file, line), _ in findings]
+    runs = trace_trials(app).runs
+    findings = dict.fromkeys([*find_likely_leaks(app, runs), *find_certain_leaks(app, runs)])
+    return [f"{file}:{line}" for (file, line), *_ in findings]
 
 
 def test_the_report_has_each_public_use_of_each_argument():
@@ -190,9 +190,8 @@ def test_private_on_a_helper_alone_is_warned_of(type_, count):
     assert list_warned_places(app) == [find_marked_place(app)] * count
 
 
-def test_a_simulated_deploy_warns_of_an_unsalted_hash_in_a_large_class(monkeypatch):
+def test_a_simulated_deploy_rejects_an_unsalted_hash_in_a_large_class(monkeypatch):
     monkeypatch.setattr("grail.simulation.compiling.BUDGET", 1)
     alice = grail.simulate().wallet("alice")
-    with warnings.catch_warnings(record=True, action="always") as caught:
+    with pytest.raises(grail.errors.InvalidInput, match="salt"):
         alice.deploy(make_app("self.kept = grail.hash(n, 77)"), boss=alice)
-    assert [warning.category for warning in caught] == [grail.PrivacyWarning]

@@ -78,13 +78,13 @@ def test_a_revealed_quotient_is_rounded_down():
 
 
 @pytest.mark.parametrize("value", ["(n, n)", "[n]", "None", "note"])
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_circuits_and_simulations_reject_the_same_values(value):
     app = make_app(f"reveal({value})", "n: Private[U64], note: Note")
     with pytest.raises(InvalidInput, match="reveal"):
         trace_trials(app)
     alice = grail.simulate().wallet("alice")
-    with pytest.warns(grail.DeployWarning, match="reveal"):
-        deployed = alice.deploy(app, boss=alice)
+    deployed = alice.deploy(app, boss=alice)
     with pytest.raises(InvalidInput, match="reveal"):
         alice.use(deployed.run(1, grail.Note()))
 

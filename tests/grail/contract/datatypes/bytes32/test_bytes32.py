@@ -147,7 +147,7 @@ def source_of(line):
         "return a",
     ],
 )
-@pytest.mark.filterwarnings("ignore::grail.DeployWarning")
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_a_misuse_is_refused_with_its_line_in_both_ways(line):
     with pytest.raises(InvalidInput, match=r"written\d+\.py:[35]: "):
         Compiled(source_of(line))

@@ -114,6 +114,7 @@ def test_a_rule_under_another_name_hides_its_text_too():
         alice.use(app.show(alice.use(app.offer(secret)).opened[0], secret))
 
 
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_an_error_of_python_is_a_mistake_and_no_refusal():
     class Typo(grail.PooledApp):
         n: U64 = 0
@@ -123,7 +124,6 @@ def test_an_error_of_python_is_a_mistake_and_no_refusal():
             self.n = int("seven")
 
     alice = grail.simulate().wallet("alice")
-    with pytest.warns(grail.DeployWarning):
-        app = alice.deploy(Typo())
+    app = alice.deploy(Typo())
     with pytest.raises(ValueError, match="seven"):
         alice.use(app.run())

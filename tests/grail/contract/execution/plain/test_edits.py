@@ -105,12 +105,12 @@ def test_other_lines_and_another_python_are_no_edit(written, monkeypatch):
     assert [*map(count_of_warnings, pickles)] == [0, 0]
 
 
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_an_edit_that_was_saved_but_not_imported_before_the_pickle_is_seen(written):
     app = written()
     file = Path(sys.modules["till"].__file__)
     file.write_text(SOURCE.replace(*EDITS["a number"]) + "\n", encoding="utf-8")
-    with pytest.warns(UserWarning, match="reload"):
-        raw = pickled(app)
+    raw = pickled(app)
     written(*EDITS["a number"])
     assert count_of_warnings(raw) == 1
 

@@ -6,8 +6,7 @@ import pytest
 
 import grail
 from grail import U64, Interface, PooledApp, Token, action
-from grail.contract.checks import pitfalls
-from grail.contract.pipeline.pooled_compiler import _Compilation
+from grail.contract.pipeline.pooled_compiler import describe_for_deploy
 from grail.errors import Unsatisfied
 
 
@@ -55,16 +54,16 @@ def simulate(app):
 
 
 def trace(app):
-    pitfalls.warn_about_pitfalls(app, _Compilation(app).runs)
+    describe_for_deploy(app)
 
 
 @pytest.mark.parametrize("check", [simulate, trace])
 @pytest.mark.parametrize("app", [Annotated, Unannotated])
-def test_a_named_result_in_another_place_gets_one_warning_at_its_action(check, app):
+def test_a_named_result_in_another_place_is_rejected_at_its_action(check, app):
     check(InOrder)
-    with pytest.warns(UserWarning, match="ask") as caught:
+    line = app.quote.__code__.co_firstlineno
+    with pytest.raises(grail.errors.InvalidInput, match=f":{line}: .*ask"):
         check(app)
-    assert [each.lineno for each in caught] == [app.quote.__code__.co_firstlineno]
 
 
 class Desk(PooledApp):

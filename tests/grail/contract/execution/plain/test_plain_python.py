@@ -71,6 +71,7 @@ class Forgets(PooledApp):
         )
 
 
+@pytest.mark.usefixtures("unchecked_deploys")
 def test_what_is_no_field_is_forgotten_after_each_call():
     sim = grail.simulate()
     alice = sim.wallet("alice")

@@ -4,7 +4,6 @@ import linecache
 import pickle
 import sys
 import uuid
-import warnings
 from fractions import Fraction
 from types import ModuleType
 from unittest.mock import patch
@@ -178,7 +177,7 @@ def test_an_edit_of_a_metaclass_is_a_change(run):
 
 def test_a_constant_of_another_type_is_checked_again(run):
     deploy(run("FEE = 3", APP).Till)
-    with pytest.warns(grail.DeployWarning):
+    with pytest.raises(grail.errors.InvalidInput):
         deploy(run("FEE = 0.3").Till)
 
 
@@ -214,13 +213,6 @@ def test_an_unknown_value_counts_as_changed_but_is_not_called_an_edit(run):
     assert not DeployedClass(app).change()
     with pytest.warns(RulesWarning, match=r"\bK\b"):
         pickle.loads(pickle.dumps(deploy(app)))
-
-
-def test_what_the_quick_check_adds_to_a_table_is_no_edit(run):
-    with warnings.catch_warnings(action="ignore"):
-        sim = deploy(run("K = collections.defaultdict(int)", APP.replace("FEE", "K[1]")).Till)
-    [state] = sim.world.apps.values()
-    assert not state.app.as_deployed.change()
 
 
 def test_a_class_that_cloudpickle_has_sent_keeps_its_summary(run, monkeypatch):

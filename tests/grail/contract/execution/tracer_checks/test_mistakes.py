@@ -12,7 +12,7 @@ from grail.contract.execution.tracer_checks import endless_loops
 from grail.contract.pipeline.pooled_compiler import check_without_keys
 from grail.errors import InvalidInput, TooLarge
 
-pytestmark = pytest.mark.filterwarnings("ignore::grail.simulation.compiling.DeployWarning")
+pytestmark = pytest.mark.usefixtures("unchecked_deploys")
 
 HEAD = """import itertools, grail
 from typing import NamedTuple
