@@ -97,7 +97,7 @@ class FunctionTests:
                 # A helper may serve other apps, which pass None.
                 is_passed = self._index.is_helper_parameter(self._function, value)
                 if not is_passed and not self._index.may_be_none(self._function, value):
-                    cause = "this value is never None. Hint: test a map's key with `in`"
+                    cause = "this value is never None. Hint: delete it, or test a key with `in`"
                     yield ConstantTest(test, outcome, cause)
             case ast.Compare(left, _, [right]) if self._are_same(left, right):
                 if self._is_in_rule(test):  # elsewhere, generated code may well have it
