@@ -35,9 +35,7 @@ from grail.protocol.founding.statement import Statement
 from grail.protocol.requests import apps
 from grail.protocol.requests.attesting import Image
 from grail.protocol.requests.configuration import Configuration
-from grail.protocol.requests.frames import (
-    ROSTER_VIEW,
-)
+from grail.protocol.requests.frames import ROSTER_SAY, ROSTER_VIEW
 from grail.protocol.requests.key_frames import KeyTerms
 from grail.protocol.roster.heartbeat import SigningDomain
 from grail.protocol.roster.shown import RosterShown
@@ -54,11 +52,13 @@ from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.bootstrap.zones import operator_of
+from grail_devnet.image.measure import measured_before
 from grail_devnet.network import clusters
 from grail_devnet.network.enclave_socket import SocketTransport
 from grail_devnet.network.host_settings import tell_hosts
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.launcher import Launcher
+from grail_devnet.network.roster_text import rebuild_roster_text
 from grail_devnet.network.startup import READY_SECONDS, Plan, Progress, Started
 from grail_devnet.network.state import StateFolder
 from grail_host.founding import handover, next_roster
@@ -527,19 +527,38 @@ class RosterChange:
     async def has_key(self) -> None:
         """Return when the members of the newest roster on the chain have their shares of the key.
 
-        The members' hosts start this handover by themselves. Raises `Unavailable`.
+        The members' hosts start this handover by themselves. This also finishes a roster change
+        that was interrupted after its transaction was sent. Raises `Unavailable`.
         """
         session = await Session.open(self.file, await anyio.to_thread.run_sync(shipped))
         try:
-            # the last change may still lack blocks
-            if not (faucet := self._open_faucet()).can_mine:
-                await faucet.confirm_tx(session.nft_ports()[-1][0].txid, session.network.k)
+            # The transaction of an interrupted change may still lack blocks.
+            [nft] = session.ledger.holders(session.zkbtc.nft)
+            txid, depth = nft.outpoint.txid, session.network.k
+            if (await self.node.transaction_status(txid)).confirmations < depth:
+                await self._open_faucet().confirm_tx(txid, depth)
+                await session.refresh()
             await self._wait_for_key_shares(session.scopes()[-1])
+            await self._restore_roster_text(session.context().roster)
         finally:
             await session.close()
         # the last change was interrupted
         if self._list_live_operators(await self._find_pending_leavers()):
             await self._finish_keystore_handover(await self.newest())
+
+    async def _restore_roster_text(self, roster: Roster) -> None:
+        """Send the roster's text to the enclaves, if a stop during a change made them forget it."""
+        previous = await self.newest()
+        if previous.epoch >= roster.epoch:
+            return
+        seats = [_make_seat_statement(operator).seat for operator in self.file.operators]
+        builds = [measured_before(build).registers for build in self.folder.builds]
+        text = rebuild_roster_text(roster, previous, seats, builds).serialize()
+        await self._gather_from_operators(
+            self._list_live_operators(),
+            lambda operator: call_enclave(_make_enclave_client(operator), ROSTER_SAY, text),
+        )
+        await self.in_step(roster)
 
     async def _wait_for_key_shares(self, scope: Scope) -> None:
         """Return when the members of this scope's roster have their shares of the key."""

@@ -155,6 +155,7 @@ class RosterControls(DevnetHandle):
             report_progress = progress or bar
             report_progress("preparing the installed build")
             image = installed(self.folder, self.configuration)
+            self._portal.call(self._make_roster_change().has_key)
             newest_state = self._portal.call(self._make_roster_change().newest)
             if image.registers not in newest_state.images:
                 report_progress("the quorum accepts the new build")

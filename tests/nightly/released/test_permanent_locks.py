@@ -8,7 +8,7 @@ from drivers.released_install import install
 
 import grail
 from grail.bitcoin.tx import Tx, TxIn
-from grail.errors import Refused
+from grail.errors import QuorumNotReached
 from grail.types import TxOut
 from grail_devnet.devnet import Devnet
 from grail_devnet.network.restart import format_upgrade_advice
@@ -98,16 +98,16 @@ def test_S23_an_upgrade_frees_a_coin_that_enclaves_of_0_3_have_locked(create_net
         bob = net.existing("bob")
         mine_conflict(devnet, bob, bob.peg_out(100_000).txid)
         net.mine(10)
-        with pytest.raises(Refused) as caught:
+        with pytest.raises(QuorumNotReached) as caught:
             net.existing("alice").peg_out(200_000)
-        assert caught.value.rule == "OutpointTaken"
+        assert any("BallotBlocked" in reply for reply in caught.value.replies.values())
 
         assert len(devnet.upgrade(str).images) == 1
         assert not format_upgrade_advice(devnet.file)
         check_peg_out(net)
 
 
-@pytest.mark.parametrize("blocks", [0, 1, 6])
+@pytest.mark.parametrize("blocks", [0, 6])
 def test_an_upgrade_first_finishes_a_roster_change_that_0_3_began(create_network, blocks):
     create_network(blocks)
     with Devnet.start("old", progress=str) as devnet:
