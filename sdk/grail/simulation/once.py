@@ -94,6 +94,12 @@ def is_repeat(wallet: Owned, key: str | None) -> bool:
     return key is not None and _find_earlier_call(wallet, key) is not None
 
 
+def find_earlier_identity(wallet: Owned, key: str) -> object:
+    """Return the identity of the call that has paid under this key, or None."""
+    earlier_call = _find_earlier_call(wallet, key)
+    return earlier_call and earlier_call[0]
+
+
 def _find_earlier_call(wallet: Owned, key: str) -> Any:
     """Return the identity and the result of the call with a key, or None."""
     calls_by_key = wallet.simulation.world.done

@@ -19,5 +19,5 @@ def test_the_first_number_is_the_most_of_the_first_token(
     """A unit of zkBTC is worth 20,000 of TOK here: of the second there is more than enough."""
     monkeypatch.setattr(grail, "connect", lambda _name: nullcontext(life.net))
     before = life.reserve()
-    told("pool", "add", "POOL", "1000", "30000000", "--wallet", "alice")
+    told("pool", "add", "POOL", "1000", "21000000", "--wallet", "alice")
     assert life.reserve() == before + 1_000

@@ -112,7 +112,7 @@ def play(net: Connection) -> list[tuple[str, object]]:
     step("payment", alice.pay, 50_000, bob)
     refused("payment of more than is held", alice.pay, 10**9, bob)
     net.mine()
-    step("add to the pool", alice.add_liquidity, pool, 10_000, 50_000)
+    step("add to the pool", alice.add_liquidity, pool, 10_000, 50_000, min_out=1)
     net.mine()
     step("take from the pool", alice.remove_liquidity, pool, 10_000)
     net.mine()

@@ -197,7 +197,7 @@ def test_a_wallets_calls_take_only_their_own_token(net):
         lambda: alice.swap("POOL", "USD", "100 USD", min_out="1 USD"),
         lambda: alice.swap("POOL", "USD", "100 USD", min_out="1 sats"),
         lambda: alice.swap("POOL", "USD", buy="0.1 ETH", max_in="1 ETH"),
-        lambda: alice.add_liquidity("POOL", "2000 USD", "1 ETH"),
+        lambda: alice.add_liquidity("POOL", "2000 USD", "1 USD"),
         lambda: alice.remove_liquidity("POOL", "100 USD"),
         lambda: alice.use(net.app("POOL").swap("100 USD", True)),
         lambda: alice.together(at_least={"USD": "1 ETH"}),

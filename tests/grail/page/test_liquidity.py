@@ -208,3 +208,18 @@ def test_the_shell_quotes_adds_lists_collects_and_removes(served, monkeypatch):
     told("pool", "add", "SHARES", "600 USD", "-w", "tom")
     told("pool", "remove", "SHARES", "100%", "-w", "tom")
     assert list_positions(served, SHARES) == []
+
+
+def test_a_skewed_pool_takes_only_a_quote_which_states_its_loss_and_its_limit(served):
+    served.net.wallet("alice").swap("SHARES", "USD", "300_000 USD", min_out=1)
+    wish = {"amounts": {"USD": "500 USD"}}
+    before = served.units("tom", "USD")
+    done = shell("pool", "add", "SHARES", "500 USD", "-w", "tom")
+    assert "--terms" in done.stderr
+    assert served.units("tom", "USD") == before
+    quote = served.post(f"{SHARES}/quote-add", wallet="tom", **wish)
+    assert "you would lose" in quote["loss_warning"]
+    assert "you pay at most" in dict(quote["rows"])
+    receipt = served.post(f"{SHARES}/add", wallet="tom", terms=quote["terms"])
+    assert all(-int(receipt["gets"][name]) <= int(most) for name, most in quote["max_in"].items())
+    assert served.post(f"{SHARES}/remove", wallet="tom", part="max")["gets"]["USD"] != "0"

@@ -8,16 +8,16 @@ from dataclasses import replace
 from numbers import Integral
 from typing import Any, NamedTuple
 
-from grail.client.exchanges.liquidity import PART_HINT, read_shares
-from grail.client.liquidity.prices import PriceDirection
+from grail.client.liquidity.prices import PriceDirection, format_significant
 from grail.client.liquidity.provider import Provider, Stake
 from grail.client.liquidity.results import LiquidityPosition, LiquidityQuote
-from grail.client.liquidity.terms import ADD, Caps, LiquidityTerms, Request
+from grail.client.liquidity.terms import Caps, LiquidityTerms, Request
 from grail.client.max_amount.remainders import make_empty_error
 from grail.display.basis_points import PER_WHOLE, is_percentage, read_basis_points
 from grail.display.user_input import as_given, is_max_word, split_amount, whole
 from grail.errors import InvalidInput, WrongArguments
 from grail.wallet.amount_parser import (
+    convert_amount,
     parse_amount,
     parse_exchange_rate,
     read_amount_text,
@@ -25,14 +25,10 @@ from grail.wallet.amount_parser import (
 
 MAX_LISTED_IDS = 10
 
+PART_HINT = 'write a part such as "50%", or "max"'
 
-def has_built_in_form(pool: Any, request: Request, slippage: object) -> bool:
-    """Whether a call has one of the forms for which the built-in pool has limits of its own."""
-    options = request.prices, request.position, slippage
-    if isinstance(pool, LiquidityQuote | LiquidityTerms) or any(o is not None for o in options):
-        return False
-    is_relative = is_max_word if request.what == ADD else is_percentage
-    return not any(value is None or is_relative(value) for value in request.amounts)
+PRICE_TOLERANCE = 1e-6
+"""A typed price this near to the pool's means the pool's, which displays round to seven digits."""
 
 
 def split_quote(pool: Any, request: Request) -> tuple[Any, LiquidityTerms | None]:
@@ -86,7 +82,9 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
                 f"got two amounts of {market.names[side]}",
                 hint=f"pass one of each token: {' and '.join(market.names)}",
             )
-        typed[side] = whole(value, "units") if text is None else units
+        if text is None:
+            units = whole(value, provider.labels.format_unit(market.pair[side]))
+        typed[side] = units
     has_max = any(map(is_max_word, values))
     caps = [
         provider.count_spendable(token) if has_max and units is None else units
@@ -124,13 +122,50 @@ def read_range(provider: Provider, prices: Any) -> tuple[tuple[int, ...], PriceD
     unit = replace(read_amount_text(texts[0].partition(" per ")[0]), number="1")
     is_flipped = parse_amount(provider.labels, unit, market.pair).token == market.pair[0]
     open_ends = [math.inf if (ends[1] is None) != is_flipped else 0.0] if None in ends else []
-    lower, upper = map(provider.to_bound, sorted([*map(float, rates), *open_ends]))
+    direction = replace(direction, is_flipped=is_flipped)
+    low, high = sorted([*map(float, rates), *open_ends])
+    lower, upper = _round_range(provider, low, high)
     if lower >= upper:
-        raise InvalidInput(
-            f"{market.name} rounds both ends of {as_given(prices)} to the same price",
-            hint="widen the range",
-        )
-    return (lower, upper), replace(direction, is_flipped=is_flipped)
+        is_bid = high <= (provider.price or 0) * (1 + PRICE_TOLERANCE)
+        inner, step = (upper, -1) if is_bid else (lower, 1)
+        narrowest = sorted((inner, provider.find_next_bound(inner, step)))
+        raise _make_narrow_range_error(provider, prices, narrowest, direction)
+    return (lower, upper), direction
+
+
+def _round_range(provider: Provider, low: float, high: float) -> tuple[int, int]:
+    """Return the nearest bounds that keep a range on its side of the price.
+
+    A range across the price would also take the other token.
+    """
+    bounds = lower, upper = provider.to_bound(low), provider.to_bound(high)
+    price = provider.price
+    assert price is not None
+    rounded_low, rounded_high = provider.to_rates(bounds)
+    if high <= price * (1 + PRICE_TOLERANCE) and _is_above(rounded_high, price):
+        upper = provider.find_next_bound(upper, -1)
+    elif low >= price * (1 - PRICE_TOLERANCE) and _is_above(price, rounded_low):
+        lower = provider.find_next_bound(lower, 1)
+    return lower, upper
+
+
+def _is_above(rate: float, other: float) -> bool:
+    return rate > other and not math.isclose(rate, other, rel_tol=1e-12)
+
+
+def _make_narrow_range_error(
+    provider: Provider, prices: Any, bounds: Sequence[int], direction: PriceDirection
+) -> InvalidInput:
+    """Return the error for an empty range. Its hint has the valid range between `bounds`."""
+    low, high = direction.convert_range(provider.to_rates(bounds))
+    hint = "widen the range"
+    if 0 < low < high < math.inf:
+        ends = (format_significant(end).replace(",", "_") for end in (low, high))
+        hint += ", as in " + " to ".join(f'"{end} {direction.unit}"' for end in ends)
+    return InvalidInput(
+        f"{provider.market.name} rounds both ends of {as_given(prices)} to the same price",
+        hint=hint,
+    ).with_code("range_too_narrow", low=low, high=high, price_unit=direction.unit)
 
 
 def choose_stake(provider: Provider, position: Any) -> Stake:
@@ -181,7 +216,11 @@ def read_part(provider: Provider, stake: Stake, part: Any) -> int:
             message = f"got {as_given(part)}, expected 0.01% to 100%, in steps of 0.01%"
             raise InvalidInput(message, hint=hint) from None
     elif stake.id is None and part is not None:
-        size = read_shares(provider.labels, part, token)
+        try:
+            size = whole(convert_amount(provider.labels, part, token), "shares")
+        except InvalidInput as error:
+            error.hint = f"{PART_HINT}, or a whole number of shares"
+            raise
     else:
         raise InvalidInput(f"got {as_given(part)}, expected the part to remove", hint=hint)
     if size <= 0:

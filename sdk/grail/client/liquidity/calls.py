@@ -3,33 +3,41 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
-from fractions import Fraction
+from functools import partial
 from typing import Any
 
+from grail.apps.pool.quotes import pool_port
 from grail.calls.open_payments import tracks_payments
-from grail.calls.user_warnings import warn
 from grail.client.app_arguments import Arguments
 from grail.client.apps import related_apps
 from grail.client.async_app import JUST_MOVED, ActionOperation, AppReceipt, AsyncDeployedApp
-from grail.client.call_options import read_slippage
 from grail.client.exchanges.known_classes import attach_known_class, record_handle_classes
-from grail.client.exchanges.liquidity import PART_HINT
 from grail.client.exchanges.on_chain import find_exchange
-from grail.client.liquidity import guards
-from grail.client.liquidity.arguments import split_quote
+from grail.client.first_quote import FirstQuoteLimit, check_action
+from grail.client.liquidity.arguments import PART_HINT, split_quote
+from grail.client.liquidity.limits import Limits, check_terms
+from grail.client.liquidity.old_calls import OLD_SLIPPAGE, has_old_format, read_old_identity
 from grail.client.liquidity.on_chain import read_provider
 from grail.client.liquidity.provider import Provider
-from grail.client.liquidity.quoting import check_same_part, list_positions, quote_request, requote
+from grail.client.liquidity.quoting import (
+    check_same_part,
+    list_positions,
+    plan_request,
+    plan_without_guards,
+    quote_request,
+    requote,
+)
+from grail.client.liquidity.receipts import LiquidityReceipt
 from grail.client.liquidity.results import LiquidityPosition, LiquidityPositions, LiquidityQuote
 from grail.client.liquidity.runners import Flows
 from grail.client.liquidity.steps import Steps, run_now, run_yielding
 from grail.client.liquidity.terms import ADD, COLLECT, REMOVE, LiquidityTerms, Request
 from grail.client.max_amount.whole_balance import WholeBalance
 from grail.client.together.routes import check_deadline, reject_forked_pool
-from grail.client.trade_limits import NEXT_BLOCK_HINT
+from grail.client.trade_limits import NEXT_BLOCK_HINT, Quoted
 from grail.display.amounts import replace_hint
 from grail.display.basis_points import PER_WHOLE
 from grail.display.user_input import is_max_word, limit, whole
@@ -74,7 +82,8 @@ async def quote_add_liquidity(
 ) -> LiquidityQuote:
     """What `add_liquidity` would do now. Check the quote's `price`, which may be false.
 
-    `add_liquidity(quote)` sends it. Raises `Refused` if leaving at once would cost over a tenth.
+    `add_liquidity(quote)` sends it, and accepts the loss that its `warning` states. Raises
+    `Refused` if the pool would keep over a tenth of the deposit.
     """
     return await _quote(wallet, pool, Request(ADD, (a, b), prices, position))
 
@@ -95,7 +104,7 @@ async def collect_fees(
     fee_rate: int | None = None,
     fee_limit: int | None = None,
     once: str | None = None,
-) -> AppReceipt:
+) -> LiquidityReceipt:
     """Receive the unpaid fees of a range, and leave its liquidity in the pool.
 
     A wallet with several ranges names its `position`. Raises `InvalidInput` without fees.
@@ -146,13 +155,18 @@ class _Call:
     request: Request
     intent: bytes = b""
     first: LiquidityTerms | None = None
-    slippage: int = 0
-    min_out: Any = None
+    limits: Limits = field(default_factory=Limits)
     deadline: int | None = None
     balances: dict[App, WholeBalance] = field(default_factory=dict)
     latest: tuple[AppOnChain, Provider, LiquidityQuote] | None = None
-    warning: str | None = None
+    plans: Sequence[Planned] = ()
+    is_shown: bool = False
     is_resumed: bool = False
+
+    @property
+    def words(self) -> Request | None:
+        """The request, unless the user has sent a quote."""
+        return None if self.is_shown else self.request
 
     def read_provider(self, chain: AppOnChain | None = None) -> Provider:
         script = self.wallet.account.script
@@ -177,34 +191,54 @@ class _Call:
         else:
             if self.is_resumed and self.latest is None and self.request.what == REMOVE:
                 check_same_part(provider, self.request, self.first)
-            quote = yield from requote(provider, self.first, self.slippage)
-        if self.min_out is not None:
-            guards.check_min_out(provider, quote.terms, self.min_out)
-        if self.warning is None:
-            self.warning = quote.warning
+            quote = yield from requote(provider, self.first, self.limits, self.words)
         self.first = self.first or quote.terms
         self.latest = chain, provider, quote
         return quote
 
     def _make_first_quote(self, provider: Provider, chain: AppOnChain) -> Steps[LiquidityQuote]:
         """Quote the words, and compare that with the pool before others' unconfirmed calls."""
+        if self._has_attempt_at(chain):  # it has passed the guards of its time
+            quote = yield from plan_without_guards(provider, self.request)
+            self.limits.check_min_out(provider, quote.terms)
+            return quote
+        slippage = max(self.limits.choose_slippage(provider, self.request), JUST_MOVED)
         earlier_provider = None
-        if self.request.what != COLLECT and (main_utxo := self.app.pool_in_block()) is not None:
+        is_limited = self.request.what != COLLECT and slippage < PER_WHOLE
+        if is_limited and (main_utxo := self.app.pool_in_block()) is not None:
             rewound = related_apps.rewind_to_confirmed(self.app.session, chain)
             earlier_provider = self.read_provider(replace(rewound, pool=main_utxo))
-        quote = yield from quote_request(provider, self.request, is_seen=False)
+        quote = yield from plan_request(provider, self.request, self.limits)
         earlier = None
         if earlier_provider is not None:
             with suppress(GrailError):  # the call was not possible then
-                earlier = (yield from quote_request(earlier_provider, self.request)).terms
+                earlier = (yield from plan_without_guards(earlier_provider, self.request)).terms
         if earlier is not None and (earlier.what == ADD or earlier.size == quote.size):
-            tolerance = Fraction(max(self.slippage, JUST_MOVED), PER_WHOLE)
             try:
-                guards.check_terms(provider, earlier, quote.terms, tolerance)
+                check_terms(provider, earlier, quote.terms, slippage)
             except LimitMissed as error:
                 replace_hint(error, f"{NEXT_BLOCK_HINT}; or send a quote")
                 raise
         return quote
+
+    def _has_attempt_at(self, chain: AppOnChain) -> bool:
+        """Whether a stored transaction of this call spends the pool's current main UTXO."""
+        outbox, script = self.wallet.session.outbox, self.wallet.account.script
+        psbts = outbox.prepared.list(script, self.intent)
+        jobs = [*outbox.find_pending(script, self.intent), *(unsigned.job for unsigned in psbts)]
+        assert chain.pool is not None
+        return any(chain.pool.outpoint in job.spends for job in jobs)
+
+    def find_sent_quote(self, receipt: AppReceipt) -> LiquidityQuote | None:
+        """Return the quote of a receipt. A repeat's describes only a range that the wallet has."""
+        if self.latest is None:
+            return None
+        _, provider, quote = self.latest
+        if not receipt.earlier:
+            return quote
+        is_held = any(stake.bounds == quote.terms.bounds for stake in provider.list_stakes())
+        is_certain = self.is_shown or self.is_resumed or (quote.what == ADD and is_held)
+        return replace(quote, price_impact=None) if is_certain else None
 
     def read_arguments(self) -> Arguments:
         quote = run_now(self.update_quote())
@@ -233,8 +267,14 @@ class _Call:
         """See `QuoteLimit`."""
         assert self.latest is not None
         _, provider, quote = self.latest
-        tolerance = Fraction(self.slippage, PER_WHOLE)
-        guards.check_terms(provider, LiquidityTerms.decode(first), quote.terms, tolerance)
+        slippage = self.limits.choose_slippage(provider, self.words)
+        if not has_old_format(first):
+            check_terms(provider, LiquidityTerms.decode(first), quote.terms, slippage)
+        elif slippage < PER_WHOLE:
+            planned = self.plans[-1]
+            label = f"{self.app.name}: {quote.action}"
+            compare = partial(check_action, label=label, slippage=max(slippage, OLD_SLIPPAGE))
+            FirstQuoteLimit(Quoted.of(planned, self.app.views(planned.app)), compare).check(first)
 
 
 async def send_request(
@@ -248,23 +288,23 @@ async def send_request(
     fee_rate: int | None = None,
     fee_limit: int | None = None,
     once: str | None = None,
-) -> AppReceipt:
+) -> LiquidityReceipt:
     """Send a request, or the quote that stands in the place of `pool`."""
     reject_forked_pool(pool)
     pool, shown = split_quote(pool, request)
     fee_rate, max_fee = limit(fee_rate, "sat/vB"), FeeLimit(limit(fee_limit))
-    deadline, points = limit(deadline, "blocks"), read_slippage(slippage)
+    deadline, limits = limit(deadline, "blocks"), Limits.from_arguments(min_out, slippage)
     app = await _open_pool(wallet, pool)
-    identity = [bytes(app.contract), *(shown or request).words]
+    identity = _choose_identity(wallet, app, shown or request, once)
     intent = make_intent(request.what, identity, once)
-    call = _Call(wallet, app, request, intent, shown, points, min_out, deadline)
+    call = _Call(wallet, app, request, intent, shown, limits, deadline, is_shown=shown is not None)
 
     script, store = wallet.account.script, wallet.session.outbox.prepared
     is_watch_only = isinstance(wallet.account, WatchOnlyAccount)
     is_repeat = _has_earlier_attempt(wallet, intent, once)
-    limits = store.get_limits(script, intent) if is_repeat or is_watch_only else None
-    if shown is None and limits is not None and limits.quote is not None:
-        call.first, call.is_resumed = LiquidityTerms.decode(limits.quote), True
+    stored = store.get_limits(script, intent) if is_repeat or is_watch_only else None
+    if shown is None and stored and stored.quote is not None and not has_old_format(stored.quote):
+        call.first, call.is_resumed = LiquidityTerms.decode(stored.quote), True
     try:
         try:
             action = (await run_yielding(call.update_quote())).action
@@ -278,7 +318,11 @@ async def send_request(
         operation = await _make_operation(call, action, identity, max_fee)
         if shown is None:
             operation = _keep_first_terms(call, operation, is_watch_only=is_watch_only)
-        return await app.send(wallet, operation, once=once, fee_rate=fee_rate)
+        with ExitStack() as explanations:
+            for balance in call.balances.values() if request.what == REMOVE else ():
+                explanations.enter_context(balance.explain_missed_limit())
+            receipt = await app.send(wallet, operation, once=once, fee_rate=fee_rate)
+        return LiquidityReceipt.from_receipt(receipt, call.find_sent_quote(receipt))
     except GrailError as error:
         # A user who was told of a missed limit gets new limits with the next call.
         is_open = is_watch_only or _has_earlier_attempt(wallet, intent, once)
@@ -286,6 +330,19 @@ async def send_request(
         if isinstance(error, LimitMissed) or has_shrunk or not is_open:
             store.drop_limits(script, intent)
         raise
+
+
+def _choose_identity(
+    wallet: Payer, app: AsyncDeployedApp, call: Request | LiquidityTerms, once: str | None
+) -> list[object]:
+    """Return a call's words, unless an earlier release has stored the call under its units."""
+    contract = app.contract
+    if isinstance(call, Request) and contract.vk in wallet.session.apps.pools:
+        units = read_old_identity(wallet.labels, pool_port(wallet.session, contract), call)
+        identity: list[object] = [bytes(contract), *(units or ())]
+        if units and _has_earlier_attempt(wallet, make_intent(call.what, identity, once), once):
+            return identity
+    return [bytes(contract), *call.words]
 
 
 def _has_earlier_attempt(wallet: Payer, intent: bytes, once: str | None) -> bool:
@@ -307,12 +364,15 @@ async def _make_operation(
         fee_limit=max_fee,
         slippage=None,
     )
+    call.plans = operation.plans
 
     def build(funding: Purse) -> Assembled:
         assembled = operation.build(funding)
         call.check_plan(operation.plans[-1])
-        if len(operation.plans) == 1 and call.warning:
-            warn(UserWarning(call.warning))
+        if len(operation.plans) == 1:
+            assert call.latest is not None
+            _, provider, quote = call.latest
+            call.limits.warn_of_low_minimums(provider, quote.terms)
         return assembled
 
     def describe_remainder(_: Assembled) -> str:
@@ -325,7 +385,7 @@ async def _make_operation(
         build=build,
         deadline=call.deadline,
         remainder=describe_remainder,
-        signer_note=lambda: call.warning or "",
+        signer_note=lambda: call.latest[2].warning if call.latest else "",
     )
 
 

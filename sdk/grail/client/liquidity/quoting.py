@@ -8,21 +8,38 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
-from fractions import Fraction
 from typing import Any
 
 from msgspec import structs
 
+from grail.apps.pool.price_impact import format_loss, is_loss_too_high
 from grail.client.liquidity import guards
 from grail.client.liquidity.arguments import choose_stake, read_amounts, read_part, read_range
+from grail.client.liquidity.limits import Limits, check_not_shrunk, check_terms
+from grail.client.liquidity.losses import (
+    Deposit,
+    compute_kept,
+    compute_kept_of_each,
+    is_trade,
+    measure_loss_at,
+)
 from grail.client.liquidity.prices import PriceDirection
 from grail.client.liquidity.provider import OWN_CALL_HINT, Provider, Stake, Trial
 from grail.client.liquidity.results import LiquidityPosition, LiquidityPositions, LiquidityQuote
 from grail.client.liquidity.sizing import size_deposit
 from grail.client.liquidity.steps import Steps
-from grail.client.liquidity.terms import ADD, COLLECT, Caps, LiquidityTerms, Pair, Request
+from grail.client.liquidity.terms import (
+    ADD,
+    COLLECT,
+    Caps,
+    LiquidityTerms,
+    Pair,
+    Request,
+    limit_payments,
+)
 from grail.client.trade_limits import stale
 from grail.display.basis_points import PER_WHOLE
+from grail.display.user_input import SLIPPAGE
 from grail.errors import InsufficientFunds, InvalidInput, Refused, Unsatisfied
 
 
@@ -55,69 +72,92 @@ def describe_position(provider: Provider, stake: Stake) -> Steps[LiquidityPositi
     )
 
 
-def quote_request(
-    provider: Provider, request: Request, *, is_seen: bool = True
-) -> Steps[LiquidityQuote]:
-    """Quote a user's words. Raises `InvalidInput`, `Unsatisfied` and `Refused`.
+def quote_request(provider: Provider, request: Request) -> Steps[LiquidityQuote]:
+    """Quote a user's words for display. Raises `InvalidInput`, `Unsatisfied` and `Refused`.
 
-    Unless the user will see the quote, a deposit also has to pass `guards.check_unseen_deposit`.
+    A loss that `plan_request` would reject becomes the quote's `loss_warning`.
     """
-    provider.get_action(request.what, has_position=request.position_id is not None)
-    terms = LiquidityTerms(
-        contract=bytes(provider.market.contract),
-        sender=provider.sender,
-        what=request.what,
-        words=request.words,
-        position=None,
-        bounds=(),
-        size=0,
-        gets=(0, 0),
-        price=None,
-    )
-    if request.what != ADD:
-        stake = choose_stake(provider, request.position)
-        size = 0 if request.what == COLLECT else read_part(provider, stake, *request.amounts)
-        terms = structs.replace(terms, position=stake.id, bounds=stake.bounds, size=size)
-        return (yield from _quote_removal(provider, terms))
-    caps, typed = read_amounts(provider, request.amounts)
-    terms = structs.replace(terms, caps=caps, follows=None in typed)
-    if request.position is None:
-        bounds, direction = read_range(provider, request.prices)
-        terms = structs.replace(terms, bounds=bounds)
-    elif request.prices is None:
-        stake, direction = choose_stake(provider, request.position), provider.direction
-        terms = structs.replace(terms, position=stake.id, bounds=stake.bounds)
+    if request.what == ADD:
+        quote, deposit, typed = yield from _quote_typed_deposit(provider, request)
+        guards.check_exit(provider, quote)
+        terms = structs.replace(quote.terms, caps=limit_payments(quote.terms, SLIPPAGE))
+        quote = replace(quote, terms=terms)
     else:
-        raise InvalidInput("got position= and prices=, expected one of them", hint="omit one")
-    quote = yield from _quote_deposit(provider, terms, caps, direction)
-    if is_seen:
+        quote, loss = yield from _quote_typed_removal(provider, request)
+    try:
+        if request.what == ADD:
+            yield from guards.check_price_has_held(provider, quote, deposit, typed)
+            guards.check_own_loss(provider, quote)
+        else:
+            guards.check_removal_loss(provider, quote, loss)
+    except Refused as error:
+        warning = error.detail.removeprefix(guards.NOT_SENT)
+        return replace(quote, warning=warning, loss_warning=warning)
+    return quote
+
+
+def plan_request(provider: Provider, request: Request, limits: Limits) -> Steps[LiquidityQuote]:
+    """Return the call for the words of a user who sees no quote, if it passes all guards.
+
+    Raises `InvalidInput`, `Unsatisfied` and `Refused`.
+    """
+    if request.what != ADD:
+        quote, loss = yield from _quote_typed_removal(provider, request)
+        limits.check_min_out(provider, quote.terms)
+        guards.check_removal_loss(provider, quote, loss, limits.accepted_loss)
         return quote
-    warning = yield from guards.check_unseen_deposit(provider, quote, typed)
-    return replace(quote, warning=". ".join(filter(None, (warning, quote.warning))))
+    quote, deposit, typed = yield from _quote_typed_deposit(provider, request)
+    limits.check_min_out(provider, quote.terms)
+    if limits.states_price(provider, request) and quote.returns is not None:
+        return quote
+    guards.check_exit(provider, quote)
+    guards.check_amounts(provider, quote, typed)
+    yield from guards.check_price_has_held(provider, quote, deposit, typed)
+    # A minimum of shares does not limit the loss of an amount that follows.
+    accepted_loss = (limits.slippage or 0) if None in typed else limits.accepted_loss
+    guards.check_own_loss(provider, quote, accepted_loss)
+    # A user who accepts a high price impact knows that the pool is too thin for the deposit.
+    if not is_loss_too_high(guards.to_basis_points(quote.price_impact or 0)):
+        yield from guards.check_price_is_confirmed(provider, quote, deposit, typed)
+    return quote
 
 
-def requote(provider: Provider, shown: LiquidityTerms, slippage: int) -> Steps[LiquidityQuote]:
-    """Quote a call again, within `slippage` basis points of its terms. Raises `LimitMissed`."""
+def plan_without_guards(provider: Provider, request: Request) -> Steps[LiquidityQuote]:
+    """Return the call for a user's words, whatever it loses. Raises as `quote_request` does."""
+    if request.what == ADD:
+        return (yield from _quote_typed_deposit(provider, request))[0]
+    return (yield from _quote_typed_removal(provider, request))[0]
+
+
+def requote(
+    provider: Provider, shown: LiquidityTerms, limits: Limits, request: Request | None = None
+) -> Steps[LiquidityQuote]:
+    """Return a call for the pool's current state, within its terms. Raises `LimitMissed`.
+
+    `request` has the user's words, if the terms are those of their first attempt.
+    """
     if shown.sender != provider.sender:
         raise InvalidInput("this quote was made for another wallet", hint="make a new quote")
     if bool(shown.bounds) != provider.has_ranges or (shown.what == ADD and not any(shown.gets)):
         raise InvalidInput(
             f"this quote is not valid for {provider.market.name}", hint="make a new one"
         )
-    tolerance = Fraction(slippage, PER_WHOLE)
+    slippage = limits.choose_slippage(provider, request)
     try:
         if shown.what == ADD:
-            first, second = (
-                _limit_payment(-units, cap, tolerance)
-                for units, cap in zip(shown.gets, shown.caps, strict=True)
-            )
-            quote = yield from _quote_deposit(provider, shown, (first, second), provider.direction)
+            caps = limit_payments(shown, slippage)
+            quote, _ = yield from _quote_deposit(provider, shown, caps, provider.direction)
         else:
-            quote = yield from _quote_removal(provider, shown)
+            quote, _ = yield from _quote_removal(provider, shown)
     except (InvalidInput, InsufficientFunds, Unsatisfied) as error:
         message = f"not sent: the quote no longer fits {provider.market.name}: {error.args[0]}"
         raise stale(message, 0, shown.size, "make a new quote") from error
-    guards.check_terms(provider, shown, quote.terms, tolerance)
+    limits.check_min_out(provider, quote.terms)
+    check_terms(provider, shown, quote.terms, slippage)
+    if shown.what == ADD:
+        check_not_shrunk(provider, shown, quote.terms, slippage)
+        if (shown.kept or 0) >= guards.MIN_KEPT:
+            guards.check_exit(provider, quote)
     return quote
 
 
@@ -131,14 +171,51 @@ def check_same_part(provider: Provider, request: Request, first: LiquidityTerms)
     raise stale(message, 0, first.size, "repeat the call, to remove from its current liquidity")
 
 
-def _limit_payment(quoted: int, cap: int | None, tolerance: Fraction) -> int:
-    limit = int(quoted * (1 + tolerance))
-    return limit if cap is None else min(limit, cap)
+def _make_empty_terms(provider: Provider, request: Request) -> LiquidityTerms:
+    provider.get_action(request.what, has_position=request.position_id is not None)
+    return LiquidityTerms(
+        contract=bytes(provider.market.contract),
+        sender=provider.sender,
+        what=request.what,
+        words=request.words,
+        position=None,
+        bounds=(),
+        size=0,
+        gets=(0, 0),
+        price=None,
+    )
+
+
+def _quote_typed_deposit(
+    provider: Provider, request: Request
+) -> Steps[tuple[LiquidityQuote, Deposit, Caps]]:
+    """Return a deposit's quote, its trial, and the amounts that the user has typed as numbers."""
+    terms = _make_empty_terms(provider, request)
+    caps, typed = read_amounts(provider, request.amounts)
+    terms = structs.replace(terms, caps=caps, follows=None in typed)
+    if request.position is None:
+        bounds, direction = read_range(provider, request.prices)
+        terms = structs.replace(terms, bounds=bounds)
+    elif request.prices is None:
+        stake, direction = choose_stake(provider, request.position), provider.direction
+        terms = structs.replace(terms, position=stake.id, bounds=stake.bounds)
+    else:
+        raise InvalidInput("got position= and prices=, expected one of them", hint="omit one")
+    quote, deposit = yield from _quote_deposit(provider, terms, caps, direction)
+    return quote, deposit, typed
+
+
+def _quote_typed_removal(provider: Provider, request: Request) -> Steps[tuple[LiquidityQuote, int]]:
+    terms = _make_empty_terms(provider, request)
+    stake = choose_stake(provider, request.position)
+    size = 0 if request.what == COLLECT else read_part(provider, stake, *request.amounts)
+    terms = structs.replace(terms, position=stake.id, bounds=stake.bounds, size=size)
+    return (yield from _quote_removal(provider, terms))
 
 
 def _quote_deposit(
     provider: Provider, terms: LiquidityTerms, caps: Caps, direction: PriceDirection
-) -> Steps[LiquidityQuote]:
+) -> Steps[tuple[LiquidityQuote, Deposit]]:
     action = provider.get_action(ADD, has_position=terms.position is not None)
     old = None if terms.position is None else _find_quoted_stake(provider, terms)
     target = terms.bounds if old is None or old.id is None else (old.id,)
@@ -156,33 +233,43 @@ def _quote_deposit(
     size = trial.arguments[-1] if provider.has_ranges else trial.shares
     new = _check_deposited(provider, trial, old or Stake(None, terms.bounds, 0), size)
 
-    returns = kept = None
-    warning = f"{provider.market.name} would not let you leave the pool immediately"
-    with suppress(Unsatisfied):
+    deposit = Deposit(paid, sized.after, new, size)
+    terms = structs.replace(terms, size=size, gets=sized.gets, price=provider.price, kept=None)
+    quote = _make_quote(provider, terms, trial, direction)
+    try:
         returns = (yield from sized.after.remove(new, new.size)).gets
         if old is not None:
-            before = yield from start.remove(old, old.size)
-            returns = _subtract(returns, before.gets)
-        kept = guards.compute_kept(provider.price, paid, returns)
-        if provider.has_ranges:  # shares may rightly return another mix
-            kept = min(kept, guards.compute_kept_of_each(paid, returns))
-        loss = (
-            f"exiting {provider.market.name} immediately would cost {1 - kept:.1%} of the deposit"
-        )
-        warning = loss if kept < guards.FAIR_KEPT else ""
-        if kept < guards.MIN_KEPT:
-            raise Refused(
-                "PriceUnfair",
-                f"not sent: you would pay {provider.format_pair(paid)}, but {loss}",
-                got=f"{kept:.0%}",
-                expected=f"at least {guards.MIN_KEPT:.0%}",
-                hint="pass a larger amount if rounding causes this. Otherwise, avoid this pool",
-            )
-    terms = structs.replace(terms, size=size, gets=sized.gets, price=provider.price, kept=kept)
-    quote = _make_quote(provider, terms, trial, direction)
-    if kept is None or returns is None:
-        return replace(quote, warning=warning)
-    return replace(quote, returns=_label(provider, returns), warning=warning)
+            returns = _subtract(returns, (yield from start.remove(old, old.size)).gets)
+    except Unsatisfied:
+        warning = f"{provider.market.name} would not let you leave the pool immediately"
+        return replace(quote, warning=warning), deposit
+    quote = yield from _add_losses(provider, quote, deposit, returns)
+    return quote, deposit
+
+
+def _add_losses(
+    provider: Provider, quote: LiquidityQuote, deposit: Deposit, returns: Pair
+) -> Steps[LiquidityQuote]:
+    """Add what leaving at once `returns`, and what a deposit loses at the pool's price."""
+    kept = compute_kept(provider.price, deposit.paid, returns)
+    impact = None
+    if provider.has_ranges:
+        kept = min(kept, compute_kept_of_each(deposit.paid, returns))
+    elif provider.price is not None and is_trade(deposit.paid, returns):
+        # Leaving at once would undo the deposit's own move of the price, and so hide its cost.
+        loss = yield from measure_loss_at(deposit, provider.price)
+        impact = 1 - kept if loss is None else loss / PER_WHOLE
+    warning = ""
+    if (loss := guards.to_basis_points(impact or 1 - kept)) > guards.MAX_DEPOSIT_LOSS:
+        cause = f"exiting {provider.market.name} immediately" if impact is None else "price impact"
+        warning = f"{cause} would cost {format_loss(loss)} of the deposit"
+    return replace(
+        quote,
+        terms=structs.replace(quote.terms, kept=kept),
+        returns=_label(provider, returns),
+        price_impact=impact,
+        warning=warning,
+    )
 
 
 def _check_deposited(provider: Provider, trial: Trial, old: Stake, size: int) -> Stake:
@@ -200,7 +287,8 @@ def _check_deposited(provider: Provider, trial: Trial, old: Stake, size: int) ->
     raise _make_dishonest_error(provider, trial, "would not give you the position that you pay for")
 
 
-def _quote_removal(provider: Provider, terms: LiquidityTerms) -> Steps[LiquidityQuote]:
+def _quote_removal(provider: Provider, terms: LiquidityTerms) -> Steps[tuple[LiquidityQuote, int]]:
+    """Return a removal's quote, and the basis points that it pays less than its part is worth."""
     stake = _find_quoted_stake(provider, terms)
     name = provider.market.name
     if terms.size > stake.size:
@@ -223,15 +311,23 @@ def _quote_removal(provider: Provider, terms: LiquidityTerms) -> Steps[Liquidity
         raise InvalidInput(f"{name} would pay nothing for this part", hint="remove a larger part")
     terms = structs.replace(terms, gets=trial.gets, price=provider.price)
     quote = _make_quote(provider, terms, trial, provider.direction)
-    if stake.id is None and rest.size:
-        with suppress(Unsatisfied, Refused):
-            whole = (yield from provider.remove(stake, stake.size)).gets
-            due = [units * terms.size for units in whole]
-            kept = guards.compute_kept(provider.price, due, [n * stake.size for n in trial.gets])
-            if kept < guards.FAIR_KEPT:
-                loss = f"a partial removal pays {1 - kept:.1%} less per share than a full one"
-                return replace(quote, warning=loss)
-    return quote
+    loss = 0 if stake.id is not None else (yield from _measure_removal_loss(provider, terms))
+    if loss > guards.MAX_DEPOSIT_LOSS:
+        warning = f"these shares pay {format_loss(loss)} less than their part of {name}"
+        quote = replace(quote, warning=warning)
+    return quote, loss
+
+
+def _measure_removal_loss(provider: Provider, terms: LiquidityTerms) -> Steps[int]:
+    """Compare a removal with that of all providers' shares, or else with that of the wallet's."""
+    for shares in provider.market.shares, provider.shares:
+        if shares > terms.size:
+            with suppress(Unsatisfied, Refused, InvalidInput):
+                whole = (yield from provider.remove(Stake(None, (), shares), shares)).gets
+                due = [units * terms.size for units in whole]
+                kept = compute_kept(provider.price, due, [units * shares for units in terms.gets])
+                return guards.to_basis_points(1 - kept)
+    return 0
 
 
 def _find_quoted_stake(provider: Provider, terms: LiquidityTerms) -> Stake:

@@ -8,12 +8,13 @@ from dataclasses import dataclass, replace
 from typing import Any, Self
 
 from grail.client.liquidity.prices import PriceDirection, Range, format_significant
-from grail.client.liquidity.terms import ADD, COLLECT, REMOVE, LiquidityTerms
+from grail.client.liquidity.terms import ADD, COLLECT, REMOVE, LiquidityTerms, limit_payments
 from grail.display import Cell, Renderable, Table, amount
 from grail.display.amounts import Denomination
 from grail.display.frames import frame_of
 from grail.display.key_figures import abbreviate_id
 from grail.display.trade_figures import render_amount, render_trade
+from grail.display.user_input import SLIPPAGE
 from grail.markup import Html, card
 from grail.protocol.charms.app import Contract
 
@@ -192,7 +193,11 @@ class LiquidityQuote(_InPool):
     - `gets`: units by token; negative for what the wallet pays.
     - `returns`: what leaving right after a deposit would pay. None if the pool rejects that.
     - `size`, `share`: the shares and their part of the pool, or a range's liquidity and None.
-    - `warning`: says so if rounding or leaving at once costs over 1 %, or leaving is locked.
+    - `max_in`: the most units that a deposit pays of each token, at any `slippage`.
+    - `price_impact`: the part of its worth that a deposit loses, with fees, when traders restore
+      the pool's price. None if the deposit has the pool's mix, and so does not move the price.
+    - `warning`: says so if the call loses over 1 %, or leaving is locked.
+    - `loss_warning`: states a loss for which the call would be rejected without this quote.
     - `action`, `arguments`: the pool's own call. The wallet computes it again when it sends.
     - `terms`: what the call is held to.
     """
@@ -204,6 +209,15 @@ class LiquidityQuote(_InPool):
     arguments: tuple[int, ...]
     terms: LiquidityTerms
     _is_on_fork: bool
+    price_impact: float | None = None
+    loss_warning: str = ""
+
+    @property
+    def max_in(self) -> dict[str, int] | None:
+        """The most units that a deposit pays, by token. None for a removal."""
+        if self.what != ADD:
+            return None
+        return dict(zip(self.gets, limit_payments(self.terms, SLIPPAGE), strict=True))
 
     @property
     def what(self) -> str:
@@ -219,7 +233,8 @@ class LiquidityQuote(_InPool):
         """Plain values, ready for JSON. An open end of `prices` is None."""
         values = {"what": self.what, "gets": self.gets, "position": self.position}
         notes = {"returns": self.returns, "warning": self.warning, "terms": self.terms.encode()}
-        return values | self._common_as_dict() | notes
+        losses = {name: getattr(self, name) for name in ("max_in", "price_impact", "loss_warning")}
+        return values | self._common_as_dict() | losses | notes
 
     def _as_row(self) -> dict[str, Any]:
         gets = {f"gets {name}": units for name, units in self.gets.items()}
@@ -250,9 +265,24 @@ class LiquidityQuote(_InPool):
         rows = (
             [("after collected fees of", self._format_amounts(fees))] if any(fees.values()) else []
         )
+        max_in = self.max_in
+        if max_in is not None and [*max_in.values()] != [-units for units in self.terms.gets]:
+            rows.append(("you pay at most", self._format_amounts(max_in)))
+        rows += self._format_impact_rows()
         if self.returns is not None:
             rows.append(("leaving at once returns", self._format_amounts(self.returns)))
         return rows
+
+    def _format_impact_rows(self) -> list[tuple[str, str]]:
+        if self.price_impact is None:
+            return []
+        return [("price impact", f"{100 * self.price_impact:.2f} %, with the pool's fee")]
+
+    def format_receipt_rows(self) -> list[tuple[str, str]]:
+        """Return the rows that a receipt adds to its amounts: the range, or the price impact."""
+        if self._rates is None:
+            return self._format_impact_rows()
+        return [("range", self._direction.format_range(self._rates))]
 
     def _render_card(self) -> Iterator[Html]:
         call = _VERBS[self.what].replace(" ", "_")

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from grail.display.basis_points import PER_WHOLE
 from grail.display.user_input import is_max_word
 from grail.errors import GrailError, InvalidInput, WrongArguments
 from grail.protocol.charms.app import App, Contract
@@ -64,7 +65,8 @@ class LiquidityTerms(msgspec.Struct, frozen=True, kw_only=True):
     - `position`: the id of the position that changes. None for shares, and for a new range.
     - `size`: the shares, or the pool's measure of a range's liquidity.
     - `gets`: negative for a deposit, where it leaves out the fees that an increase collects.
-    - `caps`: the amounts that the user has allowed. If `follows`, the reserves decide their mix.
+    - `caps`: the amounts that the user has typed, or a quote's `max_in`. If `follows`, the reserves
+      decide their mix.
     - `price`: the pool's, in units of the second token per unit of the first.
     - `kept`: the part of a deposit's worth that leaving at once returns. None if that is rejected.
     """
@@ -102,6 +104,14 @@ class LiquidityTerms(msgspec.Struct, frozen=True, kw_only=True):
         except (msgspec.DecodeError, UnicodeError, RecursionError, TypeError, GrailError):
             pass
         raise InvalidInput("the terms of this quote are corrupt", hint="make a new quote")
+
+
+def limit_payments(terms: LiquidityTerms, slippage: int) -> Pair:
+    """Return the most that a deposit pays of each token, at a slippage in basis points."""
+    limits = [-units * (PER_WHOLE + slippage) // PER_WHOLE for units in terms.gets]
+    pairs = zip(limits, terms.caps, strict=True)
+    first, second = (limit if cap is None else min(limit, cap) for limit, cap in pairs)
+    return first, second
 
 
 def _is_within_limits(terms: LiquidityTerms) -> bool:

@@ -135,7 +135,7 @@ def choose_direction(provider: Provider, price_unit: str) -> PriceDirection:
 
 def to_api_fields(fields: dict[str, Any], *names: str) -> dict[str, Any]:
     """Return these fields of `as_dict()`, with strings for the integers."""
-    has_floats = "share", "prices", "price"
+    has_floats = "share", "prices", "price", "price_impact"
     return {
         name: fields[name] if name in has_floats else to_json_value(fields[name]) for name in names
     }

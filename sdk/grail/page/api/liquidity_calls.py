@@ -12,8 +12,10 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.liquidity import results
 from grail.client.liquidity.on_chain import read_provider
 from grail.client.liquidity.quoting import quote_request
+from grail.client.liquidity.receipts import LiquidityReceipt
 from grail.client.liquidity.steps import run_yielding
 from grail.client.liquidity.terms import ADD, LiquidityTerms, Request
+from grail.client.wallet import AsyncWallet
 from grail.display import amount
 from grail.display.user_input import MAX
 from grail.errors import InvalidInput
@@ -107,7 +109,9 @@ class LiquidityQuote(Struct):
     """What adding or removing would do now. `returns` is what leaving at once would pay back.
 
     `size` counts shares, or the pool's own measure of a range. A call with these `terms` trusts the
-    pool's `price`, which may be false: show it to the user, and the `warnings` too.
+    pool's `price`, which may be false: show it to the user, and the `warnings` too. It also accepts
+    the loss that a `loss_warning` states, so let the user confirm that. A deposit never pays more
+    than `max_in`. It has a `price_impact`, from 0 to 1, if it differs from the pool's mix.
     """
 
     gets: dict[str, Change]
@@ -119,6 +123,9 @@ class LiquidityQuote(Struct):
     price: float | None
     price_unit: str
     returns: dict[str, Amount] | None
+    max_in: dict[str, Amount] | None
+    price_impact: float | None
+    loss_warning: str
     terms: str
     rows: Rows
     decimals: Decimals
@@ -139,8 +146,6 @@ def _read_amounts(app: AsyncDeployedApp, wish: DepositWish) -> tuple[Any, Any]:
             labels, labels.show(token), value, [token], require_units=wish.require_units
         )
         texts.append(amount(units, labels.denomination(token)))
-    if len(texts) == 2 and token == read_provider(app).market.pair[0]:
-        texts.reverse()  # the built-in pool reads two amounts in its own order
     first, second, *_ = *texts, None, None
     return first, second
 
@@ -193,6 +198,14 @@ def _to_api_quote(
     )
 
 
+async def _to_api_receipt(
+    wallet: AsyncWallet, receipt: LiquidityReceipt, *, in_btc: bool
+) -> Receipt:
+    api_receipt = await to_api_receipt(wallet, receipt, in_btc=in_btc)
+    api_receipt.rows = [*receipt.liquidity_rows, *api_receipt.rows]
+    return api_receipt
+
+
 async def quote_add_liquidity(call: ApiCall, body: DepositWish) -> LiquidityQuote:
     """What a deposit would pay and get now. Nothing is sent."""
     app = await open_requested_pool(call)
@@ -237,7 +250,7 @@ async def add_liquidity(call: ApiCall, body: LiquidityDeposit) -> Receipt:
             fee_rate=body.fee_rate,
             once=call.once,
         )
-    api_receipt = await to_api_receipt(wallet, receipt, in_btc=body.in_btc)
+    api_receipt = await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)
     # Only the pool's author knows what its action returns. `returned` still has it.
     api_receipt.rows = [row for row in api_receipt.rows if row[0] != "result"]
     return api_receipt
@@ -257,7 +270,7 @@ async def remove_liquidity(call: ApiCall, body: LiquidityRemoval) -> Receipt:
             fee_rate=body.fee_rate,
             once=call.once,
         )
-    return await to_api_receipt(wallet, receipt, in_btc=body.in_btc)
+    return await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)
 
 
 async def collect_fees(call: ApiCall, body: FeeCollection) -> Receipt:
@@ -268,4 +281,4 @@ async def collect_fees(call: ApiCall, body: FeeCollection) -> Receipt:
         receipt = await wallet.collect_fees(
             app, position=read_position_id(body.position), fee_rate=body.fee_rate, once=call.once
         )
-    return await to_api_receipt(wallet, receipt, in_btc=body.in_btc)
+    return await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)

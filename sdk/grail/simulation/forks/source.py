@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from grail.client.liquidity.provider import Deploy
+from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.stored import Content
 from grail.wallet.account import Account
 
@@ -30,6 +31,7 @@ class ForkSource:
     - `guarded`: the addresses of all apps and of the vault, as owners.
     - `complete_owners`: the owners whose sats are all known; None if that holds for everybody.
     - `exchange_maps`: the maps of each exchange at the start, for its price history.
+    - `exchange_utxos`: the main UTXO of each exchange at the start, for its price at that time.
     - `accounts`: this machine's wallets by name, for notes and messages. A pickle omits them.
     - `deploys`: the deploy of each pool with ranges, for the check of a deposit's price.
     """
@@ -42,9 +44,10 @@ class ForkSource:
     exchange_maps: dict[bytes, Mapping[str, Content]] = field(default_factory=dict, repr=False)
     accounts: dict[str, Account] = field(default_factory=dict, repr=False)
     deploys: dict[bytes, Deploy] = field(default_factory=dict, repr=False)
+    exchange_utxos: dict[bytes, Coin] = field(default_factory=dict, repr=False)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"deploys": {}} | state)  # a pickle may lack it
+        vars(self).update({"deploys": {}, "exchange_utxos": {}} | state)  # a pickle may lack them
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "accounts": {}}

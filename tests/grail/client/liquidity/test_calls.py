@@ -1,6 +1,7 @@
 """Liquidity calls on a chain: without the class, interrupted, front-run, watch-only and forked."""
 
 import asyncio
+import json
 from contextlib import contextmanager
 
 import pytest
@@ -12,9 +13,10 @@ from sample_apps.liquidity_apps import BTC, HONEST, USD, Shop, count_moved
 from sample_apps.map_apps import elsewhere
 
 import grail
-from grail.client.liquidity import on_chain, runners
+from grail.client.liquidity import calls, guards, on_chain, runners
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Refused, Unavailable
 from grail.payments import steps
+from grail.payments.prepared_store import FirstLimits
 
 pytestmark = pytest.mark.devnet
 
@@ -238,7 +240,7 @@ def test_L35_a_call_without_a_quote_does_not_follow_an_unconfirmed_trade(
         monkeypatch.setattr(net.network.line, "automine", None)
         for each in net, other:
             monkeypatch.setattr(each.session, "automine", False)
-        mallory.swap(net.contract("V2"), net.token("USD"), 15_000 * USD, min_out=18 * 10**6)
+        mallory.swap(net.contract("V2"), net.token("USD"), 8_000 * USD, min_out=11 * 10**6)
     for call, amount in (alice.add_liquidity, "0.1 BTC"), (alice.remove_liquidity, "50%"):
         with pytest.raises(LimitMissed):
             call("V2", amount)
@@ -289,3 +291,100 @@ def test_other_tasks_run_while_an_async_wallet_quotes(net, alice, monkeypatch):
 
     assert net.portal.call(quote).gets["zkBTC"] == -BTC // 10
     assert len(set(ticks_at_runs)) == len(ticks_at_runs) > 2
+
+
+@pytest.mark.parametrize(("pool", "has_class"), [("POOL", False), ("V2", True), ("V2", False)])
+def test_L36_a_skewed_pool_is_rejected_for_six_blocks_as_on_a_fork(net, pool, has_class):
+    def skew_and_add(network):
+        alice, bob = network.wallet("alice"), network.wallet("bob")
+        bob.swap(pool, "USD", "40_000 USD", min_out=1)
+        network.mine(5)
+        with pytest.raises(Refused) as caught:
+            alice.add_liquidity(pool, "0.01 BTC")
+        assert caught.value.error_code == "price_moved"
+        network.mine()
+        return caught.value.details, alice.add_liquidity(pool, "0.01 BTC").gets
+
+    on_fork = skew_and_add(grail.simulate(fork=net))
+    with net.connect() as other:
+        if has_class:
+            other.app(pool, uniswap_v2.Pair)
+        assert skew_and_add(other) == on_fork
+
+
+def test_L36_a_watch_only_wallet_gets_no_psbt_for_a_skewed_pool(bob, carol):
+    bob.swap("POOL", "USD", "40_000 USD", min_out=1)
+    with pytest.raises(Refused) as caught:
+        carol.prepare.add_liquidity("POOL", "0.01 BTC")
+    assert caught.value.error_code == "price_moved"
+    quote = carol.quote_add_liquidity("POOL", "0.01 BTC")
+    assert quote.loss_warning
+    assert carol.add_liquidity(quote).gets["zkBTC"] == -BTC // 100
+
+
+def test_a_chain_has_the_declared_price_and_shows_the_range(net, bob):
+    pool = deploy_v3(net)
+    assert pool.price_of("zkBTC") == pytest.approx(65_000)  # although nothing trades
+    assert 100 * net.prices(pool)[-1].price == pytest.approx(65_000)
+    assert "wallet.liquidity(pool)" in str(pool.positions)
+    receipts = [bob.add_liquidity(pool, "1 BTC", prices=RANGE, once="range") for _ in range(2)]
+    [position] = bob.liquidity(pool)
+    for receipt in receipts:
+        assert receipt.prices == position.prices
+        assert f"{int(position.prices[1]):,}" in str(receipt)
+
+
+@contextmanager
+def as_in_0_14(*units):
+    """Store the block's calls as 0.14 did for the built-in pool: by units, and without terms."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(calls, "_choose_identity", lambda _, app, *__: [bytes(app.contract), *units])
+        patch.setattr(calls, "_keep_first_terms", lambda _, operation, **__: operation)
+        patch.setattr(guards, "check_amounts", lambda *_: None)
+        yield
+
+
+@pytest.mark.parametrize("step", ["sign_transaction", "mark_broadcast"])
+@pytest.mark.parametrize("once", [None, "old"])
+@pytest.mark.parametrize(
+    ("name", "arguments", "units"),
+    [
+        ("add_liquidity", ("0.01 BTC", "9_000 USD"), (10**6, 9_000 * USD)),
+        ("remove_liquidity", (10**6,), (10**6,)),
+        ("remove_liquidity", ("max",), ("max",)),
+    ],
+)
+def test_L31_a_payment_that_0_14_left_unfinished_pays_once(net, step, once, name, arguments, units):  # noqa: PLR0917
+    bob = net.wallet("bob")
+    call, shares = getattr(bob, name), bob.balance("POOL")
+    with as_in_0_14(*units), interrupted(step):
+        call("POOL", *arguments, once=once)
+    receipt = call("POOL", *arguments, once=once)
+    assert receipt.earlier
+    assert bob.balance("POOL") == shares + receipt.gets["POOL"] != shares
+    assert not list(net.session.unfinished)
+    if once:
+        assert call("POOL", *arguments, once=once).txid == receipt.txid
+
+
+def test_L31_a_psbt_of_0_14_keeps_its_limits(net, bob, carol):
+    amounts = "0.1 BTC", "6_500 USD"
+    with as_in_0_14(BTC // 10, 6_500 * USD):
+        first = carol.prepare.add_liquidity("POOL", *amounts)
+    store = net.session.outbox.prepared
+    [unsigned] = store.list(carol.script)
+
+    def store_first_quote(shares):
+        own = [[["", name], units] for name, units in {**first.gets, "POOL": shares}.items()]
+        quote = {"height": net.height, "own": own, "closed": [], "prices": [], "written": {}}
+        limits = FirstLimits(json.dumps(quote).encode(), None)
+        store.save_limits(carol.script, unsigned.job.intent, limits)
+
+    bob.swap("POOL", "USD", "500 USD")
+    store_first_quote(first.gets["POOL"])
+    carol.prepare.add_liquidity("POOL", *amounts)
+    assert {each.job.intent for each in store.list(carol.script)} == {unsigned.job.intent}
+    bob.swap("POOL", "USD", "500 USD")
+    store_first_quote(2 * first.gets["POOL"])
+    with pytest.raises(LimitMissed):
+        carol.prepare.add_liquidity("POOL", *amounts)

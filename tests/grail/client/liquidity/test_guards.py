@@ -158,12 +158,14 @@ def test_L33_bids_alone_do_not_confirm_a_low_price(sim, alice, mallory):
     check_unfair(alice, lambda: alice.add_liquidity("V3", "1 BTC", prices=("1_000 USD", None)))
 
 
-def test_L33_the_first_provider_of_a_narrow_range_is_told_who_vouches(sim, alice, mallory):
-    with sim.undo():
-        mallory.add_liquidity("V3", "1 BTC", prices=RANGE)  # the deployer is not warned
+def test_L33_only_its_deployer_trusts_the_first_price_of_an_empty_pool(sim, alice, mallory):
     move_price(sim, 66_000)
-    with pytest.warns(UserWarning, match="66,000 USD per BTC"):
-        assert alice.add_liquidity("V3", "1 BTC", prices=RANGE).gets["zkBTC"] == -BTC
+    with sim.undo():
+        mallory.add_liquidity("V3", "1 BTC", prices=RANGE)
+    error = check_unfair(alice, lambda: alice.add_liquidity("V3", "1 BTC", prices=RANGE))
+    assert float(error.details["price"]) == pytest.approx(66_000)
+    usd = int(error.details["amount1"])
+    assert alice.add_liquidity("V3", BTC, usd, prices=RANGE).gets["zkBTC"] == -BTC
 
 
 @pytest.mark.parametrize("trick", [apps.TAKES_THIRD_TOKEN, apps.TAKES_SATS, apps.TAKES_MORE])
@@ -199,15 +201,18 @@ def test_L34_the_wallet_owns_exactly_what_it_has_paid_for(alice, mallory, trick)
         assert caught.value.rule == "PriceUnfair"
 
 
-def test_L34_a_pool_that_keeps_a_part_is_rejected_or_warned_of(alice, mallory):
+def test_L34_a_pool_that_keeps_a_part_needs_a_quote_or_is_always_rejected(alice, mallory):
     shop = deploy_shop(mallory)
     mallory.use(shop.set_terms(50, 1))
     check_unfair(alice, lambda: alice.quote_add_liquidity(shop, "1 BTC"))
     mallory.use(shop.set_terms(95, 1))
     quote = alice.quote_add_liquidity(shop, "1 BTC")
     assert quote.returns["zkBTC"] == pytest.approx(0.9543 * BTC, rel=1e-3)
-    with pytest.warns(UserWarning, match="4.6%"):
-        alice.add_liquidity(shop, "1 BTC")
+    error = check_unfair(alice, lambda: alice.add_liquidity(shop, "1 BTC"))
+    assert (error.error_code, error.details["loss_bps"]) == ("costly_exit", "457")
+    assert quote.loss_warning
+    alice.add_liquidity(quote)
+    alice.add_liquidity(shop, "1 BTC", slippage="5%")
 
 
 class GreedyShelf(Shelf):
@@ -243,8 +248,8 @@ def test_L34_a_deposit_without_a_way_out_needs_a_quote(alice, mallory):
     check_unfair(alice, lambda: alice.add_liquidity(shop, "1 BTC"))
     quote = alice.quote_add_liquidity(shop, "1 BTC")
     assert quote.returns is None
-    with pytest.warns(UserWarning, match="leave"):
-        alice.add_liquidity(quote)
+    assert "leave" in quote.warning
+    alice.add_liquidity(quote)
 
 
 @pytest.mark.parametrize("terms", [(95, 1), (100, 10**12)])

@@ -185,11 +185,7 @@ def test_min_out_limits_shares_and_both_tokens(alice):
     alice.remove_liquidity("V2", "50%", min_out=("0.4 BTC", "32_000 USD"))
 
 
-def test_a_part_that_rounding_shrinks_warns_and_one_that_pays_nothing_is_rejected(alice):
-    alice.issue(10**6, "BAR")
-    alice.create_pool("BAR", 100, "USD", "100_000 USD", name="COARSE")
-    with pytest.warns(UserWarning, match="24.6%"):  # 1.98 BAR become 1
-        alice.remove_liquidity("COARSE", "2%")
+def test_a_part_that_pays_nothing_is_rejected(alice):
     alice.add_liquidity("STABLE", "1 USD")
     with pytest.raises((InvalidInput, Unsatisfied)):
         alice.remove_liquidity("STABLE", 1)
