@@ -8,7 +8,6 @@ from typing import Any
 
 from grail.client.exchanges.declarations import ExchangeState
 from grail.client.metrics.moments import NOW, Moment
-from grail.client.metrics.program import MetricProgram
 from grail.contract.language.liquidity_actions import find_declared_liquidity
 
 
@@ -24,7 +23,7 @@ def find_price_function(app_class: type) -> Callable[[Any], float] | None:
 
 
 def read_declared_price(
-    app_class: type, program: MetricProgram, state: ExchangeState
+    app_class: type, view_app: Callable[[Moment], Any], state: ExchangeState
 ) -> float | None:
     """Return the price in units per unit, or None unless the class declares a valid one.
 
@@ -33,7 +32,7 @@ def read_declared_price(
     if (compute_price := find_price_function(app_class)) is None:
         return None
     try:
-        price = float(compute_price(view_pool(program.view_app, state)))
+        price = float(compute_price(view_pool(view_app, state)))
     except Exception:  # noqa: BLE001 -- the author's code may raise anything
         return None
     return price if 0 < price < math.inf else None
