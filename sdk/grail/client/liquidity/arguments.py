@@ -15,7 +15,7 @@ from grail.client.liquidity.terms import Caps, LiquidityTerms, Request
 from grail.client.max_amount.remainders import make_empty_error
 from grail.display.basis_points import PER_WHOLE, is_percentage, read_basis_points
 from grail.display.user_input import as_given, is_max_word, split_amount, whole
-from grail.errors import InvalidInput, WrongArguments
+from grail.errors import InsufficientFunds, InvalidInput, WrongArguments
 from grail.wallet.amount_parser import (
     convert_amount,
     parse_amount,
@@ -185,6 +185,12 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
         ids += ["..."] if len(stakes) > MAX_LISTED_IDS else []
         raise InvalidInput(
             f"this wallet has {len(stakes):,} positions in {name}: {', '.join(ids)}", hint=hint
+        )
+    if not stakes and not provider.has_ranges and position is None:
+        raise InsufficientFunds(
+            f"this wallet has no shares of {name}",
+            hint="list its positions: wallet.liquidity(pool)",
+            token=provider.labels.show(provider.market.contract.token),
         )
     if not stakes:
         wanted = "liquidity" if position is None else f"position {position}"

@@ -175,9 +175,13 @@ class _Call:
     def _count_spendable(self, token: App) -> int:
         if token not in self.balances:
             self.balances[token] = WholeBalance(self.wallet, token, self.intent, is_trade=True)
-        with suppress(InsufficientFunds, ChainFull):
-            return self.balances[token].measure()  # it may have shrunk since an earlier PSBT
-        return self.balances[token].initial_units
+        balance = self.balances[token]
+        try:
+            return balance.measure()  # it may have shrunk since an earlier PSBT
+        except (InsufficientFunds, ChainFull):
+            if self.request.what == REMOVE and not balance.initial_units:
+                raise  # it names the shares that wait. A deposit may need only the other token.
+            return balance.initial_units
 
     def update_quote(self) -> Steps[LiquidityQuote]:
         """Return the quote for the pool's current state. Raises `Refused` beyond the limits."""

@@ -14,7 +14,8 @@ from grail.client.liquidity.losses import compute_kept, compute_worth
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.terms import ADD, LiquidityTerms, Request
 from grail.client.trade_limits import stale
-from grail.display.amounts import Denomination, short_amount
+from grail.display import amount
+from grail.display.amounts import Denomination
 from grail.display.basis_points import PER_WHOLE
 from grail.display.user_input import SLIPPAGE, as_given, at_least, is_max_word
 from grail.errors import InvalidInput
@@ -77,8 +78,8 @@ class Limits:
             check_minimum_scale(minimum.written, units, minimum.token, minimum.keyword)
             if units < minimum.units:
                 raise stale(
-                    f"not sent: you would get {short_amount(units, minimum.token)}, below your "
-                    f"minimum of {short_amount(minimum.units, minimum.token)}",
+                    f"not sent: you would get {amount(units, minimum.token)}, below your "
+                    f"minimum of {amount(minimum.units, minimum.token)}",
                     units,
                     minimum.units,
                     "pass a smaller min_out, or wait for a better price",
@@ -116,7 +117,7 @@ class Limits:
         minimums = []
         for side, (written, token) in enumerate(zip(min_out, market.pair, strict=True)):
             units = at_least(convert_amount(labels, written, token), "units") or 0
-            minimums.append(_Minimum(f"min_out[{side}]", written, units, market.denomination(side)))
+            minimums.append(_Minimum(f"min_out[{side}]", written, units, provider.tokens[side]))
         return minimums
 
 
