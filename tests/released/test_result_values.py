@@ -41,17 +41,19 @@ def test_the_values_of_several_columns_stay_exact() -> None:
     assert np.corrcoef(bids.to_numpy(float).T) == pytest.approx(1)
 
 
-def test_a_slowly_falling_column_is_taken_for_unix_times() -> None:
+def test_a_slowly_falling_column_needs_an_order() -> None:
     table = pd.DataFrame({"x": [1_700_000_900, 1_700_000_017], "price": [2.0, 3.0]})
-    with pytest.warns(UserWarning, match="order="):
-        assert read_prices(table).path == [3, 2]
+    with pytest.raises(grail.GrailError, match="order="):
+        read_prices(table)
+    assert read_prices(table, order="x").path == [3, 2]
     assert read_prices(table, order="oldest first").path == [2, 3]
 
 
 def test_a_rate_of_a_quantity_is_no_price_beside_another_column() -> None:
     table = pd.DataFrame({"day": [1, 2], "supply rate": [4.0, 5.0], "eth": [2.0, 3.0]})
-    with pytest.warns(UserWarning, match="column="):
-        assert read_prices(table).path == [2, 3]
+    with pytest.raises(grail.GrailError, match="column="):
+        read_prices(table)
+    assert read_prices(table, "eth").path == [2, 3]
     assert read_prices(table, "supply rate").path == [4, 5]
 
 

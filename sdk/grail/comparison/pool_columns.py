@@ -10,6 +10,7 @@ from dataclasses import replace
 from grail.comparison import cells
 from grail.comparison.price_table import PriceTable, split_words
 from grail.display.user_input import as_given
+from grail.errors import InvalidInput
 
 MAX_TICK = 887_272
 """Uniswap v3's largest tick."""
@@ -30,6 +31,7 @@ def convert_pool_column(
     """Convert a column of ticks or roots to prices. Return the table, and a warning or "".
 
     Other columns stay as they are. Cells that are not numbers stay too, for the reader to report.
+    Raises `InvalidInput` for a column that could have either ticks or prices.
     """
     words = {*split_words(table.name(index))}
     if words.isdisjoint({"tick", "ticks", "sqrt", "sqrtprice", "sqrtpricex", "root"}):
@@ -46,14 +48,10 @@ def convert_pool_column(
         if "root" in words and not places:
             return table, ""  # it may be a token's symbol
         kind, to_price = "square roots", lambda root: _square(root, places)
-    elif not _is_tick_name(table.name(index)) or not all(map(_is_tick, numbers)):
-        return table, ""
-    elif min(numbers) < 0 or _has_pool_columns(table):
+    elif _has_ticks(table, index, numbers):
         kind, to_price = "ticks", lambda tick: 1.0001**tick
-    elif "last" in words:
-        return table, ""  # a market's latest quote
     else:
-        return table, f"the column {name} is read as prices; for Uniswap's ticks, use 1.0001**tick"
+        return table, ""
     columns = [*table.columns]
     columns[index] = [
         cell if number is None else to_price(number)
@@ -63,6 +61,33 @@ def convert_pool_column(
         f"the column {name} has Uniswap's {kind}, which are converted to the price of token0 in "
         "token1, both in their smallest units; 1 / price is the other direction"
     )
+
+
+def _has_ticks(table: PriceTable, index: int, numbers: Sequence[float]) -> bool:
+    """Whether a column has a pool's ticks, and not a market's quotes. Raises if that is unclear."""
+    name = table.name(index)
+    if not _is_tick_name(name):
+        return False
+    is_from_pool = min(numbers) < 0 or _has_pool_columns(table)
+    are_ticks = all(map(_is_tick, numbers))
+    if is_from_pool == are_ticks:
+        return are_ticks
+    if "last" in split_words(name):  # a market's latest quote
+        return False
+    if are_ticks:
+        problem = "could have prices or Uniswap's ticks"
+        hint = "convert ticks with 1.0001**tick, and pass the result"
+    else:
+        number = next(number for number in numbers if not _is_tick(number))
+        problem = f"is in a pool's records, but {number:g} is not a tick"
+        hint = (
+            "if points separate thousands, pass the result of grail.read_prices(file, "
+            f'column={table.format_column_choices([index])}, decimal_mark=",")'
+        )
+    raise InvalidInput(
+        f"the column {as_given(name, 42)} {problem}",
+        hint=f'{hint}. If it has prices, name it "price"',
+    ).with_code("ambiguous_column")
 
 
 def _count_binary_places(name: str, roots: Sequence[float]) -> int:

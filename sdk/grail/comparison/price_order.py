@@ -85,10 +85,11 @@ def sort_rows_by_time(
         if _is_strictly_monotonic(
             times := cells.parse_time_candidates(time_cells)[0]
         ) and _are_spaced_as_times(times):
-            warning = (
-                f"the times are a guess: {table.describe_column(index)}; set order= to override"
-            )
-            return _sort_by_time_cells(table, times, [], prices)._replace(guess=warning)
+            choice = table.format_column_choices([index])
+            raise InvalidInput(
+                f"no column is named as times are, but {choice} looks like Unix times",
+                hint=f"pass order={choice} if it has the times; otherwise, pass {_ORDER_HINT}",
+            ).with_code("ambiguous_column")
     is_bare = all(
         not table.sample_column(index) or is_row_numbering(table.columns[index])
         for index in other_columns

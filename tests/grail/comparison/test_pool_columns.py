@@ -24,10 +24,9 @@ def read(tmp_path, columns, **options):
         return list(grail.read_prices(file, **options)), caught
 
 
-@pytest.mark.parametrize("options", [{}, {"column": "closeTick"}])
 @pytest.mark.parametrize("beside", ["currentLiquidity", "netAmount0"])
-def test_ticks_of_a_pool_become_prices(tmp_path, beside, options):
-    prices, caught = read(tmp_path, {beside: [7, 9, 4], "closeTick": TICKS}, **options)
+def test_ticks_of_a_pool_become_prices(tmp_path, beside):
+    prices, caught = read(tmp_path, {beside: [7, 9, 4], "closeTick": TICKS}, column="closeTick")
     assert prices == pytest.approx(PRICES)
     assert caught
 
@@ -73,10 +72,20 @@ def test_a_tick_that_qualifies_a_price_stays_also_beside_liquidity(tmp_path, nam
     assert read(tmp_path, columns, column=name) == ([108, 100, 103], [])
 
 
-def test_integers_that_could_be_either_stay_with_a_warning(tmp_path):
-    prices, caught = read(tmp_path, {"tick": [101, 102, 99]}, column="tick")
-    assert prices == [101, 102, 99]
-    assert len(caught) == 1
+def test_integers_that_could_be_ticks_or_prices_are_rejected(tmp_path):
+    with pytest.raises(InvalidInput) as rejected:
+        read(tmp_path, {"tick": [101, 102, 99]}, column="tick")
+    assert '"price"' in rejected.value.hint
+    assert read(tmp_path, {"price": [101, 102, 99]}) == ([101, 102, 99], [])
+
+
+def test_ticks_with_separated_thousands_are_not_read_as_prices(tmp_path):
+    columns = {"tick": [f"{tick:,}".replace(",", ".") for tick in TICKS], "liquidity": [7, 9, 4]}
+    with pytest.raises(InvalidInput) as rejected:
+        read(tmp_path, columns, column="tick")
+    assert 'decimal_mark=","' in rejected.value.hint
+    prices, _ = read(tmp_path, columns, column="tick", decimal_mark=",")
+    assert prices == pytest.approx(PRICES)
 
 
 def test_a_cell_that_is_not_a_tick_is_reported_at_its_line(tmp_path):

@@ -77,10 +77,11 @@ def test_a_scaled_price_keeps_its_digits_and_has_no_exponent(answer, scale):
 @pytest.mark.parametrize(
     ("first", "second", "mark"), [("65.000", "61.750", ","), ("65,000", "61,750", ".")]
 )
-def test_a_doubtful_decimal_mark_gets_a_warning_until_it_is_given(first, second, mark, olga):
+def test_a_doubtful_decimal_mark_is_rejected_until_it_is_given(first, second, mark, olga):
     text = f"date;close\n2025-03-01;{first}\n2025-03-02;{second}"
-    with pytest.warns(UserWarning, match="decimal_mark="):
+    with pytest.raises(InvalidInput) as rejected:
         read(text)
+    assert f'decimal_mark="{mark}" for 65000' in rejected.value.hint
     assert list(read(text, decimal_mark=mark)) == [65_000, 61_750]
     pool = olga.deploy(grail.Pool, asset_a="ETH", asset_b="USD", fee=30, a="10 ETH", b="20000 USD")
     assert "decimal_mark" not in grail.compare([pool], io.StringIO(text), traders=None).about

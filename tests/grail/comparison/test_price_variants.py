@@ -73,6 +73,7 @@ CLEAN = {
             "%Y%m%d %H%M%S",
         )
     },
+    "the only numbers": lines("date,venue,gold", "{t:%F},LBMA,{c}"),
     "compact dates": lines("date,close", "{t:%Y%m%d%H%M},{c}"),
     "Chinese names": lines("日期,收盘,开盘", '{t:%Y年%m月%d日},"{c:,}","{o:,}"'),
     "a terminal's export": lines(
@@ -116,7 +117,6 @@ CHOSEN = {
     "a position in a frame": (TICKERS, {"column": 1}),
     "a position in a file": (lines("", "{s},{o},{c},{n}"), {"column": 2}),
     "a position from the end": (lines("", "{s},{o},{c}"), {"column": -1}),
-    "a close without a header": (lines("", "{s},{o},{h},{l},{c},5"), {"column": "close"}),
     "a column of times": (lines("created,x,close", "2020-01-01,{s},{c}"), {"order": "x"}),
     "a direction": (lines("date,close", "{t:%F},{c}"), {"order": "newest first"}),
 }
@@ -145,16 +145,27 @@ ORDER_ONLY = {
 
 RESERVES = [2_000_000_000, 1_990_000_000, 1_970_000_000]
 
+UNCERTAIN = {
+    "open, high, low, close": (lines("", "{s}000,{o},{h},{l},{c},5,{s}999,0"), {"column": 4}),
+    "low, high, open, close": (json.dumps([[r[k] for k in "slhoc"] for r in ROWS]), {"column": 4}),
+    "open, close, high, low": (lines("", "{s},{o},{c},{h},{l},5"), {"column": 2}),
+    "candles that pandas saved": (lines("0,1,2,3,4", "{s},{o},{h},{l},{c}"), {"column": 4}),
+    "a root": (lines("time,sqrtPriceX96,eth_usd", "{t:%F},396{n},{c}"), {"column": "eth_usd"}),
+    "a kind of price": (lines("date,trades,tick price", "{t:%F},7,{c}"), {"column": "tick price"}),
+    "gas beside a token": (lines("date,gasPrice,eth", "{t:%F},7,{c}"), {"column": "eth"}),
+    "ids": (lines("date,pool_tx_index,position_id,eth", "{t:%F},7,9,{c}"), {"column": "eth"}),
+    "beside row numbers": (lines("id,last tick", "{n},{c}", 1), {"column": "last tick"}),
+    "a rate": (lines("date,rate,n", "{t:%F},{c},7"), {"column": "rate"}),
+    "an empty close": (lines("Date,Open,Close", "{t:%F},{c},"), {"column": "Open"}),
+    "a close without numbers": (lines("Date,Open,Close", "{t:%F},{c},?"), {"column": "Open"}),
+    **{
+        f"only {name}": (lines(f"Date,{name}", "{t:%F},{c}"), {"column": name})
+        for name in ("Volume", "total_volumes", "gasPrice", "Market Cap", "price_change", "TVL")
+    },
+    "unknown name of times": (lines("x,close", "{s},{c}"), {"order": "x"}),
+}
+
 GUESSED = {
-    "open, high, low, close": (lines("", "{s}000,{o},{h},{l},{c},5,{s}999,0"), "column="),
-    "low, high, open, close": (json.dumps([[r[k] for k in "slhoc"] for r in ROWS]), "column="),
-    "open, close, high, low": (lines("", "{s},{o},{c},{h},{l},5"), "column="),
-    "candles that pandas saved": (lines("0,1,2,3,4", "{s},{o},{h},{l},{c}"), "column="),
-    "a square root": (lines("time,sqrtPriceX96,eth_usd", "{t:%F},396{n},{c}"), "column="),
-    "a kind of price": (lines("date,trades,tick price", "{t:%F},7,{c}"), "column="),
-    "the rate of a tick": (lines("date,trades,gas,tick rate", "{t:%F},7,9,{c}"), "column="),
-    "the last tick": (lines("date,trades,gas,last tick", "{t:%F},7,9,{c}"), "column="),
-    "beside row numbers": (lines("id,last tick", "{n},{c}", 1), "column="),
     "a falling reserve": (pd.DataFrame({"price": PRICES, "reserve": RESERVES}), "order="),
     "a falling reserve without a name": (pd.DataFrame({"price": PRICES, 1: RESERVES}), "order="),
     "a slowly falling supply": (
@@ -170,8 +181,6 @@ GUESSED = {
         "date,close\n15.02.24,3000\n20.01.24,2000\n30.01.24,2200",
         "2024-02-15",
     ),
-    "a rate": (lines("date,rate,n", "{t:%F},{c},7"), "column="),
-    "unknown name of times": (lines("x,close", "{s},{c}"), "order="),
     "no times": (lines("jour,close", "{n} mars 2025,{c}", 1), "order="),
     "days before the first trade": (lines("Date,Value\n3/13/2025,0.00", "{t:%D},{c}", 1), "line 2"),
 }
@@ -202,6 +211,17 @@ def test_an_export_gives_its_prices_and_times(name):
 @pytest.mark.parametrize("name", ORDER_ONLY)
 def test_an_export_without_usable_times_gives_its_order(name):
     source, options = ORDER_ONLY[name]
+    assert read(source, **options).path == PRICES
+
+
+@pytest.mark.parametrize("name", UNCERTAIN)
+def test_no_column_is_guessed_and_the_hint_offers_the_right_one(name):
+    source, options = UNCERTAIN[name]
+    with pytest.raises(InvalidInput) as rejected:
+        read(source)
+    [(option, choice)] = options.items()
+    assert rejected.value.error_code == "ambiguous_column"
+    assert repr(choice) in rejected.value.hint.partition(f"{option}=")[2]
     assert read(source, **options).path == PRICES
 
 

@@ -1,0 +1,97 @@
+"""Finds the column of a table that certainly has its prices."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from grail.comparison import cells
+from grail.comparison.price_order import is_ordering_column
+from grail.comparison.price_table import (
+    QUANTITIES,
+    PriceTable,
+    find_price_keyword,
+    match_price_columns,
+    split_words,
+)
+from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+
+_PRICE_QUALIFIERS = {"close", "closing", "price", "last", "adj", "adjusted"}
+_PRICE_QUALIFIERS |= {"in", "usd", "usdt", "eur"}
+"""Words that leave no doubt about a name such as `Close/Last` or `price_usd`."""
+
+_NON_PRICE_WORDS = QUANTITIES - {"tick"}
+_NON_PRICE_WORDS |= {"log", "change", "chg", "impact", "return", "funding", "percent", "pct"}
+_NON_PRICE_WORDS |= {"volumen", "turnover", "marketcap", "tvl", "reserve", "balance", "trade"}
+_NON_PRICE_WORDS |= {"gas", "fee", "apr", "apy", "yield", "volatility", "id", "count", "tx"}
+"""Words in the names of numbers that are not a market's prices, in the singular."""
+
+
+def find_price_column(table: PriceTable) -> int:
+    """Return the column with a usual name such as Close, or else the only column of numbers.
+
+    Raises `InvalidInput`, which lists the candidates, if no column is certain.
+    """
+    numeric = _list_number_columns(table)
+    if not numeric:
+        first_row = as_given([column[0] for column in table.columns])
+        raise InvalidInput(
+            f"no column has prices; {table.locate_row(0)} is {first_row}",
+            hint="pass a column of numbers, such as 1234.5",
+        )
+    letters = {table.name(index): index for index in numeric}
+    if {"o", "h", "l", "c"} <= letters.keys():
+        return letters["c"]
+    usual = [index for index in range(len(table.columns)) if _has_usual_name(table, index)]
+    if best := match_price_columns(table, [index for index in usual if index in numeric]):
+        if len(best) > 1:
+            raise _make_choice_error(table, f"{len(best)} columns could have the prices", best)
+        return best[0]
+    for index in usual:
+        # The header of yfinance has the word Price above the dates.
+        if not any(map(cells.is_time, table.sample_column(index))):
+            problem = f"the column {as_given(table.name(index), 42)} has no numbers"
+            raise _make_choice_error(table, problem, numeric)
+    if len(numeric) > 1 or _names_other_numbers(table.name(numeric[0])):
+        numeric.sort(key=lambda index: _names_other_numbers(table.name(index)))
+        problem = f"no column is named as prices are, such as Close; {len(numeric)} "
+        problem += "column has numbers" if len(numeric) == 1 else "columns have numbers"
+        raise _make_choice_error(table, problem, numeric)
+    return numeric[0]
+
+
+def _list_number_columns(table: PriceTable) -> list[int]:
+    """Return the columns of numbers, without times and without the index that pandas writes."""
+    numeric = [
+        index
+        for index in range(len(table.columns))
+        if any(map(cells.is_number, table.sample_column(index)))
+        and not is_ordering_column(table, index)
+    ]
+    if len(numeric) > 1 and numeric[0] == 0 and not table.name(0):
+        has_names = any(map(table.name, numeric))
+        if has_names or cells.parse_time_candidates(table.sample_column(0)):
+            return numeric[1:]
+    return numeric
+
+
+def _has_usual_name(table: PriceTable, index: int) -> bool:
+    """Whether one row of the header calls a column a price. Another row may have a ticker."""
+    if not QUANTITIES.isdisjoint(split_words(table.name(index))):
+        return False
+    return any(map(_is_usual_name, table.labels[index]))
+
+
+def _is_usual_name(name: str) -> bool:
+    word = find_price_keyword(name)
+    return word not in {"", "rate"} and {*split_words(name)} <= {*_PRICE_QUALIFIERS, word}
+
+
+def _names_other_numbers(name: str) -> bool:
+    words = split_words(name)
+    return not _NON_PRICE_WORDS.isdisjoint([*words, *(word.removesuffix("s") for word in words)])
+
+
+def _make_choice_error(table: PriceTable, problem: str, candidates: Sequence[int]) -> InvalidInput:
+    hint = f"choose the prices with column=: {table.format_column_choices(candidates)}"
+    return InvalidInput(problem, hint=hint).with_code("ambiguous_column")
