@@ -24,6 +24,9 @@ class GuestConnection(Connection):
     It cannot save, revert or reorganise its devnet, or reach the devnet's processes.
     """
 
+    def _is_own_network(self) -> bool:
+        return True  # a mint only adds a peg-in and blocks, as every test may
+
     def _make_unsupported_error(self, call: str) -> NotOnThisNetwork:
         if call in ("without", "corrupt"):  # no devnet has these
             return super()._make_unsupported_error(call)

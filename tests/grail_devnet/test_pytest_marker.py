@@ -108,6 +108,11 @@ def test_a_marker_runs_cheats_in_a_simulation_and_an_unmarked_test_is_reported(p
             net.mint(net.zkbtc, 500, net.wallet("alice"))
             assert net.receipts[-1].txid
 
+        @pytest.mark.grail_network(mint=True)
+        def test_opted_in_for_another_token(net):
+            alice = net.wallet("alice")
+            net.mint(alice.issue(5, "GOLD").token, 500, alice)
+
         @pytest.mark.grail_network(simulate=True)
         def test_marked(net):
             alice = net.wallet("alice")
@@ -119,7 +124,7 @@ def test_a_marker_runs_cheats_in_a_simulation_and_an_unmarked_test_is_reported(p
             net.reorg(1)
     """)
     result = run_tests(pytester, "quick")
-    result.assert_outcomes(passed=2, skipped=2, failed=1)
+    result.assert_outcomes(passed=2, skipped=2, failed=2)
     result.stdout.fnmatch_lines(["2 tests *simulate=True*", "FAILED *test_no_network_can_run_it*"])
 
 
