@@ -2,14 +2,53 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from grail.client.app_history import History
 from grail.client.maps.views import Event
+from grail.client.record_frames import build_field_columns
 from grail.contract.compiled.description import Description
 from grail.display import Listed
+from grail.display.frames import frame, rows_to_columns
 from grail.display.user_input import as_given, whole
 from grail.errors import InvalidInput, WrongArguments
+
+_HEAD = ("height", "event")
+
+
+class EventList(Listed[Event]):
+    """Events, each with the height of its action."""
+
+    def __init__(self, title: str, rows: Sequence[tuple[int | str, Event]]) -> None:
+        heights = {id(event): height for height, event in rows}
+        super().__init__(
+            title,
+            _HEAD,
+            lambda event: (heights.get(id(event), ""), repr(event)),
+            (event for _, event in rows),
+        )
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        heights = (height for height, _ in self._rows())
+        return EventList, (self._said[0], [*zip(heights, self, strict=True)])
+
+    def to_frame(self) -> Any:
+        """A pandas DataFrame with a row for each event. Raises `Unavailable` without pandas.
+
+        After `height` and the printed `event`, it has the event's `name` and a column for each
+        value, in units. A value with one of these three names has a column such as `Paid.name`.
+        """
+        columns = rows_to_columns([_flatten_event(event) for event in self])
+        return frame(_HEAD, self._rows(), columns | build_field_columns(columns))
+
+
+def _flatten_event(event: Event) -> dict[str, Any]:
+    cells = {"name": event.name}
+    for name, value in event.as_dict()["values"].items():
+        is_taken = name in (*_HEAD, "name")
+        cells[f"{event.name}.{name}" if is_taken else name] = value
+    return cells
 
 
 def make_events_method(
@@ -41,21 +80,16 @@ def make_events_method(
             raise InvalidInput(
                 f"limit: got {limit}, expected at least 1", hint="omit limit to get all events"
             )
-        selected = []
-        heights = {}
-        for call in read_history(since=since, confirmations=confirmations):
-            for event in call.events:
-                if name in (None, event.name):
-                    selected.append(event)
-                    heights[id(event)] = "unconfirmed" if call.height is None else call.height
+        selected: list[tuple[int | str, Event]] = [
+            ("unconfirmed" if call.height is None else call.height, event)
+            for call in read_history(since=since, confirmations=confirmations)
+            for event in call.events
+            if name in (None, event.name)
+        ]
         if name is not None and not selected:
             check_name(name)
-        return Listed(
-            "events" if name is None else f"{name} events",
-            ("height", "event"),
-            lambda event: (heights.get(id(event), ""), repr(event)),
-            selected[-limit:] if limit else selected,
-        )
+        title = "events" if name is None else f"{name} events"
+        return EventList(title, selected[-limit:] if limit else selected)
 
     return events
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from grail.client.lists.entries import NumberColumn
 from grail.display.amounts import BTC, AmountText
 from grail.display.user_input import as_given
+from grail.errors import InvalidInput
+from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import (
     BITCOIN_UNITS,
     OTHER_BITCOIN_UNITS,
@@ -19,29 +21,35 @@ from grail.wallet.names import Labels
 _WORD = re.compile(r"(?:zk|[mu])BTC|[A-Z]?[a-z]+|[A-Z][A-Z0-9]*(?![a-z])")
 
 
-def explain_unit_conflict(labels: Labels, column: NumberColumn) -> str:
-    """Return a warning if the header names another unit than the column is read in; else ""."""
-    named = dict(_iter_header_units(labels, column.header))
+def check_header_unit(labels: Labels, column: NumberColumn, tokens: Collection[App]) -> None:
+    """Raise `InvalidInput` if the header names another unit than the column is read in.
+
+    `tokens` are those that the list's numbers may count.
+    """
+    named = dict(_iter_header_units(labels, column.header, () if column.unit else tokens))
     if len(named) != 1:  # `BTC (sats)`, or a price such as `BTC/USD`
-        return ""
+        return
     [(name, one)] = named.items()
     if column.unit is None:
-        # Bare numbers of a token with decimals have their own warning.
-        if one.token != labels.zkbtc or one.units == 1:
-            return ""
-        actual = "sats"
+        if one.units == 1 or (one.token != labels.zkbtc and one.token not in tokens):
+            return
+        actual = "the smallest units"
+        alternative = 'pass grail.Amounts(file, "units"), or rename the column'
     else:
         one_read = parse_amount(labels, column.unit)
         if one_read.token is None or one_read == one:
-            return ""
+            return
         is_bitcoin = one_read.token == labels.zkbtc
         actual = column.unit.raw or (
             column.unit.unit if is_bitcoin else labels.show(one_read.token)
         )
-    return (
-        f"the column {as_given(column.header, 40)} is read in {actual}, not in {name}. "
-        f"If it counts {name}, {_suggest_unit(labels, name, one)}; if not, rename the column"
-    )
+        if one_read.token != one.token and name.upper() in actual.upper():
+            return  # `USD` above amounts of USDC, or `BTC` above WBTC
+        alternative = "rename the column"
+    raise InvalidInput(
+        f"the column {as_given(column.header, 40)} would be read in {actual}, not in {name}",
+        hint=f"if it counts {name}, {_suggest_unit(labels, name, one)}; if not, {alternative}",
+    ).with_code("ambiguous_amount")
 
 
 def _suggest_unit(labels: Labels, name: str, one: ParsedAmount) -> str:
@@ -49,14 +57,18 @@ def _suggest_unit(labels: Labels, name: str, one: ParsedAmount) -> str:
         name = {1: "sats", BTC.scale: BTC.name}.get(one.units, "")
     if not name:
         return "convert its numbers"
-    return f'pass grail.Amounts(file, "{name}"), or @FILE:{name}'
+    return f'write {name} after each number, or pass grail.Amounts(file, "{name}") or @FILE:{name}'
 
 
-def _iter_header_units(labels: Labels, header: str) -> Iterator[tuple[str, ParsedAmount]]:
+def _iter_header_units(
+    labels: Labels, header: str, tokens: Collection[App]
+) -> Iterator[tuple[str, ParsedAmount]]:
     """Yield each unit that a header names, with the worth of one of it."""
     words = _WORD.findall(header[:100].replace("₿", " BTC "))
     if {"per", "price", "rate"} & {word.lower() for word in words[1:]}:
         return  # in `BTC price`, bitcoin is not the unit
+    if "units" in map(str.lower, words):
+        return
     for word in words:
         token = labels.known(word)
         lower = word.lower()
@@ -64,6 +76,6 @@ def _iter_header_units(labels: Labels, header: str) -> Iterator[tuple[str, Parse
             yield word, parse_amount(labels, AmountText("1", word))
         elif token is None and lower in OTHER_BITCOIN_UNITS:
             yield word, ParsedAmount(10 ** OTHER_BITCOIN_UNITS[lower], labels.zkbtc)
-        # A token may be called REWARD, and a column `reward`.
-        elif token is not None and word.isupper() and token in labels.decimals:
-            yield word, ParsedAmount(labels.denomination(token).scale, token)
+        # An unrelated token may be called REWARD, and a column `reward`.
+        elif token is not None and token in labels.decimals and (word.isupper() or token in tokens):
+            yield labels.show(token), ParsedAmount(labels.denomination(token).scale, token)

@@ -14,7 +14,7 @@ from grail.client.app_history import AppEvent
 from grail.client.maps.views import Event
 from grail.display import notebook
 from grail.display.user_input import as_given
-from grail.errors import Reorganised, WrongArguments
+from grail.errors import InvalidInput, Reorganised, WrongArguments
 from grail.keeper.backend import Backend, Feed
 from grail.keeper.progress import Cursor
 
@@ -117,8 +117,11 @@ def _are_in_one_file(first: CodeType, second: CodeType) -> bool:
     return first.co_filename == second.co_filename and first.co_firstlineno != second.co_firstlineno
 
 
-def warn_of_name_clash(new: Handler, replaced: Sequence[Handler]) -> None:
-    """Warn if a handler replaces another one, although both are probably meant to run."""
+def check_name_clash(new: Handler, replaced: Sequence[Handler]) -> None:
+    """Raise `InvalidInput` if a script's handler would replace another one of that script.
+
+    A new cell may mean to replace a handler named `_`, so that only gives a warning.
+    """
     function = inspect.unwrap(new.function)
     if not replaced or not inspect.isfunction(function):
         return
@@ -126,8 +129,13 @@ def warn_of_name_clash(new: Handler, replaced: Sequence[Handler]) -> None:
     old_codes = [inspect.unwrap(old.function).__code__ for old in replaced]
     if code in old_codes:  # the same cell has run again
         return
-    is_in_script = notebook.shell() is None and _are_in_one_file(code, old_codes[0])
-    if new.name == "_" or is_in_script:
+    if notebook.shell() is None and _are_in_one_file(code, old_codes[0]):
+        raise InvalidInput(
+            f"two handlers are named {new.name}, in lines {old_codes[0].co_firstlineno} and "
+            f"{code.co_firstlineno}: the second would stop the first",
+            hint="rename one of them to run both, or delete the first",
+        )
+    if new.name == "_":
         message = (
             f"the handler {new.name} replaces an earlier one of that name, which no longer runs. "
             "To run both, give them different names"

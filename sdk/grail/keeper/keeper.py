@@ -24,8 +24,8 @@ from grail.keeper.handlers import (
     Handler,
     Subscription,
     check_handler_signature,
+    check_name_clash,
     get_function_name,
-    warn_of_name_clash,
 )
 from grail.payments.operation import require_idempotency_keys
 
@@ -164,7 +164,7 @@ class Keeper(StaysHere, Renderable):
     def _add_handler(self, new: Handler) -> None:
         self._check_running()
         others = [old for old in self._handlers if not new.redefines(old)]
-        warn_of_name_clash(new, [old for old in self._handlers if old not in others])
+        check_name_clash(new, [old for old in self._handlers if old not in others])
         if new.events is not None:
             if any(old.events and old.events.id == new.events.id for old in others):
                 raise InvalidInput(

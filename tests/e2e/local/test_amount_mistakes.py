@@ -1,6 +1,5 @@
 """Calls that look right, and that would hash, mint or store another amount than the user means."""
 
-import warnings
 from typing import ClassVar
 
 import pytest
@@ -26,26 +25,25 @@ def chain():
 
 
 @pytest.mark.parametrize("text", ["731 USD", "0.731BTC", "731 sats", "731 vUSD", "731 USD@ann"])
-def test_hashing_a_written_amount_warns_without_quoting_it(text):
-    with pytest.warns(UserWarning, match="parse_units") as caught:
+def test_hashing_a_written_amount_is_rejected_without_quoting_it(text):
+    with pytest.raises(InvalidInput, match="parse_units") as rejected:
         grail.hash(text, 7)
-    assert caught[0].filename == __file__
-    assert "731" not in str(caught[0].message)
+    assert "731" not in f"{rejected.value} {rejected.value.hint}"
 
 
 @pytest.mark.parametrize(
     "text",
     ["3 apples", "4 July", "500", "USD", "12ABC", "7KQ2Z", "2027 Q1", "5 PM", "100 MHz", "1INCH"],
 )
-def test_hashing_other_text_does_not_warn(text):
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        grail.hash(text, 7)
-    assert not caught
+def test_other_text_is_hashed(text):
+    assert grail.hash(text, 7) != grail.hash(text, 8)
 
 
-def test_a_method_gets_the_same_hash_without_a_warning(chain):
-    with pytest.warns(UserWarning, match="parse_units"):
-        answer = grail.hash("500 USD")
+def test_a_subclass_of_str_gets_the_hash_of_a_methods_text(chain):
+    class Text(str):
+        __slots__ = ()
+
+    answer = grail.hash(Text("500 USD"))
     for net in grail.simulate(), chain:
         alice = net.wallet("alice")
         assert alice.use(alice.deploy(Riddle()).solve(answer)).action == "solve"

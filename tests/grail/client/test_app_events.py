@@ -6,7 +6,6 @@ import pytest
 
 import grail
 from grail import U64, Token, action
-from grail.client.name_clashes import AppWarning
 from grail.errors import InvalidInput
 
 
@@ -105,8 +104,20 @@ def test_own_members_win_and_shares_give_no_warning(alice, gold):
         _ = alice.deploy(Calendar).events
 
 
-def test_reading_the_shares_of_an_app_that_has_none_warns_of_its_field(alice, jar):
-    with pytest.warns(AppWarning, match=r"state\.token") as caught:
-        assert jar.token == jar.contract.token
-    assert caught[0].filename == __file__
-    assert alice.balance().units(jar) == 0  # the SDK's own read gives no warning
+def test_the_frame_of_events_has_their_values_also_after_a_pickle(alice):
+    jar = alice.deploy(Jar(token=alice.issue(100).token))
+    for amount in (5, 7):
+        alice.use(jar.give(amount))
+    assert list(jar.events("Gave").to_frame()["amount"]) == [5, 7]
+    for events in jar.events(), pickle.loads(pickle.dumps(jar.events())):
+        frame = events.to_frame()
+        assert list(frame["name"]) == ["Gave", "Thanked"] * 2
+        assert (frame["amount"].sum(), frame["Thanked.height"].sum()) == (12, 14)
+    assert jar.events("Closed").to_frame().empty
+
+
+def test_the_shares_of_an_app_that_has_none_do_not_pass_for_its_field(alice, jar):
+    with pytest.raises(InvalidInput, match=r"state\.token.*contract\.token"):
+        _ = jar.token
+    assert jar.state.token != jar.contract.token
+    assert alice.balance().units(jar) == 0  # the SDK's own read is accepted

@@ -3,6 +3,7 @@
 import pickle
 from contextlib import nullcontext
 from dataclasses import dataclass
+from decimal import Decimal
 from typing import Annotated, NamedTuple
 
 import pytest
@@ -287,11 +288,15 @@ def test_forms_and_commands_check_declarations_without_the_class(chain, served):
         chain.app("DESK").double("1 ETH")
 
 
-def test_a_form_that_was_accepted_before_only_warns(chain, served):
+def test_a_form_or_a_command_never_pays_another_token(chain, served):
+    def put(status, amount):
+        form = {"wallet": "alice", "require_units": True, "arguments": {"amount": amount}}
+        return served.post("apps/DESK/use/put", status, **form)
+
     deploy_desk(chain, Undeclared)
-    receipt = served.post("apps/DESK/use/put", wallet="alice", arguments={"amount": "1 ETH"})
-    [warning] = receipt["warnings"]
-    assert "1,000.000007 USD" in warning
+    assert shell("app", "use", "DESK", "put", "1 ETH", "-w", "alice").returncode == 2
+    [units] = put(400, "1 ETH")["hint"].split('"')[1::2]
+    assert put(200, units)["gets"] == {"USD": "-1000000007"}
 
 
 def test_every_amount_of_bitcoin_takes_the_same_forms(chain, served):
@@ -359,11 +364,24 @@ def test_a_command_reads_a_first_price_as_python_does(chain, monkeypatch):
     assert (chain.app("S").state.price, chain.decimals("S")) == (2 * 10**8, 2)
 
 
+def test_a_fee_does_not_hide_that_an_amount_pays_another_token(net):
+    alice, shop = net.wallet("alice"), deploy_shop(net)
+    with pytest.raises(InvalidInput, match=r"101\.00 USD") as rejected:
+        alice.use(shop.buy("0.1 ETH"))
+    assert rejected.value.error_code == "wrong_token"
+    [units] = rejected.value.hint.split('"')[1::2]
+    assert alice.use(shop.buy(units)).gets["USD"] == -101 * 10**6
+
+
+def test_a_decimal_is_accepted_for_a_number_that_is_not_an_amount(sim):
+    alice, desk = sim.wallet("alice"), deploy_desk(sim, Declared)
+    assert_rejected(alice, lambda: alice.use(desk.put(Decimal(1), 144)))
+    assert alice.use(desk.put(1, Decimal(144))).gets == {"USD": -8}
+
+
 def test_a_doubtful_amount_warns(net):
     alice, shop = net.wallet("alice"), deploy_shop(net)
     shop.preview(alice, shop.buy("100 USD"))
-    with pytest.warns(UserWarning, match="101.00 USD"):
-        shop.preview(alice, shop.buy("0.1 ETH"))
     with pytest.warns(UserWarning, match="0.10 ETH"):
         shop.preview(alice, shop.both("100 USD"))
 

@@ -1,10 +1,11 @@
-"""`save` warns if its name is a file's, and the hint's way keeps the state."""
+"""`save` rejects a file's name, and the hint's way keeps the state."""
 
 from pathlib import Path
 
 import pytest
 
 import grail
+from grail.errors import InvalidInput
 
 
 @pytest.fixture(scope="module", params=["simulation", "chain"])
@@ -16,20 +17,16 @@ def net(request):
 
 
 @pytest.mark.parametrize("name", ["market.pkl", "lesson/market.pickle", "./market", r"C:\market"])
-def test_a_files_name_warns_and_still_names_the_state(net, name):
-    with pytest.warns(UserWarning, match=r"grail\.dump") as caught:
+def test_a_files_name_is_rejected(net, name):
+    with pytest.raises(InvalidInput) as rejected:
         net.save(name)
-    assert [each.filename for each in caught] == [__file__]
-    net.wallet("teacher").transfer("GOLD", 1, net.wallet("pupil"))
-    net.revert(name)
-    assert net.wallet("teacher").balance("GOLD") == 1_000
+    assert "grail.dump" in rejected.value.hint
 
 
-@pytest.mark.filterwarnings("error")
-def test_only_a_path_warns(net):
-    for name in "funded", "v1.2", "BTC/USD", "after.deploy":
+def test_only_a_path_is_rejected(net):
+    for name in "before", "v1.2", "BTC/USD", "after.deploy":
         net.save(name)
-    with pytest.warns(UserWarning, match="no file"):
+    with pytest.raises(InvalidInput, match="no file"):
         net.save(Path("market"))
 
 

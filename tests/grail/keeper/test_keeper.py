@@ -324,10 +324,15 @@ def test_handlers_named_underscore_all_run_also_after_their_cell_runs_again(sim)
     assert calls == [1, 2] * 3
 
 
-def test_a_script_that_repeats_a_handlers_name_gets_a_warning(sim):
-    script = "@keeper.on_block\ndef sweep(): pass\n" * 2
-    with pytest.warns(UserWarning, match="sweep"):
-        exec(script, {"keeper": sim.erin.keep()})
+def test_a_script_cannot_stop_a_handler_by_repeating_its_name(sim):
+    calls = []
+    names = {"keeper": sim.erin.keep(), "calls": calls}
+    script = "@keeper.on_block\ndef {}(): calls.append({})\n"
+    with pytest.raises(InvalidInput, match="sweep"):
+        exec(script.format("sweep", 1) + script.format("sweep", 2), names)
+    exec(script.format("report", 2), names)
+    names["keeper"].step()
+    assert calls == [1, 2]
 
 
 def test_only_a_chain_can_wait_for_blocks(sim):

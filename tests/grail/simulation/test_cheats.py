@@ -4,7 +4,6 @@
 
 import io
 import pickle
-import warnings
 from dataclasses import dataclass
 from enum import Enum
 from unittest.mock import patch
@@ -225,18 +224,17 @@ def test_a_chain_sets_no_field_and_replays_no_mint_of_shares(sim, chain):
 
 
 @pytest.mark.parametrize("name", ["fee", "weights", "credit"])
-def test_assigning_to_a_field_of_a_handle_warns(store, name):
-    with pytest.warns(AppWarning, match=r"sim\.set") as warnings:
+def test_assigning_to_a_field_of_a_handle_raises(store, name):
+    with pytest.raises(AttributeError, match=r"sim\.set"):
         setattr(store, name, 5)
-    assert warnings[0].filename == __file__
+    assert name not in vars(store)
 
 
-@pytest.mark.filterwarnings("error::grail.client.name_clashes.AppWarning")
-def test_a_handle_on_a_chain_warns_only_of_fields(chain):
+def test_a_handle_on_a_chain_rejects_only_fields(chain):
     tally = chain.wallet("alice").deploy(Tally)
     for handle in (tally, tally.inner):
         handle.remark = "no field"
-        with pytest.raises(AppWarning):
+        with pytest.raises(AttributeError):
             handle.description = 5
 
 
@@ -253,20 +251,13 @@ def test_travel_takes_days_or_blocks(sim, chain):
             net.travel(1, days=1)
 
 
-@pytest.mark.parametrize(("minutes", "blocks"), [(1, 0), (5, 0), (8, 1), (15, 2)])
-def test_a_short_step_is_rounded_with_a_warning(sim, chain, minutes, blocks):
+@pytest.mark.parametrize(("minutes", "blocks"), [(1, 1), (5, 1), (8, 1), (15, 2)])
+def test_a_step_that_rounding_would_distort_is_rejected(sim, chain, minutes, blocks):
     for net in (sim, chain):
         height = net.height
-        with pytest.warns(UserWarning, match="rounded") as caught:
-            assert net.travel(days=minutes / 1_440) == height + blocks
-        assert caught[0].filename == __file__
-
-
-def test_a_loop_of_short_steps_warns_once(sim):
-    with warnings.catch_warnings(record=True, action="default") as caught:
-        for minutes in (1, 2, 8):
-            sim.travel(days=minutes / 1_440)
-    assert len(caught) == 1
+        with pytest.raises(InvalidInput) as rejected:
+            net.travel(days=minutes / 1_440)
+        assert net.travel(int(rejected.value.hint.split()[-1])) == height + blocks
 
 
 def test_too_long_a_step_names_the_limit_in_days(chain):

@@ -3,6 +3,7 @@
 import asyncio
 import inspect
 import warnings
+from functools import partial
 
 import pytest
 from scenarios.page_world import Amm
@@ -10,6 +11,7 @@ from scenarios.page_world import Amm
 import grail
 from grail import U64, Map, Owner, action
 from grail.client.name_clashes import AppWarning
+from grail.errors import InvalidInput
 
 
 class OwnMembers(Amm):
@@ -108,12 +110,18 @@ def test_the_own_members_of_a_class_win(net):
         _ = app.quote
 
 
-def test_a_member_that_hides_a_field_warns(net):
+def test_a_member_that_hides_a_field_is_reported(net):
     app = net.wallet("alice").deploy(Hidden())
     assert not hasattr(app, "quote")
     names = "positions", "waiting", "height", "network", "actions", "name"
     for name in names:
-        with pytest.warns(AppWarning, match=f"app.state.{name}"):
+        is_meaningless = name in ("positions", "waiting")
+        expect = (
+            partial(pytest.raises, InvalidInput)
+            if is_meaningless
+            else partial(pytest.warns, AppWarning)
+        )
+        with expect(match=f"app.state.{name}"):
             getattr(app, name)
     with warnings.catch_warnings(action="error"):
         net.wallet("alice").use(app.enter())

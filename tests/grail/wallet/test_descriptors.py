@@ -87,10 +87,13 @@ def test_a_known_layout_keeps_its_key_beside_other_descriptors():
     assert parse_descriptor(f"{write('1')}\n{write()}", REGTEST) == change
 
 
-@pytest.mark.filterwarnings("error")
-def test_an_accounts_own_key_gets_a_warning_and_an_addresss_key_does_not():
-    with pytest.warns(UserWarning, match=r"/0/\*"):
-        assert parse_descriptor(write().replace("/0/*", ""), REGTEST).key != KEY.key
+def test_an_accounts_own_key_is_accepted_only_as_a_plain_key():
+    with pytest.raises(InvalidInput) as rejected:
+        parse_descriptor(write().replace("/0/*", ""), REGTEST)
+    assert "/0/*" in rejected.value.hint
+    own_key = parse_descriptor(rejected.value.hint.split()[-1], REGTEST)
+    assert own_key.key != KEY.key
+    assert own_key.origin == KEY.origin[:-8]
     assert parse_descriptor(f"tr({CAROL.keys.xpub('m/86h/1h/0h/0/0')})", REGTEST).key == KEY.key
 
 

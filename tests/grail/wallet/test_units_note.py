@@ -235,7 +235,7 @@ def test_the_note_survives_a_pickle_and_advice_that_the_api_drops():
     assert count_notes(error.hint, error_to_problem(error).hint) == {1}
 
 
-def test_a_decimal_in_a_maximum_or_a_quote_warns_only_with_decimals(net):
+def test_a_decimal_in_a_maximum_or_a_quote_is_rejected_only_with_decimals(net):
     alice = net.wallet("alice")
     number = Decimal(1_100_000)
     for call in (
@@ -245,9 +245,8 @@ def test_a_decimal_in_a_maximum_or_a_quote_warns_only_with_decimals(net):
         lambda token: net.pool(f"{token}POOL").quote("GOLD", buy=number),
     ):
         call("TIN")
-        with pytest.warns(UserWarning, match="Decimal") as caught:
+        with pytest.raises(InvalidInput, match="Decimal"):
             call("USD")
-        assert len(caught) == 1
 
 
 def test_a_fork_knows_the_tokens_of_an_apps_callee(served):

@@ -7,7 +7,7 @@ several of its type. A table that can be right as it stands is read, with a warn
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -76,13 +76,13 @@ def extract_rows_below_header(
     head = InputRow(head.location, names)
     expanded = record_columns.expand_records(schema, names)
     present = _drop_absent_fields(expanded, names, rows, reader)
-    table = _extract_columns(present, head, rows, reader, may_guess=present == expanded)
+    table = _extract_columns(present, head, rows, reader, has_all=present == expanded)
     entry_rows = [
         InputRow(location, schema.gather_row(present.columns, cells))
         for location, cells in table.rows
     ]
-    conflicts = _iter_conflict_warnings(present, names, rows, reader)
-    return EntryTable(entry_rows, table.notes, [*table.warnings, *conflicts], table.headers)
+    _check_record_forms_agree(present, names, rows, reader)
+    return EntryTable(entry_rows, table.notes, table.warnings, table.headers)
 
 
 def read_header_names(head: InputRow, rows: Sequence[InputRow]) -> list[str]:
@@ -156,10 +156,10 @@ def _fits_in_order(
     )
 
 
-def _iter_conflict_warnings(
+def _check_record_forms_agree(
     schema: RowSchema, names: Sequence[str], rows: Sequence[InputRow], reader: CellReader
-) -> Iterator[str]:
-    """Warn if a frame's columns `terms` and `terms.cliff` differ, since only the first is read."""
+) -> None:
+    """Raise if a frame's columns `terms` and `terms.cliff` differ, since only the first is read."""
     for record in schema.columns:
         leaves = [leaf for leaf in record.walk() if not leaf.children]
         if not record.children or not all(part.name in names for part in (record, *leaves)):
@@ -173,11 +173,11 @@ def _iter_conflict_warnings(
                 if reader.can_read(record, form)
             }
             if len(numbers) > 1:
-                yield (
-                    f"{location}: the column {record.name} is read, and differs from "
-                    f"{', '.join(leaf.name for leaf in leaves)}. Delete one of the two forms"
-                )
-                break
+                raise InvalidInput(
+                    f"{location}: the column {record.name} differs from "
+                    f"{', '.join(leaf.name for leaf in leaves)}",
+                    hint=f"delete either the column {record.name}, or the columns of its fields",
+                ).with_code("ambiguous_column")
 
 
 def check_split_numbers(
@@ -206,11 +206,11 @@ def check_split_numbers(
 
 
 def _extract_columns(
-    schema: RowSchema, head: InputRow, rows: list[InputRow], reader: CellReader, *, may_guess: bool
+    schema: RowSchema, head: InputRow, rows: list[InputRow], reader: CellReader, *, has_all: bool
 ) -> EntryTable:
     names = head.cells
     indices, warnings = _choose_columns(schema, head, rows[:SAMPLE_ROWS], reader)
-    indices, guess_warnings = _review_field_guesses(schema, head, indices, may_guess=may_guess)
+    indices, guess_warnings = _review_field_guesses(schema, head, indices, has_all=has_all)
     warnings += guess_warnings
     check_split_numbers(schema.columns, indices, rows)
     key_index = indices[0]
@@ -240,11 +240,11 @@ def _extract_columns(
 
 
 def _review_field_guesses(
-    schema: RowSchema, head: InputRow, indices: Sequence[int], *, may_guess: bool
+    schema: RowSchema, head: InputRow, indices: Sequence[int], *, has_all: bool
 ) -> tuple[list[int], list[str]]:
-    """Check the fields whose columns have other names. Returns the final indices, and warnings.
+    """Return the final indices, and warnings. Raises if a field's column has an unrelated name.
 
-    Unless `may_guess`, the table lacks some fields, so a spare column is no evidence for another.
+    Named tuples only get a warning, since their order is evidence if the table `has_all` fields.
     """
     names = head.cells
     chosen = dict(zip(schema.columns, indices, strict=True))
@@ -268,10 +268,11 @@ def _review_field_guesses(
     mapping = ", ".join(
         f"{column.name} from {as_given(names[chosen[column]], 40)}" for column in doubtful
     )
-    advice = "give each column its field's name, or delete it if it means something else"
-    if not may_guess and any(column.has_default for column in doubtful):
-        raise InvalidInput(f"{head.location}: cannot tell whether to read {mapping}", hint=advice)
-    return list(chosen.values()), [f"{head.location}: guessed {mapping}. Check that, and {advice}"]
+    hint = "give each column its field's name, or delete it if it means something else"
+    if schema.prefers_order and (has_all or not any(column.has_default for column in doubtful)):
+        return list(chosen.values()), [f"{head.location}: read {mapping}. Check that, and {hint}"]
+    message = f"{head.location}: cannot tell whether to read {mapping}"
+    raise InvalidInput(message, hint=hint).with_code("ambiguous_column")
 
 
 def check_ignored_column(
@@ -352,10 +353,11 @@ def _choose_columns(
         value_kind = _get_column_kind(EntryField("", schema.values[0].value_type))
         is_same_kind = _get_column_kind(schema.keys[0]) == value_kind
         if is_same_kind and _score_as_value_name(key) > _score_as_value_name(value):
-            warnings.append(
-                f"{head.location}: the keys come from {as_given(key, 40)}, and the values from "
-                f"{as_given(value, 40)}. To choose, name the columns 'key' and 'value'"
-            )
+            raise InvalidInput(
+                f"{head.location}: the keys would come from {as_given(key, 40)}, and the values "
+                f"from {as_given(value, 40)}",
+                hint="name the columns 'key' and 'value'",
+            ).with_code("ambiguous_column")
     for part in unmatched:
         # as the only column after the keys, it is where the author has put the values
         is_guess = len(names) > len(columns) or index_by_part[part] < index_by_part[0]
@@ -370,12 +372,13 @@ def _choose_columns(
     ):
         # An explorer lists a holder's units as Quantity, and their worth in dollars as Value.
         value = names[index_by_part[len(columns) - 1]]
-        warnings += [
-            f"{head.location}: the values come from {as_given(value, 40)}, and not from "
-            f"{as_given(names[index], 40)}. Delete the column that you do not need"
-            for index in free_indices
-            if index not in index_by_part.values() and _is_amount_name(names[index])
-        ][:1]
+        for index in free_indices:
+            if index not in index_by_part.values() and _is_amount_name(names[index]):
+                raise InvalidInput(
+                    f"{head.location}: the values could be {as_given(value, 40)} or "
+                    f"{as_given(names[index], 40)}",
+                    hint=f"delete the column that you do not need, or {COLUMNS_HINT}",
+                ).with_code("ambiguous_column")
     return [index_by_part[part] for part in range(len(columns))], warnings
 
 

@@ -190,19 +190,30 @@ def test_a_fault_is_refused_with_its_place(of, given, named):
 @pytest.mark.parametrize(
     ("of", "given", "expected", "named"),
     [
-        (PRICES, "quantity,discount\n10,5", [(10, 5)], "'quantity'"),
-        (PRICES, "price,seat\n10,5", [(10, 5)], "'price'"),
         (PRICES, "0,1\n1,2", [(0, 1), (1, 2)], "line 1"),
         (PRICES, SEATED["price"], [(0, 10), (1, 20)], "'price'"),
         (PRICES, SEATED["price"].to_csv(), [(0, 10), (1, 20)], "line 1"),
         (WINNERS, "token_id,owner\n7041,bob", [("bob", 7041)], "'token_id'"),
-        (WINNERS, "Rank,Address,Quantity,Value\n1,bob,250,500", [("bob", 500)], "'Quantity'"),
     ],
 )
 def test_a_table_that_can_be_right_is_read_with_a_doubt(of, given, expected, named):
     assert cells(of, given) == expected
     [doubt] = read(of, given).warnings
     assert named in doubt
+
+
+@pytest.mark.parametrize(
+    ("of", "given", "corrected", "expected"),
+    [
+        (PRICES, "price,seat\n10,5", "value,key\n10,5", [(5, 10)]),
+        (WINNERS, "Address,Quantity,Value\nbob,2,5", "Address,Quantity\nbob,2", [("bob", 2)]),
+    ],
+)
+def test_a_column_whose_name_contradicts_its_use_is_rejected(of, given, corrected, expected):
+    with pytest.raises(InvalidInput) as rejected:
+        read(of, given)
+    assert rejected.value.error_code == "ambiguous_column"
+    assert cells(of, corrected) == expected
 
 
 def test_a_first_line_that_could_be_a_header_is_never_read_in_silence():

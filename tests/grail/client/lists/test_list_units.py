@@ -30,7 +30,7 @@ class Drop(grail.PooledApp):
 @pytest.fixture(scope="module")
 def deploy():
     alice = grail.simulate().wallet("alice")
-    for name, decimals in ("USD", 6), ("EUR", 6), ("GOLD", 0):
+    for name, decimals in ("USD", 6), ("USDC", 6), ("EUR", 6), ("GOLD", 0):
         alice.issue(10**12, name, decimals=decimals)
 
     def deploy(winners, token="zkBTC"):
@@ -47,19 +47,35 @@ def make_list(header):
 @pytest.mark.parametrize(
     "header", ["amount (BTC)", "amount_btc", "amountBTC", "Bitcoin", "prize ₿"]
 )
-def test_a_column_of_btc_that_is_read_in_sats_warns(deploy, capsys, load, header):
-    with pytest.warns(UserWarning, match="sats") as caught:
-        assert deploy(load(make_list(header))) == {"ann": 1, "ben": 2}
-    assert "3 sats in all" in capsys.readouterr().err
-    [unit] = re.findall(r'"(\w+)"', str(caught[0].message))
-    assert deploy(Amounts(load(make_list(header)), unit))["ben"] == 2 * 10**8
+def test_a_column_of_btc_is_not_read_in_sats(deploy, load, header):
+    with pytest.raises(InvalidInput) as rejected:
+        deploy(load(make_list(header)))
+    units = re.findall(r'"(\w+)"', rejected.value.hint)
+    results = [deploy(Amounts(load(make_list(header)), unit))["ben"] for unit in units]
+    assert results == [2 * 10**8, 2]
+
+
+@pytest.mark.parametrize("header", ["amount (USD)", "USD", "amount_usd"])
+def test_a_column_of_whole_tokens_is_not_read_in_units(deploy, header):
+    with pytest.raises(InvalidInput) as rejected:
+        deploy(make_list(header), "USD")
+    assert rejected.value.error_code == "ambiguous_amount"
+    units = re.findall(r'"(\w+)"', rejected.value.hint)
+    results = [deploy(Amounts(make_list(header), unit), "USD")["ben"] for unit in units]
+    assert results == [2 * 10**6, 2]
+    assert deploy(io.StringIO(f"name,{header}\nben,2 USD"), "USD") == {"ben": 2 * 10**6}
 
 
 @pytest.mark.parametrize("columns", [None, [0, 1]])
 @pytest.mark.parametrize(("named", "unit"), [("sats", "BTC"), ("mBTC", "BTC"), ("EUR", "USD")])
-def test_a_header_that_contradicts_the_given_unit_warns(deploy, named, unit, columns):
-    with pytest.warns(UserWarning, match=named):
+def test_a_header_that_contradicts_the_given_unit_is_rejected(deploy, named, unit, columns):
+    with pytest.raises(InvalidInput, match=named):
         deploy(Amounts(make_list(f"amount ({named})"), unit, columns=columns), "USD")
+    assert deploy(Amounts(make_list("amount"), unit, columns=columns), "USD")
+
+
+def test_a_header_may_name_the_currency_of_a_token(deploy):
+    assert deploy(Amounts(make_list("amount (USD)"), "USDC"), "USDC")["ann"] == 10**6
 
 
 def test_a_header_that_fits_gives_no_warning(deploy):

@@ -203,20 +203,32 @@ def test_a_table_with_one_meaning_is_read_without_a_warning(hint, data, expected
 @pytest.mark.parametrize(
     ("hint", "data", "facts"),
     [
-        (CLAIMS, "address,amount,eligible\nbob,100,yes", ["claimed", "eligible"]),
-        (CLAIMS, "address,amount,not_claimed\nbob,100,yes", ["not_claimed"]),
-        (GRANTS, "address,age,total\nbob,6,100", ["amount", "age", "cliff", "total"]),
         (Map[str, Level], "sword,basci\nshield,basic", ["line 1", "basci"]),
         (Map[str, Level], "sword,gold\nshield,basic", ["line 1", "gold"]),
-        (Map[U64, U64 | None], "price,id\n50,1", ["price", "id"]),
         (Map[str, bool], "sword,ture\nshield,false", ["line 1", "ture"]),
         (Map[Owner, Level | None], "address,level\nbob,none", ["line 2", "Level.NONE"]),
-        (LOANS, "key,debt,terms,terms.rate,terms.months\nbob,1,3:4,5,4", ["line 2", "terms.rate"]),
     ],
 )
 def test_a_guess_gets_a_warning_that_names_it(hint, data, facts):
     [warning] = read(hint, data).warnings
     assert all(fact in warning for fact in facts)
+
+
+@pytest.mark.parametrize(
+    ("hint", "data", "facts"),
+    [
+        (CLAIMS, "address,amount,eligible\nbob,100,yes", ["claimed", "eligible"]),
+        (CLAIMS, "address,amount,not_claimed\nbob,100,yes", ["not_claimed"]),
+        (GRANTS, "address,age,total\nbob,6,100", ["amount", "age", "cliff", "total"]),
+        (Map[U64, U64 | None], "price,id\n50,1", ["price", "id"]),
+        (LOANS, "key,debt,terms,terms.rate,terms.months\nbob,1,3:4,5,4", ["line 2", "terms.rate"]),
+    ],
+)
+def test_no_column_is_chosen_by_a_guess(hint, data, facts):
+    with pytest.raises(InvalidInput) as rejected:
+        read(hint, data)
+    assert rejected.value.error_code == "ambiguous_column"
+    assert all(fact in str(rejected.value) for fact in facts)
 
 
 @pytest.mark.parametrize(

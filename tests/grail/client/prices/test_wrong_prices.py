@@ -46,16 +46,33 @@ def deploy(net, app):
     return net.wallet("olga").deploy(app(gold="GOLD", usd="USD", oracle="olga"))
 
 
-def test_an_oracle_warns_of_an_undeclared_pair(net):
+def test_an_oracle_rejects_an_undeclared_pair(net):
     ticker = deploy(net, Ticker)
     oracle = grail.Oracle()
-    for text in ("0.05 GOLD per USD", "20 USD per BTC"):
-        with pytest.warns(UserWarning, match="USD per GOLD"):
-            oracle.sign(ticker, text)
-    with pytest.warns(UserWarning, match="USD per GOLD"):
-        oracle.sign(ticker, "0.05 GOLD", of=net.token("USD"))
+    for text, of in [
+        ("0.05 GOLD per USD", None),
+        ("20 USD per BTC", None),
+        ("0.05 GOLD", net.token("USD")),
+    ]:
+        with pytest.raises(InvalidInput, match="USD per GOLD") as rejected:
+            oracle.sign(ticker, text, of=of)
+        stored = int(rejected.value.hint.split()[-1])
+        assert oracle.sign(ticker, stored, of=of).value == stored
     for text in ("20 USD per GOLD", "20 units per GOLD"):
         assert ticker.value(oracle.sign(ticker, text)) == 2_000
+
+
+def test_a_price_per_btc_fits_wrapped_btc_that_counts_sats(net):
+    olga = net.wallet("olga")
+    olga.issue(1_000, "WBTC", decimals=8)
+    olga.issue(1_000, "XBTC", decimals=6)
+    wrapped, scaled = (
+        olga.deploy(Ticker(gold=name, usd="USD", oracle="olga")) for name in ("WBTC", "XBTC")
+    )
+    oracle = grail.Oracle()
+    assert oracle.sign(wrapped, "20 USD per BTC") == oracle.sign(wrapped, "20 USD per WBTC")
+    with pytest.raises(InvalidInput, match="USD per XBTC"):
+        oracle.sign(scaled, "20 USD per BTC")
 
 
 def test_a_parameter_without_a_declaration_may_take_any_pair(net):

@@ -167,18 +167,26 @@ def test_a_replay_translates_the_owners_in_a_list():
         assert net.app("BID").state.sealed == grail.hash([(net.wallet("alice"), 5)] * 8)
 
 
-def test_a_name_among_single_values_keeps_its_released_hash_and_warns():
+def test_a_name_among_single_values_is_rejected():
     alice = grail.simulate().wallet("alice")
     boss = alice.deploy(Bid(boss=alice, sealed=0)).state.boss
-    with pytest.warns(UserWarning, match="name.number"):
-        assert grail.hash(boss) == grail.hash(str(boss))
+    with pytest.raises(InvalidInput, match=r"name\.number"):
+        grail.hash(boss)
+    assert grail.hash(str(boss)) == grail.hash("alice")
     assert grail.hash(boss.number) == grail.hash(alice)
 
 
 @pytest.mark.parametrize("text", ["500 USD", "ab" * 32])
-def test_an_amount_or_a_key_as_text_in_a_list_warns(text):
-    with pytest.warns(UserWarning, match="as text"):
+def test_an_amount_or_a_key_as_text_in_a_list_needs_a_declared_type(text):
+    class Memo(NamedTuple):
+        text: str
+
+    class Text(str):
+        __slots__ = ()
+
+    with pytest.raises(InvalidInput, match="as text"):
         grail.hash([1, [text]])
+    assert grail.hash([1, Memo(text)]) == grail.hash([1, [Text(text)]])
 
 
 @pytest.mark.parametrize(
