@@ -8,6 +8,7 @@ from typing import Any, NamedTuple, NoReturn
 from grail.client.exchanges.class_trades import snapshot_map
 from grail.client.exchanges.declarations import ExchangeState, find_stated_fee, find_stated_reserves
 from grail.client.exchanges.market import COARSE_UNITS, Fill, Quotes, Run, get_pair_sales
+from grail.client.prices.trades import NO_TRADE_PRICES, takes_prices
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.execution.plain.app import NO_SENDER
 from grail.contract.execution.plain.call import PlainCall
@@ -18,8 +19,14 @@ from grail.market.arbitrageur import MarginalRate
 from grail.market.pure_helpers import cache_pure_helpers
 from grail.protocol.charms.app import Contract, script_fe
 from grail.simulation.log import Log
-from grail.simulation.markets import build_market, get_exchange_state, read_exchange_state
+from grail.simulation.markets import (
+    build_market,
+    get_exchange_state,
+    read_exchange_state,
+    sign_trade_prices,
+)
 from grail.simulation.plans import Plan, collect_effects
+from grail.simulation.prices import mark_as_standing
 from grail.simulation.world import World, make_simulated_script
 
 TRADER = script_fe(make_simulated_script("the-market"))
@@ -101,8 +108,11 @@ class Venue:
         for sale, token, other in zip(self.sales, self.tokens, self.tokens[::-1], strict=True):
             values_by_name = sale.build_arguments(token, 0, other)
             names = [*sale.method.parameters]
-            arguments = [values_by_name[name] for name in names]
+            arguments: list[Any] = [values_by_name.get(name) for name in names]
             self._calls.append((sale.method.name, arguments, names.index(sale.amount)))
+        self._takes_prices = takes_prices([self.sales])
+        self._signed_at: object = None
+        self._prices = NO_TRADE_PRICES
         self._functions = functions or self._build_cached_functions()
         self._rebuild_market()
 
@@ -175,7 +185,7 @@ class Venue:
             return str(exc.args[0])
         except GrailError:
             pass
-        return ""
+        return self._prices.describe_problem()
 
     def find_idle_call(self, side: int, units: int) -> Fill | None:
         """See `QuoteSource`."""
@@ -266,7 +276,9 @@ class Venue:
         holds = self.state.pool.holds
         first, second = self._token_indices
         reserves = holds[first], holds[second]
-        self._reads_height = self.state.app.plain.uses_others
+        self._reads_height = self.state.app.plain.uses_others or self._takes_prices
+        if self._takes_prices:
+            self._renew_prices()
         if self.stated_reserves is not None:
             declared = self.stated_reserves.read_reserves(self.read_state(), self._all_tokens)
             reserves = declared[self.tokens[0]], declared[self.tokens[1]]
@@ -283,11 +295,24 @@ class Venue:
             denominations=old.denominations,
         )
 
+    def _renew_prices(self) -> None:
+        """Sign the standing prices again after a block, a `set_price` or a revert."""
+        world = self.world
+        changes = world.prices.get(self.state.app.key)
+        moment = world, world.height, changes, len(changes or ())
+        if moment != self._signed_at:
+            self._prices = sign_trade_prices(world, self.state.app)
+            self._signed_at = moment
+
     def _simulate_swap(self, side: int, units: int, sender: int = NO_SENDER) -> Run:
         name, arguments, amount_index = self._calls[side]
         first, second = self._token_indices
         arguments = [*arguments]
         arguments[amount_index] = units
+        if self._takes_prices:
+            sale = self.sales[side]
+            signed = mark_as_standing(self._prices.get(sale))
+            arguments = [*map(signed.get, sale.method.parameters, arguments)]
         had_read, self._reads_height = self._reads_height, True  # a refusal may have read it
         function = self._functions[name]
         plan = _Quoted(

@@ -6,8 +6,9 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from grail.client.prices.records import PriceChange, StandingPrice
+from grail.client.prices.records import PriceChange, StandingPrice, find_prices_at
 from grail.client.prices.signing import KEY_PURPOSE, derive_signer, sign_standing_price
+from grail.client.prices.trades import SignedPrices
 from grail.contract.compiled.description import Description
 from grail.contract.execution.price import Signer
 from grail.errors import InvalidInput
@@ -18,6 +19,20 @@ from grail.simulation.world import Deployed, World
 
 class StandingParts(dict[str, int]):
     """The numbers of a signed price that the caller has omitted, as a call's argument."""
+
+
+def mark_as_standing(prices: SignedPrices) -> dict[str, StandingParts]:
+    """Return a trade's prices as the arguments of a simulated call."""
+    return {name: StandingParts(parts) for name, parts in prices.items()}
+
+
+def rewind_prices(world: World, app: Deployed, state_number: int, height: int) -> World:
+    """Return the world after an action's block, with the prices that stood at the action."""
+    past = world.at(height + 1)
+    if changes := SimulatedPrices(world, app).list_changes():
+        past.prices = {}
+        SimulatedPrices(past, app).append(0, find_prices_at(changes, state_number, height))
+    return past
 
 
 class _LoggedChanges(Sequence[PriceChange]):

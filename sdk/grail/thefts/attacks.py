@@ -51,7 +51,8 @@ async def _build_honest_swap(
     session: Session, account: Account, pool: Contract, give: App, amount: int
 ) -> Assembled:
     app = await find_exchange(session, pool)
-    call = build_swap_call(app, build_current_market(app).side(give), give, amount)
+    market = build_current_market(app)
+    call = build_swap_call(app, market.side(give), give, amount, market)
     plan = app.plan(*call, _make_funding(session, account))
     return await _prove_transaction(session, plan.built)
 

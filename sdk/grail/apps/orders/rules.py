@@ -177,6 +177,11 @@ def make_desk_class(exchange_class: Any) -> type[PooledApp]:
             hint=f"pass a class that has a line such as {EXAMPLE}",
         )
     first, second = resolve_first_pair(outline, outline.trades)
+    if first.prices or second.prices:
+        raise InvalidInput(
+            f"{outline.name} trades with a signed price, which an order desk cannot pass",
+            hint="swap on it directly, or let the exchange read its price from another app",
+        )
     # The cache also depends on the declaration, since a notebook's reload edits a class in place.
     return _define_desk_class(
         exchange_class,

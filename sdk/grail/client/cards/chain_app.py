@@ -13,7 +13,7 @@ from grail.client.cards.app_card import CHART_CALLS
 from grail.client.cards.chain_reading import Freshness
 from grail.client.exchanges.market import Quotes
 from grail.client.exchanges.on_chain import build_current_market
-from grail.client.exchanges.prices import find_price_after
+from grail.client.exchanges.prices import PastPrices
 from grail.client.metrics.chain_source import ChainSource
 from grail.client.metrics.source import MetricSource
 from grail.protocol.charms.state import kind_of
@@ -69,5 +69,6 @@ class ChainApp:
         if len(calls) > CHART_PRICES:
             step = (len(calls) - 1) / (CHART_PRICES - 1)
             calls = [calls[round(index * step)] for index in range(CHART_PRICES)]
+        prices = PastPrices(self._app, only_known=True)
         for call in reversed(calls):
-            yield call.height, find_price_after(self._app, call, only_known=True)
+            yield call.height, prices.find_after(call)

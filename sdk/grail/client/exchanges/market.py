@@ -19,6 +19,7 @@ from typing import Any, NamedTuple, NoReturn
 from grail.apps.pool.quotes import MAX_AMOUNT
 from grail.apps.pool.rules import SCALE
 from grail.client.exchanges.declarations import ExchangeClass, find_stated_reserves
+from grail.client.prices.trades import NO_TRADE_PRICES, TradePrices
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.compiled.description import Description
 from grail.contract.compiled.description_checks.sales import Sale, resolve_pairs
@@ -161,6 +162,10 @@ class Quotes:
     """The same market with a faster `run` and without useful errors, for `tried`."""
     fixed_fee: Fraction | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The fee of a built-in pool, which is known without its class."""
+    trade_prices: TradePrices = field(
+        default=NO_TRADE_PRICES, compare=False, repr=False, kw_only=True
+    )
+    """The signed prices that `run` passes, and that a swap of these quotes must pass too."""
     denominations: Denominations = field(
         default=NO_DECIMALS, compare=False, repr=False, kw_only=True
     )
@@ -174,6 +179,7 @@ class Quotes:
         rates = {side: self._get_cached_rate(side) for side in (0, 1)}
         state = {**vars(self), "run": _unpickled, "siblings": None, "source": None}
         state.pop("trials", None)
+        state.pop("trade_prices", None)
         state["denominations"] = self.denominations.select(self.names)
         with suppress(InvalidInput):  # a wrong declaration must not keep a receipt from being saved
             state["declared_reserves"] = self.declared_reserves
@@ -419,6 +425,8 @@ class Quotes:
         """Why an exchange with reserves trades nothing: the failed rule and its line, if any."""
         if self.estimated_price is not None:
             return ""
+        if problem := self.trade_prices.describe_problem():
+            return problem
         for side in (0, 1):
             try:
                 if self.reserves[1 - side]:

@@ -38,8 +38,16 @@ from grail.protocol.charms import spell
 from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin as Utxo
+from grail.wallet.ledger import Ledger
 
 T = TypeVar("T")
+
+
+def find_call_height(ledger: Ledger, tx: Tx) -> int:
+    """Return `tx.height` of a past call; without a lock time, the block before its own."""
+    confirmed_at = ledger.confirmed_at(tx.txid)
+    tip = ledger.height if confirmed_at is None else confirmed_at - 1
+    return min(get_lock_height(tx) or tip, tip)
 
 
 class ChainSource(MetricSource):
@@ -128,16 +136,10 @@ class ChainSource(MetricSource):
             taken = self._select_own(find_spent_coins(session, tx).values())[1:]
             undo: dict[CoinKey, Coin | None] = dict.fromkeys(map(get_coin_key, coins))
             undo.update({get_coin_key(coin): coin for coin in taken})
-            height = self._find_call_height(tx)
+            height = find_call_height(session.ledger, tx)
             moment = Moment(height, self._find_action(tx), main_utxo, coins, txid=outpoint.txid)
             moment.action_block = session.ledger.confirmed_at(tx.txid) or 0
             yield PastAction(len(outpoints) - age, moment, undo)
-
-    def _find_call_height(self, tx: Tx) -> int:
-        """Return `tx.height` of a past call; without a lock time, the block before its own."""
-        confirmed_at = self._app.session.ledger.confirmed_at(tx.txid)
-        tip = self._chain.height if confirmed_at is None else confirmed_at - 1
-        return min(get_lock_height(tx) or tip, tip)
 
     def _select_own(self, utxos: Iterable[Utxo]) -> list[Coin]:
         return sorted(

@@ -89,7 +89,31 @@ class StoredPrices:
         session = self._session
         scope = self._get_contract().fe, fe(session.network.id)
         secret = self._derive_secret(price.wallet)
-        height = session.ledger.height
         return sign_standing_price(
-            session.oracle_cache, secret, price, height, scope, names_token=names_token
+            session.oracle_cache, secret, price, self._get_height(), scope, names_token=names_token
         )
+
+    def _get_height(self) -> int:
+        return self._session.ledger.height
+
+
+class PricesAtHeight(StoredPrices):
+    """Signs prices for a state at `height`: the current ones, unless `past` is specified."""
+
+    def __init__(
+        self,
+        session: Session,
+        contract: Contract,
+        height: int,
+        past: Sequence[StandingPrice] | None = None,
+    ) -> None:
+        super().__init__(session, lambda: contract)
+        self._height = height
+        self._past = past
+
+    def read_standing(self) -> Sequence[StandingPrice]:
+        """See `FeedBackend`."""
+        return super().read_standing() if self._past is None else self._past
+
+    def _get_height(self) -> int:
+        return self._height

@@ -70,6 +70,14 @@ def count_changes_before(changes: Sequence[PriceChange], state_number: int, heig
     )
 
 
+def find_prices_at(
+    changes: Sequence[PriceChange], state_number: int, height: int
+) -> tuple[StandingPrice, ...]:
+    """Return the prices that stood at an action, given as for `count_changes_before`."""
+    count = count_changes_before(changes, state_number, height)
+    return changes[count - 1].prices if count else ()
+
+
 class _Header(msgspec.Struct):
     format: int
 

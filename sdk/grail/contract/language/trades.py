@@ -31,6 +31,9 @@ class Trades:
     two actions, the first sells the first token, and each takes only the amount. Other parameters
     need defaults. Subclasses inherit the declaration. The name "own_token" means the app's shares.
 
+    The action may also take a `Price` with a `PriceOf`, which gets the app's standing price. Then
+    the class must have the declaration itself, and a subclass must repeat it.
+
     `Trades("tokens", "exchange")` trades any two tokens of a list field. Its action takes the
     `Token` to pay, then the `Token` to get, and the amount. `first` and `second` then are equal.
 

@@ -134,9 +134,8 @@ async def use(app, wallet):
 
     async def quote():
         chain, ways = app.now(), on_chain.get_pair_sales(app.description, "")
-        on_chain._simulate_trade(
-            app, chain, b"", ways, on_chain.build_current_market(app).pair, 0, 100
-        )
+        market = on_chain.build_current_market(app)
+        on_chain._simulate_trade(app, chain, b"", market.trade_prices, ways, market.pair, 0, 100)
 
     async def ticket():
         str(await app.preview(wallet, "ticket", (5_000,), {}))
