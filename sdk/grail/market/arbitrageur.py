@@ -16,8 +16,11 @@ MAX_TRADES = 200
 MIN_PROBE_RESERVE = 10**8
 """With reserves of fewer units, one small trade does not show a rate."""
 
+MIN_MARGIN = 1e-10
+"""A smaller margin may be an error of floating-point arithmetic."""
+
 MIN_MARGIN_TO_ERROR = 20
-"""A curve chooses an amount only if the margin is so many times its error."""
+"""Unless a margin is so many times a curve's error, a trial trade corrects the curve first."""
 
 MIN_CURVE_USES = 4
 """A curve that predicts fewer trades has not paid for the runs that fitted it."""
@@ -72,7 +75,7 @@ class Arbitrageur:
         self._rates: dict[int, MarginalRate] = {}
         self._probes_work = True
         self._size_factors = [0.25, 0.25]  # the last best trade, per unit of margin and of size
-        self._depth_size_factors = [0.25, 0.25]  # the same for `fork`
+        self._depth_size_factors = [0.25, 0.25]  # the same for trades to a distant price
         self._curve: Curve | None = None
         self._is_curve_confirmed = False
         self._curve_uses = 0
@@ -82,7 +85,8 @@ class Arbitrageur:
     def fork(self, venue: QuoteSource, side: int) -> Arbitrageur:
         """Return an arbitrageur for a copy of the venue, to measure the depth of one side."""
         clone = Arbitrageur(venue, self.price)
-        clone._probes_work, clone._size_factors = self._probes_work, self._depth_size_factors
+        clone._probes_work = self._probes_work
+        clone._depth_size_factors = self._depth_size_factors
         clone._cached_market, clone._rates = venue.market, {side: self.get_rate(side)}
         return clone
 
@@ -133,33 +137,36 @@ class Arbitrageur:
         self.forget_curve()
         return None
 
-    def predict_payment(self, side: int, price: float) -> int | None:
-        """Return what arbitrage would pay at a distant price, if the curve holds up to there."""
-        if self._curve is None:
-            return None
-        amount, _ = self._curve.find_best_trade(side, price if side else 1 / price)
-        fill = self.venue.market.tried(side, int(amount))
-        return int(amount) if self._curve.predicts(side, fill) else None
+    @property
+    def predicted_price(self) -> float | None:
+        """The exchange's price by its curve, if a run has confirmed one in this block."""
+        return self._curve.price if self._curve is not None and self._is_curve_confirmed else None
 
     def _trade_by_curve(self, send: SendTrade, min_profit: float) -> bool:
-        """Make the best trade, if there is one. Returns False if the curve cannot tell."""
+        """Make the best trade, if there is one. Returns False if no curve can tell."""
         if (curve := self._curve) is None:
             return False
         side = int(self.price > curve.price)
         unit_value = self.price if side else 1 / self.price
-        margin = curve.compute_rate(side) * unit_value - 1
+        # Rounding takes a profit of less than one unit of either token.
+        min_profit = max(min_profit if side else min_profit / self.price, unit_value, 1)
         amount, profit = curve.find_best_trade(side, unit_value * (1 + curve.price_error))
-        if profit * (1 if side else self.price) <= min_profit:
+        if profit <= min_profit:
             return self._is_curve_confirmed or bool(
                 self._confirm_curve(side, self._choose_probe_size(side)[0])
             )
-        if margin < MIN_MARGIN_TO_ERROR * curve.price_error:
+        if curve.compute_rate(side) * unit_value - 1 < MIN_MARGIN_TO_ERROR * curve.price_error:
+            if (trial := self._confirm_curve(side, amount)) is None:
+                return False
+            curve = self._curve = curve.corrected(side, trial)
+        amount, profit = curve.find_best_trade(side, unit_value)
+        if profit <= min_profit:
+            return True
+        if (fill := self._confirm_curve(side, amount)) is None:
             return False
-        amount, _ = curve.find_best_trade(side, unit_value)
-        fill = self._confirm_curve(side, amount)
-        if fill is None or margin < MIN_MARGIN_TO_ERROR * curve.compute_tolerance(side, fill):
-            return False
-        send(side, minimize_payment(self.venue.market, side, fill))
+        fill = minimize_payment(self.venue.market, side, fill)
+        if fill.taken * unit_value > fill.paid:
+            send(side, fill)
         return True
 
     # ---- rates
@@ -196,8 +203,8 @@ class Arbitrageur:
 
     def measure_mid_price(self) -> float | None:
         """The exchange's price, midway between buying and selling. None if nothing shows it."""
-        if self._curve is not None and self._is_curve_confirmed:
-            return self._curve.price
+        if predicted_price := self.predicted_price:
+            return predicted_price
         forward = self.get_rate(0)
         reverse = self.get_rate(1)
         if (
@@ -258,7 +265,7 @@ class Arbitrageur:
         for _ in range(MAX_TRADES * (10 if once else 1)):
             rate = self.get_rate(side)
             margin = rate.units * unit_value - 1
-            if margin + rate.error <= 1e-10 or margin <= min_margin:
+            if margin + rate.error <= MIN_MARGIN or margin <= min_margin:
                 return True
             if min_profit and (margin + rate.error) * self.compute_reserves_value(1) <= min_profit:
                 return True
@@ -266,21 +273,46 @@ class Arbitrageur:
                 call = self.venue.find_idle_call(side, self._choose_probe_size(side)[0])
                 if call is not None and not send(side, call):
                     return True
-            scale = min(max(margin, rate.error / 4), 1) * self.compute_reserves_value(side)
-            market = self.venue.market
-            guess = self._size_factors[side] * scale
-            # Each measurement of the depth repeats the last one, at the same margin.
-            fill = find_best_trade(market, side, unit_value, guess, rate.probe, is_guess_close=once)
-            if fill is None:
+            if (fill := self._search(side, unit_value, rate, is_depth=once)) is None:
                 return True
-            if margin > 10 * rate.error and fill.paid > scale / 10_000:
-                self._size_factors[side] = fill.paid / scale
-            is_last = once and not _is_trade_size_capped(market, side, fill)
+            is_last = once and not _is_trade_size_capped(self.venue.market, side, fill)
             if not send(side, fill) or is_last:
                 return True
             if min_margin < 0:  # a fee that grows with the size leaves a margin after every trade
                 min_margin = max(min(margin / 100, 1e-4), 0)
         return False
+
+    def _search(
+        self, side: int, unit_value: float, rate: MarginalRate, *, is_depth: bool
+    ) -> Fill | None:
+        """Find the best trade, starting from the size that the last search has found."""
+        margin = rate.units * unit_value - 1
+        size_factors = self._depth_size_factors if is_depth else self._size_factors
+        scale = min(max(margin, rate.error / 4), 1) * self.compute_reserves_value(side)
+        guess = size_factors[side] * scale
+        # Each measurement of the depth repeats the last one, at the same margin.
+        fill = find_best_trade(
+            self.venue.market, side, unit_value, guess, rate.probe, is_guess_close=is_depth
+        )
+        if fill is not None and margin > 10 * rate.error and fill.paid > scale / 10_000:
+            size_factors[side] = fill.paid / scale
+        return fill
+
+    def find_single_payment(self, side: int, price: float) -> int | None:
+        """Return what arbitrage would pay at another price, or None if it needs several calls."""
+        unit_value = price if side else 1 / price
+        if self._curve is not None:
+            amount = int(self._curve.find_best_trade(side, unit_value)[0])
+            if self._curve.predicts(side, self.venue.market.tried(side, amount)):
+                return amount
+        rate = self.get_rate(side)
+        if rate.units * unit_value - 1 + rate.error <= MIN_MARGIN:
+            return 0
+        if rate.idle_calls:
+            return None
+        if (fill := self._search(side, unit_value, rate, is_depth=True)) is None:
+            return 0
+        return None if _is_trade_size_capped(self.venue.market, side, fill) else fill.paid
 
 
 def _is_trade_size_capped(market: Quotes, side: int, fill: Fill) -> bool:

@@ -58,33 +58,38 @@ class Curve(NamedTuple):
     def _compute_impact(self, side: int, fill: Fill) -> float:
         return (1 - self.fee) * fill.paid / self.reserves[side]
 
-    def compute_tolerance(self, side: int, fill: Fill) -> float:
-        """Return the share by which a trade's unit cost may differ from the prediction."""
-        depth_error = self._compute_impact(side, fill) * (self.depth_error + self.fee)
-        return self.price_error + depth_error + _estimate_rounding(fill)
-
     def predicts(self, side: int, fill: Fill | None) -> bool:
         """Whether a run has given what this curve predicts."""
         if fill is None or not _is_whole(fill):
             return False
-        predicted_cost = (1 + self._compute_impact(side, fill)) / self.compute_rate(side)
+        impact = self._compute_impact(side, fill)
+        predicted_cost = (1 + impact) / self.compute_rate(side)
         deviation = abs(_compute_unit_cost(fill) / predicted_cost - 1)
-        return deviation <= self.compute_tolerance(side, fill)
+        error = self.price_error + impact * (self.depth_error + self.fee)
+        return deviation <= error + _estimate_rounding(fill)
+
+    def _with_reserves(self, side: int, paid: float, bought: float, price_error: float) -> Curve:
+        reserves = (bought, paid) if side else (paid, bought)
+        return Curve(reserves, self.fee, price_error, self.depth_error)
+
+    def corrected(self, side: int, fill: Fill) -> Curve:
+        """Return the curve through a predicted trade, if that shows the price more precisely."""
+        impact = self._compute_impact(side, fill)
+        error = _estimate_rounding(fill) + impact * (self.depth_error + self.fee)
+        if error >= self.price_error:
+            return self
+        reserve_in = self.reserves[side]
+        reserve_out = reserve_in * (1 + impact) / (1 - self.fee) / _compute_unit_cost(fill)
+        return self._with_reserves(side, reserve_in, reserve_out, error)
 
     def after(self, side: int, fill: Fill) -> Curve:
-        """Return the curve after a predicted trade. A precise trade also corrects the price."""
+        """Return the curve after a predicted trade."""
+        curve = self.corrected(side, fill)
         impact = self._compute_impact(side, fill)
-        reserve_in = self.reserves[side]
-        reserve_out = self.reserves[1 - side]
-        error = self.price_error
-        if (rounding := _estimate_rounding(fill)) < error:
-            reserve_out = reserve_in * (1 + impact) / (1 - self.fee) / _compute_unit_cost(fill)
-            error = rounding
         # Some exchanges add the fee to their reserves, and others keep it apart.
-        error += 2 * impact * (self.depth_error + self.fee)
-        reserves = reserve_in * (1 + impact), reserve_out / (1 + impact)
-        ordered = (reserves[1], reserves[0]) if side else reserves
-        return Curve(ordered, self.fee, error, self.depth_error)
+        error = curve.price_error + 2 * impact * (self.depth_error + self.fee)
+        reserve_in = curve.reserves[side] * (1 + impact)
+        return self._with_reserves(side, reserve_in, curve.reserves[1 - side] / (1 + impact), error)
 
 
 def fit_curve(quotes: Quotes, fee: float, sizes: tuple[float, float]) -> Curve | None:

@@ -211,7 +211,8 @@ class Backtest(Listing):
         if fee is None:
             self.growth = math.nan
         elif trade.paid:
-            price = self.measure_price()
+            predicted_price = self.arbitrageur.predicted_price
+            price = self.orient_price(predicted_price) if predicted_price else self.measure_price()
             fee_value = self.value_amount(side, fee[0], price) + self.value_amount(
                 1 - side, fee[1], price
             )
@@ -233,8 +234,8 @@ class Backtest(Listing):
 
     def _measure_payment(self, side: int, price: float) -> int:
         """Return the units that arbitrage would pay at another price, without trading."""
-        if (predicted := self.arbitrageur.predict_payment(side, price)) is not None:
-            return predicted
+        if (payment := self.arbitrageur.find_single_payment(side, price)) is not None:
+            return payment
         venue = self.venue.copy()
         payments = []
 
