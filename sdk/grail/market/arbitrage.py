@@ -90,8 +90,8 @@ def find_best_trade(
     if (compute_sell_profit(amount) or 0) >= min_precise_profit:
         amount = _climb_to_kink(compute_sell_profit, amount)
     best_fill = market.tried(side, amount)
-    # the profit is a saw: search its teeth
-    if unit_value > 2 and (compute_profit(best_fill) or 0) < 100 * unit_value:
+    # Rounding makes the profit a saw. Its teeth matter only in reserves too small for a probe.
+    if probe is None and unit_value > 2 and (compute_profit(best_fill) or 0) < 100 * unit_value:
 
         def quote_buy(amount_out: int) -> Fill | None:
             with suppress(InvalidInput):

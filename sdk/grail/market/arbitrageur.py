@@ -22,7 +22,7 @@ MIN_MARGIN = 1e-10
 MIN_MARGIN_TO_ERROR = 20
 """Unless a margin is so many times a curve's error, a trial trade corrects the curve first."""
 
-MIN_CURVE_USES = 4
+MIN_CURVE_USES = 2
 """A curve that predicts fewer trades has not paid for the runs that fitted it."""
 
 MAX_FIT_DELAY = 256

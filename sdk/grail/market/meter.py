@@ -45,6 +45,7 @@ class Meter:
 
     def __init__(self, fee_rate: int, observer: Observer) -> None:
         self.fee_rate = fee_rate
+        self.last_fee = 0
         self._observer = observer
         self._clusters = dict[bytes, _Cluster]()
 
@@ -79,7 +80,7 @@ class Meter:
         else:
             vbytes = estimate_step_vbytes(step)
             payer = step[2] if vbytes else None
-        fee = vbytes * self.fee_rate
+        fee = self.last_fee = vbytes * self.fee_rate
         new_balances = _deduct_fee(world, balances, payer, fee) if payer and fee else balances
         transaction = MeteredTransaction(step, balances, plans, calls, payer, fee)
         return new_balances, effects + self._observer(world, transaction)
