@@ -1,0 +1,281 @@
+"""The CPU time of `grail.Market` and `grail.compare`: now, in an earlier release, and in demeter.
+
+    python benchmarks/market.py [--earlier PYTHON] [--demeter PYTHON] [--steps N] [--only PART]
+
+`--earlier` is an interpreter that has an earlier checkout, and `--demeter` one with zelos-demeter.
+Each side runs in a process of its own. The sides take turns, and a figure is the median of their
+rounds. The parts are:
+
+- month: 4,320 steps over Uniswap v2, v3 and the built-in pool, and the share of the apps' own runs.
+- compare: `grail.compare` on each kind of pool, with the largest change of a final figure.
+- recorded: a recorded swap on v3, beside one of demeter's minute bars.
+- growth: time and memory at ten times the steps.
+
+`benchmarks/compare.py` measures StableSwap beside curvesim.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import logging
+import math
+import random
+import statistics
+import subprocess
+import sys
+import time
+import tracemalloc
+import warnings
+from collections.abc import Callable
+from decimal import Decimal
+from functools import partial
+from typing import Any
+
+MONTH, DAY_OF_MINUTES, ROUNDS = 4_320, 1_440, 3
+SATS, DOLLARS, PRICE = 10 * 10**8, 950_000 * 10**6, 95_000
+
+COMPARED = ("v3", "v2", "Pool", "StableSwap", "v3 with 30 ranges", "weighted", "RangePool")
+FIGURES = ("volume", "arbitrage", "fees", "impermanent loss", "result", "LVR", "depth")
+
+
+def deploy_pools(*kinds: str) -> dict[str, Any]:
+    """Deploy these kinds of pool in one simulation."""
+    import grail
+    from grail.examples.apps.concentrated_liquidity import Q96, RangePool
+    from grail.examples.apps.stable_swap import StableSwap
+    from grail.examples.apps.uniswap_v2 import Pair
+    from grail.examples.apps.uniswap_v3 import PoolV3, price_to_root
+    from grail.examples.apps.weighted_pool import WeightedPool
+
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    btc, usd = sim.zkbtc, alice.issue("90_000_000 USD", "USD", decimals=6).token
+    sim.mint(btc, "500 BTC", to=alice)
+    for name in "AB":
+        alice.issue(10**18, name)
+
+    def deploy(kind: str) -> Any:
+        if kind == "v2":
+            pair = Pair(token0=btc, token1=usd, keeper=alice)
+            return alice.deploy(pair, amount0=SATS, amount1=DOLLARS)
+        if kind == "Pool":
+            return alice.deploy(grail.Pool(asset_a=btc, asset_b=usd, fee=30), a=SATS, b=DOLLARS)
+        if kind == "StableSwap":
+            return alice.deploy(StableSwap(token0="A", token1="B"), amount=10**12)
+        if kind == "weighted":
+            weighted = WeightedPool(token0="A", token1="B", weight=80)
+            return alice.deploy(weighted, amount0=4 * 10**12, amount1=10**12)
+        if kind == "RangePool":
+            pool = alice.deploy(RangePool(token0="A", token1="B", root=Q96))
+            alice.use(pool.add(-3_000, 3_000, 10**13))
+            return pool
+        root = price_to_root(PRICE, (8, 6))
+        pool = alice.deploy(PoolV3(token0=btc, token1=usd, root=root, fee=500, spacing=10))
+        rng = random.Random(0)  # noqa: S311 -- no secret
+        ranges = [("5 BTC", 70_000, 130_000)]
+        ranges += (
+            ("0.2 BTC", rng.randint(80_000, 94_000), rng.randint(96_000, 110_000))
+            for _ in range(29 if "ranges" in kind else 0)
+        )
+        for amount, low, high in ranges:
+            prices = f"{low} USD", f"{high} USD"
+            alice.add_liquidity(alice.quote_add_liquidity(pool, amount, prices=prices))
+        return pool
+
+    return {kind: deploy(kind) for kind in kinds}
+
+
+def time_call(function: Callable[[], Any]) -> tuple[float, Any]:
+    """Return a call's CPU seconds and its result."""
+    began = time.process_time()
+    result = function()
+    return time.process_time() - began, result
+
+
+def make_month(steps: int) -> Any:
+    """Return a market of three pools at 0.2 % a block."""
+    import grail
+
+    return grail.Market(
+        deploy_pools("v2", "v3", "Pool"), grail.random_walk(steps, volatility=0.002)
+    )
+
+
+def run_month(steps: int) -> dict[str, float]:
+    """Time a market, and the runs of the apps' own code within it."""
+    from grail.contract.execution.plain.app import PlainApp
+
+    market = make_month(steps)
+    run = PlainApp.run
+    app_seconds = 0.0
+
+    def timed_run(*arguments: Any, **options: Any) -> Any:
+        nonlocal app_seconds
+        began = time.process_time()
+        try:
+            return run(*arguments, **options)
+        finally:
+            app_seconds += time.process_time() - began
+
+    PlainApp.run = timed_run  # type: ignore[method-assign]
+    seconds, _ = time_call(partial(market.run, progress=False))
+    trades = sum(not trade.problem for trade in market.trades)
+    return {"seconds": seconds, "apps": app_seconds, "trades": trades}
+
+
+def run_growth(steps: int) -> dict[str, float]:
+    """Time a market of the two cheap pools, and measure the memory that another one keeps."""
+    import grail
+
+    walk = grail.random_walk(steps, volatility=0.002)
+    timed, traced = (grail.Market(deploy_pools("v2", "Pool"), walk) for _ in range(2))
+    seconds, _ = time_call(partial(timed.run, progress=False))
+    tracemalloc.start()
+    traced.run(progress=False)
+    return {"seconds": seconds, "bytes": tracemalloc.get_traced_memory()[1]}
+
+
+def run_compare(steps: int, kind: str) -> dict[str, float]:
+    """Time a comparison of one pool, and return its final figures too."""
+    import grail
+
+    pools = deploy_pools(kind)
+    walk = grail.random_walk(steps, volatility=0.002)
+    grail.compare(pools, walk[:2], progress=False)
+    seconds, result = time_call(partial(grail.compare, pools, walk, progress=False))
+    return {"seconds": seconds} | {name: result.measured[kind][name][-1] for name in FIGURES}
+
+
+def make_minute_prices(steps: int) -> list[float]:
+    """Return prices that move by 0.05 % in a step."""
+    rng = random.Random(0)  # noqa: S311 -- no secret
+    prices = [float(PRICE)]
+    for _ in range(steps):
+        prices.append(prices[-1] * math.exp(rng.gauss(0, 0.0005)))
+    return prices
+
+
+def run_recorded(steps: int) -> dict[str, float]:
+    """Time a replay of one swap for each price."""
+    import grail
+
+    prices = make_minute_prices(steps)
+    market = grail.Market(deploy_pools("v3"), prices, traders="recorded", fee_rate=0)
+    return {"seconds": time_call(partial(market.run, progress=False))[0]}
+
+
+def run_demeter(steps: int) -> dict[str, float]:
+    """Time demeter's backtest of the same range, with one minute bar for each price."""
+    import pandas as pd
+    from demeter import Actuator, MarketInfo, Strategy, TokenInfo
+    from demeter.uniswap import UniLpMarket, UniV3Pool
+
+    logging.disable(logging.INFO)
+    btc, usd = TokenInfo("btc", 8), TokenInfo("usdc", 6)
+    market = UniLpMarket(MarketInfo("v3"), UniV3Pool(btc, usd, 0.05, usd))
+    ticks = [round(math.log(price / 100, 1.0001)) for price in make_minute_prices(steps)]
+    amounts = {"inAmount0": 10**7, "inAmount1": 10**10, "netAmount0": 0, "netAmount1": 0}
+    bars = pd.DataFrame(
+        {"openTick": ticks[:-1], "closeTick": ticks[1:]}
+        | {"lowestTick": list(map(min, ticks, ticks[1:]))}
+        | {"highestTick": list(map(max, ticks, ticks[1:]))}
+        | {name: [Decimal(units)] * steps for name, units in amounts.items()}
+        | {"currentLiquidity": [Decimal(10**13)] * steps},
+        index=pd.date_range("2026-01-01", periods=steps, freq="min"),
+    )
+    market.add_statistic_column(bars)
+    market.data = bars
+
+    class OneRange(Strategy):  # type: ignore[misc]
+        def initialize(self) -> None:
+            market.add_liquidity(70_000, 130_000)
+
+    actuator = Actuator()
+    actuator.broker.add_market(market)
+    actuator.broker.set_balance(btc, 5)
+    actuator.broker.set_balance(usd, 5 * PRICE)
+    actuator.strategy = OneRange()
+    actuator.set_price(market.get_price_from_data())
+    return {"seconds": time_call(partial(actuator.run, print_result=False))[0]}
+
+
+SIDES: dict[str, Callable[..., dict[str, float]]] = {
+    "month": run_month,
+    "growth": run_growth,
+    "compare": run_compare,
+    "recorded": run_recorded,
+    "demeter": run_demeter,
+}
+
+
+def measure(python: str, side: str, *arguments: object) -> Any:
+    """Run one side in a new process, and return its figures."""
+    command = [python, __file__, "--side", json.dumps([side, *arguments])]
+    done = subprocess.run(command, capture_output=True, check=False, text=True)
+    if done.returncode:
+        sys.exit(done.stderr)
+    return json.loads(done.stdout.splitlines()[-1])
+
+
+def print_ratio(
+    label: str, rounds: int, steps: int, now: Callable[[], Any], other: Callable[[], Any] | None
+) -> None:
+    """Print the time of a step, and how many times as long the other side takes."""
+    pairs = [(now(), other and other()) for _ in range(rounds)]
+    milliseconds = statistics.median(1_000 * own["seconds"] / steps for own, _ in pairs)
+    line = f"{label:28} {milliseconds:5.2f} ms a step"
+    if other is not None:
+        ratio = statistics.median(theirs["seconds"] / own["seconds"] for own, theirs in pairs)
+        line += f"; the other takes {ratio:5.2f} times as long"
+        own, theirs = pairs[0]
+        changes = {name: abs(own[name] / theirs[name] - 1) for name in FIGURES if theirs.get(name)}
+        if changes:
+            name = max(changes, key=changes.__getitem__)
+            line += f"; {name} differs by {changes[name]:.2%}"
+    print(line)
+
+
+def main() -> None:
+    """Print the figures."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    for name in ("--earlier", "--demeter", "--side"):
+        parser.add_argument(name)
+    parser.add_argument("--only", choices=["month", "compare", "recorded", "growth"])
+    parser.add_argument("--steps", type=int, default=MONTH // 10, help="of a comparison")
+    parser.add_argument("--rounds", type=int, default=ROUNDS)
+    options = parser.parse_args()
+    if options.side:
+        warnings.simplefilter("ignore")
+        side, *arguments = json.loads(options.side)
+        print(json.dumps(SIDES[side](*arguments)))
+        return
+    now = partial(measure, sys.executable)
+    if options.only in (None, "month"):
+        runs = sorted(
+            (now("month", MONTH) for _ in range(options.rounds)), key=lambda r: r["seconds"]
+        )
+        month = runs[len(runs) // 2]
+        print(
+            f"a month of {month['trades']:,} trades: {month['seconds']:.1f} s, of which the apps' "
+            f"own code takes {month['apps'] / month['seconds']:.0%}"
+        )
+    for kind in COMPARED if options.only in (None, "compare") else ():
+        arguments = "compare", options.steps, kind
+        earlier = options.earlier and partial(measure, options.earlier, *arguments)
+        label = f"compare, {kind}"
+        print_ratio(label, options.rounds, options.steps, partial(now, *arguments), earlier)
+    if options.only in (None, "recorded"):
+        demeter = options.demeter and partial(measure, options.demeter, "demeter", DAY_OF_MINUTES)
+        recorded = partial(now, "recorded", DAY_OF_MINUTES)
+        print_ratio("a recorded swap", options.rounds, DAY_OF_MINUTES, recorded, demeter)
+    if options.only in (None, "growth"):
+        short, long = now("growth", MONTH // 4), now("growth", 10 * MONTH // 4)
+        print(
+            f"ten times the steps take {long['seconds'] / short['seconds']:.1f} times the time, "
+            f"and {long['bytes'] / short['bytes']:.1f} times the memory"
+        )
+
+
+if __name__ == "__main__":
+    main()
