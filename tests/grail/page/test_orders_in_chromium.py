@@ -54,6 +54,7 @@ def test_the_author_places_follows_and_cancels_limit_orders(net, tab):
         price.fill("7000")
         form.get_by_role("button", name="Place order").click()
         expect(form.locator("output.failed")).to_contain_text("would be filled at once")
+        net.mint(net.zkbtc, "5 BTC", alice)
         form.get_by_label("You sell").fill("5.0")
         price.fill("47000")
         form.get_by_role("button", name="Place order").click()

@@ -175,7 +175,7 @@ def test_a_loss_above_a_tenth_needs_a_second_confirmation(served, tab, card):
     form.get_by_role("button", name="Preview").click()
     reserves = served.net.pool("POOL").reserves
     form.get_by_role("button", name="Send as alice").click()
-    expect(form.get_by_role("alert")).to_contain_text("You would lose 23.7")
+    expect(form.get_by_role("alert")).to_contain_text("You would lose 23.51 %")
     assert served.net.pool("POOL").reserves == reserves
     form.get_by_role("button", name="Accept this loss and send").click()
     expect(form.locator("output")).to_contain_text("Done")
