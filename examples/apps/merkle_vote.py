@@ -20,7 +20,7 @@ DEPTH = 3
 SEATS = 1 << DEPTH
 
 FEE_ALLOWANCE = 5_000
-"""Sats for the fee of one ballot. If the fee is higher, the wallet warns that its coin must pay."""
+"""Sats for the fee of one ballot. If the fee is higher, a coin of the voter would have to pay."""
 
 YEAR = 52_560
 """In blocks. Without a limit, a date passed as `blocks` would lock the unused sats for good."""

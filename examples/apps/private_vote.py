@@ -16,8 +16,8 @@ import grail
 from grail import SATS, U64, Call, Hash, Note, Owner, Set, Step, action, invariant, where
 
 POSTAGE = 5_000
-"""Sats that a member leaves for the fee of his ballot. If the fee is higher, the wallet warns that
-one of its coins must pay. The new wallet gets the rest, which names him if he sends it home."""
+"""Sats that a member leaves for the fee of his ballot. If the fee is higher, a coin of the voter
+would have to pay. The new wallet gets the rest, which names him if he sends it home."""
 
 YEAR = 52_560
 """In blocks. Without a limit, a date passed as `blocks` would lock the postage for good."""

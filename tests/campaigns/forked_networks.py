@@ -7,6 +7,7 @@ from unittest import mock
 from gallery import app_in
 from reference_models import lockstep
 from sample_apps.effects import EFFECTS, Stage
+from scenarios.risks import accept_all_risks
 
 import grail
 from grail.contract.app_class.parameters import parameters
@@ -136,7 +137,7 @@ def compare_effects():
         contracts = list_contracts(sim)
         stages = Stage(sim, sim.wallet("alice"), sim.wallet("bob")), real_stage
         for effect in EFFECTS:
-            with sim.undo(), net.undo():
+            with sim.undo(), net.undo(), accept_all_risks():
                 forked, real = (lockstep.told(s.alice.use(s.call(effect))) for s in stages)
                 if list_contracts(sim) == contracts:
                     assert forked == real, (effect, forked, real)

@@ -5,8 +5,9 @@ user does not know of the payment, and makes the same call again. This second ca
 record of the first payment on that list, or it would pay again. So a record is closed (deleted)
 last: after the call has returned, or after the command has written its output.
 
-Ctrl-C can interrupt the caller's thread between any two steps. So that thread does not close
-records, but only sets a flag in the call's `PaymentScope`. `settle_ended_calls` closes them later.
+A blocking call closes its records as its last step, because its process may end at once, as a
+worker of `multiprocessing` does. Ctrl-C can interrupt that step anywhere, and the records are then
+reopened. Another Ctrl-C can interrupt that too, so `settle_ended_calls` finishes what is left.
 """
 
 from __future__ import annotations
@@ -66,6 +67,8 @@ class PaymentScope:
         self.stop: Callback = lambda: None
         self._acknowledge_callbacks: list[Callback] = []
         self._end_callbacks: list[Callback] = []
+        self._reopeners: dict[Callback, Callback] = {}  # by the function that closes the record
+        self._undo_callbacks: list[Callback] = []
 
     def cancel(self) -> None:
         """Stop the call from another thread, as Ctrl-C does in the caller's own thread."""
@@ -92,9 +95,10 @@ class PaymentScope:
             NOTHING_PAID_HINT if self.can_pay else ""
         )
 
-    def on_acknowledged(self, txid: str, callback: Callback) -> None:
-        """Record a published transaction, and the function that closes its record."""
+    def on_acknowledged(self, txid: str, callback: Callback, undo: Callback) -> None:
+        """Record a published transaction, and the functions that close and reopen its record."""
         self.record_broadcast(txid)
+        self._reopeners[callback] = undo
         self._acknowledge_callbacks.append(callback)
         _UNSETTLED_CALLS.add(self)
 
@@ -113,10 +117,29 @@ class PaymentScope:
                 with suppress(GrailError):
                     callback()
 
+    def close_records(self) -> None:
+        """Close the records just before the call returns. If it still fails, they are reopened."""
+        while self._acknowledge_callbacks:
+            close = self._acknowledge_callbacks.pop(0)
+            self._undo_callbacks.append(self._reopeners.pop(close))
+            with suppress(GrailError):  # if the folder is read-only, the record stays open
+                close()
+
+    def reopen_records(self) -> None:
+        """Undo `close_records`. If Ctrl-C interrupts this method, it can run again."""
+        for reopen in self._undo_callbacks.copy():
+            with suppress(GrailError):
+                reopen()
+        self._undo_callbacks.clear()
+
     def run_callbacks_if_ended(self) -> None:
         """If the call has ended, run the functions that were registered for its end."""
         if not self.acknowledged and not self.failed:
             return
+        if self.failed:
+            self.reopen_records()
+        self._undo_callbacks.clear()  # the scope outlives the call, and must not keep its wallet
+        self._reopeners.clear()
         _UNSETTLED_CALLS.discard(self)
         for callbacks in (
             self._acknowledge_callbacks if self.acknowledged else [],
@@ -169,10 +192,12 @@ def acknowledged_on_return(call: Callable[P, T]) -> Callable[P, T]:
             _CURRENT_CALL.set(context)  # ignored once `acknowledged` or `failed` is set
         try:
             result = call(*args, **kwargs)
+            context.close_records()
             context.acknowledged = True
             return result  # noqa: TRY300 -- Ctrl-C may come until here
         except BaseException as exc:
             context.failed = True
+            context.reopen_records()
             if outer_context is not None:  # the outer call continues, and may still pay
                 _CURRENT_CALL.set(outer_context)
             shorten_traceback(exc)
@@ -264,17 +289,17 @@ def record_broadcast(txid: str) -> None:
         context.record_broadcast(txid)
 
 
-def on_acknowledged(txid: str, callback: Callback) -> None:
-    """Register a function that closes the record of a payment.
+def on_acknowledged(txid: str, callback: Callback, undo: Callback) -> None:
+    """Register a function that closes the record of a payment, and one that reopens it.
 
-    The function runs after the caller has the result, or at once if no call is running. If the call
-    is interrupted, the function never runs.
+    `callback` runs when the caller gets the result, or at once if no call is running. If the call
+    is interrupted after that, `undo` runs.
     """
     context = _CURRENT_CALL.get()
     if context is None:
         callback()
     else:
-        context.on_acknowledged(txid, _track_callback(callback))
+        context.on_acknowledged(txid, _track_callback(callback), undo)
 
 
 def on_call_end(callback: Callback) -> None:

@@ -54,10 +54,13 @@ SPEND_GUARDED_OUTPUT_HINT = (
     "raises the fee of both transactions"
 )
 
-LINKED_COINS_WARNING = (
+LINKED_COINS_LEAK = (
     "{txid} is a private call, but its output is too small for this fee, so the raise also spends "
-    "an earlier coin of this wallet. Everybody can see that both have one owner: use a lower "
-    "rate, or wait. Next time, give the call itself a fee_rate="
+    "an earlier coin of this wallet. Everybody can see that both have one owner"
+)
+
+_LINKED_COINS_HINT = (
+    'nothing was sent. Use a lower rate, or wait. To accept this, pass by="child" or --child'
 )
 
 By = Literal["child", "replacement"]
@@ -94,7 +97,7 @@ async def raise_fee(
         bump = await _FeeBump.from_txid(session, account, descendant, rate)
     bump = replace(bump, fee_limit=fee_limit, intent=intent)
     if by == "child" or (by is None and bump.own_outputs):
-        return await bump.send_child()
+        return await bump.send_child(may_link_coins=by == "child")
     return await bump.send_replacement()
 
 
@@ -262,7 +265,7 @@ class _FeeBump:
 
     # ---- by a child
 
-    async def send_child(self) -> Receipt:
+    async def send_child(self, *, may_link_coins: bool) -> Receipt:
         """Send one of the transaction's outputs back to the wallet, and pay the fee for both."""
         if not self.own_outputs:
             raise InvalidInput(
@@ -287,7 +290,10 @@ class _FeeBump:
             if child is not None:
                 self._check_fee(child.fee, self.entry.ancestor_vsize + child.vsize)
                 if count and (private_txid := self._find_private_ancestor()):
-                    warn(PrivacyWarning(LINKED_COINS_WARNING.format(txid=private_txid)))
+                    leak = LINKED_COINS_LEAK.format(txid=private_txid)
+                    if not may_link_coins:
+                        raise InvalidInput(leak, hint=_LINKED_COINS_HINT).with_code("privacy_leak")
+                    warn(PrivacyWarning(leak))
                 hints.notify_of_dropped_conflicts(self.session, self.account.script, child)
                 fee_limit = FeeLimit(child.fee)
                 return await self.session.complete(

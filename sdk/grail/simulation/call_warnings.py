@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from grail.calls.user_warnings import warn
+from grail.calls.user_warnings import PrivacyWarning, warn
 from grail.client.app_escrows import LIMIT
+from grail.client.call_risks import AcceptedRisks
 from grail.client.exchanges.sizes import check_order
 from grail.client.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
 from grail.client.maps import privacy
@@ -26,7 +28,7 @@ from grail.simulation.private_calls import classify_plain_call, vary_secret_argu
 from grail.simulation.receipts import format_size_warning
 from grail.simulation.used_addresses import is_address_used
 from grail.simulation.views import Views
-from grail.simulation.world import AppState, Deployed, Order, World
+from grail.simulation.world import SATS_NUMBER, AppState, Deployed, Order, World
 from grail.types import OutPoint, Txid
 
 _PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
@@ -88,7 +90,7 @@ def check_order_limit(world: World, state: AppState, order: Order, written_minim
 
 
 def can_leak_secret(app: Deployed, action: str) -> bool:
-    """Whether an action takes a note, a seal or a private value, and so needs `warn_of_leaks`."""
+    """Whether an action takes a note, a seal or a private value, and so needs `check_leaks`."""
     method = app.outline.method(action)
     return bool(method.private) or any(map(_has_secret, method.types.values()))
 
@@ -99,8 +101,20 @@ def _has_secret(type_: AbiType) -> bool:
     return any(map(_has_secret, type_.children.values()))
 
 
-def warn_of_leaks(plan: Plan, *user_values: object) -> None:
-    """Warn if this call, given `user_values`, would reveal a secret or its caller on a chain."""
+def check_leaks(leaks: Iterable[PrivacyWarning], accepted: AcceptedRisks | None) -> tuple[str, ...]:
+    """Reject a leak that is not `accepted`; None accepts all. Warns, and returns the messages."""
+    risks = [*leaks]
+    if accepted is not None:
+        accepted.check(risks)
+    for risk in risks:
+        warn(risk)
+    return tuple(map(str, risks))
+
+
+def iter_leaks(
+    plan: Plan, user_values: Iterable[object] = (), other_steps: Sequence[Plan] = ()
+) -> Iterator[PrivacyWarning]:
+    """Yield how this call, given `user_values`, would reveal a secret or its caller on a chain."""
     state = plan.state
     if not can_leak_secret(state.app, plan.name):
         return
@@ -108,7 +122,7 @@ def warn_of_leaks(plan: Plan, *user_values: object) -> None:
         isinstance(value, Note) and value.app not in (None, bytes(state.app.contract))
         for value in user_values
     ):
-        privacy.warn_of_foreign_note(plan.what())
+        yield privacy.describe_foreign_note(plan.what())
     if seals := set(collect_numbers(plan.iter_argument_leaves(), SEAL)):
         kinds = set()
         for coin in (state.pool, *(position.coin for position in state.coins.values())):
@@ -116,23 +130,37 @@ def warn_of_leaks(plan: Plan, *user_values: object) -> None:
             if not seals.isdisjoint(collect_numbers(leaves, SEAL)):
                 kinds.add(coin.kind)
         for kind in sorted(kinds):
-            privacy.warn_of_reused_seal(plan.what(), state.app.outline.coins[kind].name)
+            yield privacy.describe_reused_seal(plan.what(), state.app.outline.coins[kind].name)
     caller = classify_plain_call(state.app, plan.name, plan.tx)
-    leak = _describe_leak(plan, caller) if caller.is_private else ""
+    leak = _describe_leak(plan, caller, other_steps) if caller.is_private else ""
     if leak and (_reads_existing_hash_key(plan) or not _accepts_other_secrets(plan)):
-        privacy.warn_of_leak(plan.what(), leak)
+        yield privacy.describe_leak(plan.what(), leak)
 
 
-def _describe_leak(plan: Plan, caller: CallerPrivacy) -> str:
+def _describe_leak(plan: Plan, caller: CallerPrivacy, other_steps: Sequence[Plan]) -> str:
     pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < plan.carrier
     if pays_in and not (caller.has_private_path or _reads_existing_hash_key(plan)):
         return ""  # a deposit, which has no earlier call to hide
     has_coins = any(plan.world.balances.get(plan.sender, {}).values())
-    if not plan.pays_own_fee or (has_coins and not caller.avoids_coins):
+    prefers_coin = has_coins and not caller.avoids_coins
+    if other_steps:
+        if prefers_coin or _needs_coin([plan, *other_steps]):
+            return privacy.SHARED_TRANSACTION_LEAK
+    elif prefers_coin or not plan.pays_own_fee:
         return privacy.format_coin_leak(
             pays_in=pays_in, pays_others=bool(plan.tx.paid), avoids_coins=caller.avoids_coins
         )
     return privacy.ADDRESS_LEAK if is_address_used(plan.world, plan.sender) else ""
+
+
+def _needs_coin(steps: Sequence[Plan]) -> bool:
+    """Whether a step names its sender, or the steps' payouts do not cover their costs and a fee."""
+    gains = Counter[int]()
+    for step in steps:
+        for token, units in zip(step.state.tokens, step.gets, strict=True):
+            gains[token] += units
+    uses_sender = any(step.tx.reads_sender for step in steps)
+    return uses_sender or min(gains.values()) < 0 or gains[SATS_NUMBER] <= 0
 
 
 def _reads_existing_hash_key(plan: Plan) -> bool:

@@ -16,6 +16,7 @@ from drivers.outside_wallet import OutsideWallet, broadcast, finalize
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from scenarios.page_world import Served
+from scenarios.risks import rejected
 
 import grail
 from grail import U64, Call, Guarded, Map, Owner, OwnToken, PooledApp, Token, action
@@ -897,21 +898,20 @@ def test_X8_tokens_are_at_an_address_that_the_other_program_does_not_have(net, c
     assert shared.pay(5_000, "bob").txid
 
 
-def test_X8_tokens_for_the_other_programs_own_address_come_with_a_warning(carol):
+def test_X8_tokens_for_the_other_programs_own_address_are_rejected(carol):
     script = taproot.output(carol.inner.account.internal_key).script_pubkey
     address = addresses.to_address(script, "bcrt")
-    assert "warning" not in dict(carol.prepare.pay(5_000, address).rows)
-    prepared = carol.prepare.transfer("USD", 5, address)
-    assert dict(prepared.rows)["warning"] in prepared.summary
-    with pytest.warns(UserWarning, match="burn"):
-        carol.transfer("USD", 5, address)
+    assert carol.prepare.pay(5_000, address).psbt
+    for wallet in (carol, carol.prepare):
+        with rejected("funds_at_risk"):
+            wallet.transfer("USD", 5, address)
 
 
 @pytest.mark.parametrize("index", [1, KNOWN_ADDRESSES - 1, KNOWN_ADDRESSES])
-def test_X8_the_warning_covers_the_descriptors_further_addresses(carol, keys, index):
+def test_X8_the_check_covers_the_descriptors_further_addresses(carol, keys, index):
     address = descriptors.parse(keys.descriptor, "regtest").address(index)
-    rows = dict(carol.prepare.transfer("USD", 5, address).rows)
-    assert ("warning" in rows) == (index < KNOWN_ADDRESSES)
+    with rejected("funds_at_risk") if index < KNOWN_ADDRESSES else nullcontext():
+        assert carol.prepare.transfer("USD", 5, address).psbt
 
 
 def test_the_json_api_answers_with_a_psbt_and_takes_the_signed_one(net, keys):

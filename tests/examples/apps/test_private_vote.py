@@ -3,6 +3,7 @@
 import pytest
 from adversaries.public_bytes import Seen, circuits
 from private_vote import PrivateVote
+from scenarios.risks import send_despite_risk
 
 import grail
 from grail import Hash, Owner, Set
@@ -55,8 +56,8 @@ def test_each_registered_member_votes_once(world):
     with net.undo():
         net.mine(BLOCKS)
         refused(booth, vote.vote(bob.note(vote, 0), yes=False), "not open")
-    with pytest.warns(grail.PrivacyWarning):  # the app pays the same address for both ballots
-        booth.use(vote.vote(bob.note(vote, 0), yes=False))
+    # The app pays the same address for both ballots.
+    send_despite_risk(booth, vote, vote.vote(bob.note(vote, 0), yes=False))
     assert (vote.state.yes, vote.state.no, vote.state.holds) == (1, 1, {})
 
 

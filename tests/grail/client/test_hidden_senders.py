@@ -2,6 +2,7 @@
 
 import pytest
 from sample_apps.private_actions import make_app
+from scenarios.risks import rejected
 
 import grail
 from grail.contract.language.private import PrivacyError
@@ -44,5 +45,5 @@ def test_a_merkle_proof_without_a_nullifier_warns_of_the_callers_coin(network):
     note, sibling = grail.Note(), grail.hash(1)
     alice = network.wallet("alice")
     app = alice.deploy(board, boss=alice, root=grail.hash(grail.hash(note), sibling))
-    with pytest.warns(grail.PrivacyWarning, match="coin"):
+    with rejected(match="coin"):
         alice.use(app.run(note, [sibling]))

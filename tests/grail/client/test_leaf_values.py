@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 import pytest
 from generators.grouped_apps import Till, open_rival
+from scenarios.risks import send_despite_risk
 
 import grail
 from grail import I64, SATS, U64, Guarded, Map, Owner, PooledApp, Seal, action
@@ -237,12 +238,11 @@ def test_a_lost_payment_is_rejected_unless_the_app_has_stored_the_payee(stage):
         alice.use(sale.pay([Payment(till, 5_000)]))
 
 
-def test_a_reused_seal_in_a_record_warns(stage):
+def test_a_reused_seal_in_a_record_needs_a_preview(stage):
     _, alice, sale, _ = stage
     secret = grail.Secret(7)
     alice.use(sale.bid(Bid(secret, 1)))
-    with pytest.warns(grail.PrivacyWarning):
-        alice.use(sale.bid(Bid(secret, 2)))
+    send_despite_risk(alice, sale, sale.bid(Bid(secret, 2)))
 
 
 def test_a_large_trade_in_a_record_warns(stage):

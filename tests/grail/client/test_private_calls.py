@@ -3,13 +3,13 @@
 import logging
 import pickle
 import traceback
-import warnings
 from dataclasses import dataclass
 from functools import partial
 from typing import Annotated
 
 import pytest
 from scenarios.page_world import Served
+from scenarios.risks import rejected, send_despite_risk
 
 import grail
 from grail import SATS, U64, Hash, Note, Private, Set, action
@@ -185,12 +185,32 @@ def shows_secret(data):
     ("app_class", "sats", "sender"),
     [(Vouchers, 50_000, "bob"), (PrivateVouchers, 50_000, None), (PrivateVouchers, 0, "bob")],
 )
-def test_a_merkle_proof_hides_its_caller_or_warns(launch, app_class, sats, sender):
+def test_a_merkle_proof_hides_its_caller_or_needs_a_preview(launch, app_class, sats, sender):
     net, app = launch(app_class, root=ROOT)
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        net.wallet("bob").use(app.withdraw(NOTE, SIBLING, sats))
+    bob, call = net.wallet("bob"), app.withdraw(NOTE, SIBLING, sats)
+    if sender:
+        send_despite_risk(bob, app, call)
+    else:
+        bob.use(call)
     assert app.history()[-1].sender == sender
-    assert [each.category for each in caught] == ([grail.PrivacyWarning] if sender else [])
+
+
+def test_a_private_step_beside_one_that_needs_a_coin_needs_the_blocks_preview(launch):
+    net, app = launch(PrivateVouchers, root=ROOT)
+    gifts, bob = net.wallet("alice").deploy(Gifts), net.wallet("bob")
+    with net.undo(), bob.together() as block:  # the withdrawal pays for the gift
+        block.use(app.withdraw(NOTE, SIBLING, 50_000))
+        block.use(gifts.give(net.wallet("alice")))
+    block = bob.together()
+    block.use(app.withdraw(NOTE, SIBLING, 0))
+    block.use(gifts.give(net.wallet("alice")))
+    with rejected(match="shares its transaction"):
+        block.send()
+    with pytest.warns(grail.PrivacyWarning):
+        block.preview()
+    with pytest.warns(grail.PrivacyWarning):
+        block.send()
+    assert len(app.history()) == 2
 
 
 def test_an_anonymous_call_warns_of_an_address_that_the_chain_has_seen(launch):
@@ -216,14 +236,14 @@ def test_an_anonymous_call_warns_of_an_address_that_the_chain_has_seen(launch):
     bob.use(call())
 
 
-def test_the_api_sends_a_call_from_an_address_that_only_other_apps_know(chain):
-    """It did so in 0.11.0, so the reply only has the warning."""
+def test_the_api_rejects_a_call_from_an_address_that_only_other_apps_know(chain):
     chain.wallet("alice").deploy(PrivateVouchers, root=ROOT, name="V")
     chain.wallet("bob").pay(50_000, "alice")
     arguments = {"note": {"secret": str(NOTE.secret)}, "sibling": repr(SIBLING), "sats": "50000"}
     with Served(chain) as api:
-        assert api.post("apps/V/use/withdraw", wallet="bob", arguments=arguments)["warnings"]
-        api.post("apps/V/use/withdraw", 409, wallet="bob", arguments=arguments)
+        call = {"wallet": "bob", "arguments": arguments}
+        api.post("apps/V/use/withdraw", 409, **call)
+        assert api.post("apps/V/use/withdraw", **call, accept_warnings=True)["warnings"]
 
 
 def test_a_commitment_has_no_caller_to_hide(launch):
@@ -236,21 +256,21 @@ def test_a_commitment_has_no_caller_to_hide(launch):
     assert [call.sender for call in app.history()] == ["alice"] * 5
 
 
-def test_a_proof_with_a_private_hash_as_its_secret_still_warns(launch):
+def test_a_proof_with_a_private_hash_as_its_secret_is_still_private(launch):
     net, app = launch(Posts, root=grail.hash(SIBLING, ROOT))
-    with pytest.warns(grail.PrivacyWarning):
+    with rejected():
         net.wallet("bob").use(app.post([SIBLING, ROOT]))
 
 
-def test_a_proof_that_only_changes_a_result_still_warns(launch):
+def test_a_proof_that_only_changes_a_result_is_still_private(launch):
     net, app = launch(Members, root=grail.hash(grail.hash(NOTE), SIBLING))
-    with pytest.warns(grail.PrivacyWarning):
+    with rejected():
         net.wallet("bob").use(app.count_member(NOTE, SIBLING))
 
 
-def test_a_proof_with_a_wide_number_as_its_secret_still_warns(launch):
+def test_a_proof_with_a_wide_number_as_its_secret_is_still_private(launch):
     net, app = launch(Members, root=grail.hash(2**100))
-    with pytest.warns(grail.PrivacyWarning):
+    with rejected():
         net.wallet("bob").use(app.enter(2**100, NOTE, SIBLING))
 
 
@@ -268,16 +288,14 @@ def test_an_action_with_a_private_number_pays_its_own_fee(launch):
     assert app.history()[-1].sender is None
 
 
-@pytest.mark.parametrize(("app_class", "status"), [(Vouchers, 200), (PrivateVouchers, 409)])
-def test_the_api_rejects_a_shown_caller_only_in_a_class_with_private(
-    chain, app_class, status, monkeypatch
-):
+@pytest.mark.parametrize("app_class", [Vouchers, PrivateVouchers])
+def test_the_api_rejects_a_shown_caller(chain, app_class, monkeypatch):
     monkeypatch.setattr("grail.wallet.account.Account.note_secret", lambda *_: NOTE.secret)
     chain.wallet("alice").deploy(app_class, root=ROOT, name="V")
     arguments = {"note": "0", "sibling": repr(SIBLING), "sats": "0"}
     with Served(chain) as api:
-        reply = api.post("apps/V/use/withdraw", status, wallet="alice", arguments=arguments)
-    assert reply["warnings"] if status == 200 else "WarningNotAccepted" in reply.values()
+        reply = api.post("apps/V/use/withdraw", 409, wallet="alice", arguments=arguments)
+    assert reply["error"] == "WarningNotAccepted"
 
 
 class Lock(grail.PooledApp):

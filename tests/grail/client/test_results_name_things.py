@@ -6,6 +6,7 @@ import json
 
 import pytest
 from sample_apps.effects import OrderOf, Stage
+from scenarios.risks import rejected
 
 import grail
 from grail import SATS
@@ -152,7 +153,7 @@ def test_the_payout_of_an_own_order_is_in_gets(stage):
         assert t.receipt.gets == gets
 
 
-def test_a_second_draft_of_a_private_step_warns_if_it_needs_a_coin(stage, monkeypatch):
+def test_a_second_draft_of_a_private_step_is_rejected_if_it_needs_a_coin(stage, monkeypatch):
     """It also pays what the app's unconfirmed calls lack, and that is more than it pays out."""
     words, carol = stage.net.app("W"), stage.net.wallet("carol")
     stage.bob.use(words.write())
@@ -161,6 +162,6 @@ def test_a_second_draft_of_a_private_step_warns_if_it_needs_a_coin(stage, monkey
         return 10_000, 0
 
     monkeypatch.setattr("grail.payments.ancestor_fees.size_and_fees", dear)
-    with pytest.raises(grail.PrivacyWarning), carol.together(fee_limit=30_000) as t:
+    with rejected(), carol.together(fee_limit=30_000) as t:
         t.use(words.unhide(stage.alice.note(words, 0)))
     assert not words.state.spent

@@ -151,7 +151,7 @@ def test_a_warning_names_the_line_of_the_call(run):
         pool = await alice.deploy(PrivatePool)
         await alice.use(pool.deposit(alice.note(pool, 0)))
         with warnings.catch_warnings(record=True, action="default") as shown:
-            await asyncio.gather(alice.use(pool.withdraw(alice.note(pool, 0))))
+            await asyncio.gather(pool.preview(alice, pool.withdraw(alice.note(pool, 0))))
         assert [(w.category, w.filename) for w in shown] == [(PrivacyWarning, __file__)]
 
     run(main)

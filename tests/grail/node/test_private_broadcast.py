@@ -3,6 +3,7 @@
 import pytest
 
 import grail
+from grail.errors import Unavailable
 from grail.node import node
 from grail_devnet.local.node.calls import Calls
 
@@ -49,14 +50,27 @@ def test_each_receipt_is_a_payment_and_nothing_is_relayed_openly(net, monkeypatc
     assert list(bob.balance().balance.tokens.values()) == [5]
 
 
-def test_a_transaction_that_no_peer_sends_back_is_relayed_with_a_warning(net, monkeypatch):
+def test_a_transaction_that_no_peer_sends_back_stays_pending(net, monkeypatch):
     alice, bob = net.wallet("alice"), net.wallet("bob")
-    net.faucet(alice, 1_000_000)
     before = bob.balance().sats
+    with monkeypatch.context() as patches:
+        queue_only(patches, back_after=0)
+        patches.setattr(node, "PRIVATE_SECONDS", 0)
+        patches.setattr(Calls, "submitpackage", lambda *_: pytest.fail("relayed openly"))
+        for _ in range(2):
+            with pytest.raises(Unavailable) as caught:
+                alice.pay(10_000, bob)
+            assert caught.value.error_code == "not_relayed"
+            assert "-privatebroadcast=0" in caught.value.hint
+    assert str(alice.pay(10_000, bob).txid) == caught.value.details["txid"]
+    net.mine()
+    assert bob.balance().sats - before == 10_000
+
+
+def test_a_dropped_transaction_that_is_not_relayed_leaves_the_wallet_usable(net, monkeypatch):
+    alice, bob = net.wallet("alice"), net.wallet("bob")
+    receipt = alice.pay(10_000, bob)
     queue_only(monkeypatch, back_after=0)
     monkeypatch.setattr(node, "PRIVATE_SECONDS", 0)
-    for sats in (10_000, 20_000):
-        with pytest.warns(UserWarning, match="-privatebroadcast"):
-            alice.pay(sats, bob)
-    net.mine()
-    assert bob.balance().sats - before == 30_000
+    net.network.bitcoin.forget()
+    assert net.tx_status(receipt).state == "dropped"

@@ -6,6 +6,7 @@ from harness.scale import scale_count
 from harness.seeds import read_seed
 from reference_models.lockstep import ENDING, Lockstep, seen, story, told, without_hashes
 from sample_apps.effects import EFFECTS, Stage
+from scenarios.risks import accept_all_risks
 
 import grail
 
@@ -60,6 +61,7 @@ def in_a_together(stage, call):
     with stage.alice.together() as t:
         t.use(stage.net.app("O").count())
         t.use(call)
+        t.preview()  # accepts the leak of a private call
     return t.receipt.steps[1], dict(t.receipt.gets)
 
 
@@ -83,7 +85,7 @@ def test_each_effect_agrees(stages, effect):
 @pytest.mark.parametrize("effect", EFFECTS, ids=str)
 def test_each_effect_reports_what_the_balances_show(stages, effect):
     stage = stages[0]
-    with stage.net.undo():
+    with stage.net.undo(), accept_all_risks():
         before, receipt = stage.held(), stage.alice.use(stage.call(effect))
         moved = {name: units - before[name] for name, units in stage.held().items()}
     moved["sats"] -= 1_000 * effect.closes

@@ -3,7 +3,9 @@
 import pickle
 
 import pytest
+from btclib_wallet import descriptors
 from drivers.outside_wallet import OutsideWallet
+from scenarios.risks import rejected
 
 import grail
 from grail import U64, Call, Owner, PooledApp, action
@@ -101,3 +103,21 @@ def test_a_second_import_adds_the_path_that_the_signer_needs():
     before = alice.balance().sats
     carol.submit(keys.sign(carol.prepare.pay(5_000, alice).psbt))
     assert alice.balance().sats == before + 5_000
+
+
+def test_X8_tokens_go_to_the_programs_own_address_only_after_it_is_shared():
+    with grail.local(1, 1, proofs=False, automine=True) as chain:
+        for net in (grail.simulate(), chain):
+            keys = OutsideWallet()
+            carol = net.import_wallet("carol", keys.descriptor, signer=keys.sign)
+            net.faucet(carol, 500_000)
+            carol.issue(1_000, "GOLD")
+            address = descriptors.parse(keys.descriptor, "regtest").address(0)
+            with rejected("funds_at_risk"):
+                carol.transfer("GOLD", 600, address)
+            with pytest.warns(UserWarning, match="burn"):
+                program = net.import_wallet("program", keys.descriptor, shared=True)
+            carol.transfer("GOLD", 1, address)
+            carol.transfer("GOLD", 599, program)
+            assert carol.balance("GOLD") == 400
+            assert program.balance("GOLD") >= 599

@@ -12,6 +12,8 @@ from hashlib import sha256
 from random import Random
 from unittest import mock
 
+from scenarios.risks import accept_all_risks
+
 import grail
 from grail.contract.app_class.parameters import parameters
 from grail.contract.app_class.utxo_classes import actions_of, coins_of, questions_of
@@ -138,7 +140,7 @@ class Lockstep:
         blocks, results = random.choice((1, 1, 1, 2, 30)), []
         for net, app in zip(self.nets, self.apps, strict=True):
             try:
-                with warnings.catch_warnings(action="ignore"):
+                with warnings.catch_warnings(action="ignore"), accept_all_risks():
                     result = getattr(app, name)(*(each(net, app) for each in given))
                     if name in actions:
                         result = told(net.wallet(who).use(result, slippage=10_000))

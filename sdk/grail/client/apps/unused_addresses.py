@@ -1,4 +1,4 @@
-"""Warns of stored or emitted owners whom other users cannot pay.
+"""Finds stored or emitted owners whom other users cannot pay.
 
 An app stores only the hash of an address. Wallets find the address in an output that pays it.
 """
@@ -10,7 +10,6 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from grail.bitcoin.addresses import to_address
-from grail.calls.user_warnings import warn
 from grail.client.leaf_values import (
     collect_numbers,
     flatten_inputs,
@@ -49,17 +48,19 @@ class UnusedAddressCheck:
         self._session = session
         self._dependencies: dict[Contract, dict[OwnerSlot, list[Dependency]]] = {}
 
-    def check_call(self, planned: Planned, what: str) -> None:
-        """Warn if a call names an unused address that others must pay, or deposits behind one."""
+    def iter_risks(self, planned: Planned, what: str) -> Iterator[AppWarning]:
+        """Yield the unused addresses that others must pay, if a call names one or deposits."""
         calls: list[Planned | Called] = [planned, *planned.called]
         for call in calls:
             if list_paying_paths(call.app.description):
                 for slot in list_owner_slots(call.app.description):
-                    self._check_slot(planned, call, slot, what)
-        self._check_events(planned, calls, what)
+                    yield from self._iter_slot_risks(planned, call, slot, what)
+        yield from self._iter_event_risks(planned, calls, what)
 
-    def _check_events(self, planned: Planned, calls: Sequence[Planned | Called], what: str) -> None:
-        """Warn if the sender gives something, and only an event records the address that they name.
+    def _iter_event_risks(
+        self, planned: Planned, calls: Sequence[Planned | Called], what: str
+    ) -> Iterator[AppWarning]:
+        """Yield a risk if the sender gives something, and only an event records their payee.
 
         Such an event probably asks a keeper to pay. A stored owner can come and claim instead.
         """
@@ -84,11 +85,11 @@ class UnusedAddressCheck:
         if unused := self._session.ledger.find_unused(owners):
             place = next(place for place, owner in emitted if owner == min(unused))
             danger = "The event has only its hash, so a keeper on another machine cannot pay it"
-            warn(self._build_warning(f"{what}: {place}", sorted(unused), danger))
+            yield self._build_warning(f"{what}: {place}", sorted(unused), danger)
 
-    def _check_slot(
+    def _iter_slot_risks(
         self, planned: Planned, call: Planned | Called, slot: OwnerSlot, what: str
-    ) -> None:
+    ) -> Iterator[AppWarning]:
         sender = script_fe(planned.sender)
         is_deposit = _is_deposit(planned)
         stored = _read_map(call, slot, sender) if slot.is_map else _read_coins(call, slot)
@@ -111,7 +112,7 @@ class UnusedAddressCheck:
                 "The app stores only its hash, so users who do not know it cannot pay it in "
                 f"{actions}, which may lock their funds"
             )
-            warn(self._build_warning(place, sorted(unused), danger))
+            yield self._build_warning(place, sorted(unused), danger)
 
     def _build_warning(self, place: str, owners: Sequence[int], danger: str) -> AppWarning:
         ledger = self._session.ledger

@@ -1,14 +1,13 @@
-"""Warns if a transaction would show who makes a private call, such as a withdrawal with a note."""
+"""Finds out if a transaction would show who makes a private call, or reveal a secret."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from functools import partial
 
 from grail.bitcoin.tx import Tx
 from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: PLC0414 -- exports it
-from grail.calls.user_warnings import warn
 from grail.client.apps.payees import find_payee_script
 from grail.client.leaf_values import flatten_inputs, iter_field_leaves, iter_row_leaves
 from grail.client.maps.reads import reads_existing_hash_key
@@ -23,24 +22,20 @@ from grail.protocol.charms.app import script_fe
 from grail.types import OutPoint, Txid
 
 
-def warn_of_foreign_note(label: str) -> None:
-    """Warn that the call `label` has got a note that was derived for another app."""
-    warn(
-        PrivacyWarning(
-            f"{label}: the note was derived for another app. A search of this app's notes will not "
-            "find it, and its hashes link your calls in both apps: use wallet.note(app, n) with "
-            "this app"
-        )
+def describe_foreign_note(label: str) -> PrivacyWarning:
+    """Return the risk of a call `label` that has got a note that was derived for another app."""
+    return PrivacyWarning(
+        f"{label}: the note was derived for another app. A search of this app's notes will not "
+        "find it, and its hashes link your calls in both apps: use wallet.note(app, n) with "
+        "this app, or a new grail.Note()"
     )
 
 
-def warn_of_reused_seal(label: str, coin_class: str) -> None:
-    """Warn that the call `label` has got a seal that a coin of `coin_class` stores."""
-    warn(
-        PrivacyWarning(
-            f"{label}: another {coin_class} has the same sealed secret. Revealing the secret for "
-            "one of the two reveals it for both: use a new grail.Secret(..)"
-        )
+def describe_reused_seal(label: str, coin_class: str) -> PrivacyWarning:
+    """Return the risk of a call `label` that has got a seal that a coin of `coin_class` stores."""
+    return PrivacyWarning(
+        f"{label}: another {coin_class} has the same sealed secret. Revealing the secret for "
+        "one of the two reveals it for both: use a new grail.Secret(...)"
     )
 
 
@@ -69,15 +64,19 @@ ADDRESS_LEAK = (
 )
 
 
-def warn_of_leak(label: str, leak: str, *, needs_acceptance: bool = True) -> None:
-    """Warn of `ADDRESS_LEAK`, or of the result of `format_coin_leak`."""
-    warning = PrivacyWarning(f"{label} is a private call, but it {leak}")
-    warning.needs_acceptance = needs_acceptance
-    warn(warning)
+SHARED_TRANSACTION_LEAK = (
+    "shares its transaction with a coin of this wallet, which the fee or another step needs. "
+    "Everybody can see whose coin that is: send the private call by itself"
+)
 
 
-def warn_if_named(session: Session, planned: Planned, what: str) -> None:
-    """Warn before a private call spends a user's coin, or pays an address that is in use."""
+def describe_leak(label: str, leak: str) -> PrivacyWarning:
+    """Return the risk for one of the texts above, or for the result of `format_coin_leak`."""
+    return PrivacyWarning(f"{label} is a private call, but it {leak}")
+
+
+def iter_caller_leaks(session: Session, planned: Planned, what: str) -> Iterator[PrivacyWarning]:
+    """Yield a risk if a private call spends a user's coin, or pays an address that is in use."""
     pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
     description = planned.app.description
     caller = classify_outcome(description, planned.asked.method, planned.outcome)
@@ -86,27 +85,21 @@ def warn_if_named(session: Session, planned: Planned, what: str) -> None:
     finds_key = reads_existing_hash_key(planned.outcome, description.maps)
     if pays_in and not (caller.has_private_path or finds_key):
         return  # a deposit, which has no earlier call to hide
-    needs_acceptance = caller.avoids_coins
     spends_a_coin = any(spend.guarded is None for spend in planned.built.spends)
     if spends_a_coin and len(planned.built.acts) > 1:
-        leak = (
-            "shares its transaction with a coin of this wallet, which the fee or another step "
-            "needs. Everybody can see whose coin that is: send the private call by itself"
-        )
+        leak = SHARED_TRANSACTION_LEAK
     elif spends_a_coin:
         leak = format_coin_leak(
             pays_in=pays_in,
             pays_others=bool(planned.outcome.way.payments),
             avoids_coins=caller.avoids_coins,
         )
-    elif txids := _find_uses(session, _find_caller_chosen_payees(planned)):
+    elif _find_uses(session, _find_caller_chosen_payees(planned)):
         leak = ADDRESS_LEAK
-        # The JSON API of 0.11.0 rejected only an address of this app's calls, and that stays.
-        needs_acceptance &= any(_is_call_of_app(session, planned, txid) for txid in txids)
     else:
         return
     if finds_key or not _accepts_other_secrets(session, planned, what):
-        warn_of_leak(what, leak, needs_acceptance=needs_acceptance)
+        yield describe_leak(what, leak)
 
 
 def _accepts_other_secrets(session: Session, planned: Planned, what: str) -> bool:
@@ -165,9 +158,3 @@ def _is_from_faucet(session: Session, tx: Tx) -> bool:
     if parent is None or not session.mines:
         return False
     return parent.outputs[outpoint.vout].script == session.faucet().script
-
-
-def _is_call_of_app(session: Session, planned: Planned, txid: Txid) -> bool:
-    verdict = session.ledger.verdict(txid)
-    outputs = () if verdict is None else verdict.charms
-    return any(planned.app.contract.nft in charms for charms in outputs if charms)

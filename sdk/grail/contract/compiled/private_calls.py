@@ -48,7 +48,7 @@ def classify_call(
     has_path = (has_secret and has_hash and writes_map) or _contains(private_lists, HASH, BYTES32)
     proves_key = has_secret and reads_other_key
     # A private branch can decide which reads run, so the reads must not decide which coins pay.
-    # A Merkle proof in a class without `Private` pays from the caller's coins, with a warning.
+    # A Merkle proof in a class without `Private` pays from the caller's coins, which is a leak.
     avoids_coins = (
         bool(method.private)
         or proves_key

@@ -87,13 +87,19 @@ class Faucet:
 
     def _has_paid_all(self, address: str) -> bool:
         session = self._connection.session
-        payments = [(session.faucet(), self._make_sats_key(address))]
+        payments = [(session.faucet(), _make_sats_key(address, self._find_sats_amount(address)))]
         if (account := self.offer.account) is not None:
             payments += [(account, _make_token_key(address, token)) for token in self.offer.tokens]
         return all(has_paid(session, payer.script, key) for payer, key in payments)
 
-    def _make_sats_key(self, address: str) -> str:
-        return f"{address}-{self.offer.sats}"
+    def _find_sats_amount(self, address: str) -> int:
+        """Return the amount of this address's first payment, which a restart must not change."""
+        session = self._connection.session
+        for key in session.outbox.list_idempotency_keys(session.faucet().script):
+            paid_address, _, sats = key.partition("-")
+            if paid_address == address and sats.isdecimal():
+                return int(sats)
+        return self.offer.sats
 
     @contextmanager
     def _hold_turn(self, wait: Wait) -> Iterator[None]:
@@ -114,8 +120,9 @@ class Faucet:
                 self._connection.portal.call(wait.wait_for_block, session.node, height)
 
     def _pay_sats(self, address: str) -> Receipt:
-        key = self._make_sats_key(address)
-        return self._connection._faucet_without_block(address, self.offer.sats, once=key)  # noqa: SLF001
+        sats = self._find_sats_amount(address)
+        key = _make_sats_key(address, sats)
+        return self._connection._faucet_without_block(address, sats, once=key)  # noqa: SLF001
 
     def _pay_tokens(self, address: str, wait: Wait) -> tuple[bool, list[str]]:
         has_new_tokens = False
@@ -184,6 +191,10 @@ async def _check_cancels_nothing(
             transfer.build(session.purse(script, unconfirmed=True, intent=intent))
 
     await retry_while_coins_locked(session, script, check)
+
+
+def _make_sats_key(address: str, sats: int) -> str:
+    return f"{address}-{sats}"
 
 
 def _make_token_key(address: str, token: App) -> str:

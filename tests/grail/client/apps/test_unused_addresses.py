@@ -1,9 +1,9 @@
-"""A wallet warns of a never-used address that others must pay. Any other warning fails a test."""
+"""A wallet rejects a never-used address that others must pay."""
 
-from contextlib import contextmanager
 from typing import NamedTuple
 
 import pytest
+from scenarios.risks import accept_all_risks, rejected, send_despite_risk
 
 import grail
 from grail import SATS, U64, Map, Owner, PooledApp, action
@@ -94,13 +94,8 @@ def users(_net):
         yield wallets
 
 
-@contextmanager
-def warns_of(slot):
-    with pytest.warns(AppWarning) as caught:
-        yield
-    [warning] = caught
-    assert slot in str(warning.message)
-    assert UNUSED in str(warning.message)
+def rejects(slot):
+    return rejected("funds_at_risk", match=f"{slot}.*{UNUSED}")
 
 
 def build_vault(used, **fields):
@@ -112,44 +107,54 @@ def build_vault(used, **fields):
     ("field", "value"),
     [("treasury", UNUSED), ("backup", UNUSED), ("roles", Roles(UNUSED, 1, UNUSED))],
 )
-def test_deployer_and_depositor_are_warned_until_the_address_is_paid(users, field, value):
+def test_a_deploy_is_rejected_until_the_address_is_paid(users, field, value):
     alice, bob = users
-    with warns_of(field):
-        vault = alice.deploy(build_vault(alice, **{field: value}))
-    with warns_of(field):
-        bob.use(vault.deposit(50_000))
+    with rejects(field):
+        alice.deploy(build_vault(alice, **{field: value}))
+    alice.pay(1_000, UNUSED)
+    vault = alice.deploy(build_vault(alice, **{field: value}))
+    bob.use(vault.deposit(50_000))
+
+
+def test_a_deposit_behind_an_unused_address_needs_a_preview_or_a_payment(users):
+    alice, bob = users
+    vault = alice.deploy(build_vault(alice))
+    send_despite_risk(alice, vault, vault.appoint(UNUSED), "funds_at_risk")
+    send_despite_risk(bob, vault, vault.deposit(50_000), "funds_at_risk")
+    bob.use(vault.withdraw(10_000))
     alice.pay(1_000, UNUSED)
     bob.use(vault.deposit(50_000))
 
 
-def test_only_a_call_that_stores_a_needed_address_is_warned(users):
+def test_only_a_call_that_stores_a_needed_address_is_rejected(users):
     alice, bob = users
     vault = alice.deploy(build_vault(bob))
     alice.use(vault.give(bob, UNUSED))
-    with warns_of("Gift.agent"):
+    with rejects("Gift.agent"):
         alice.use(vault.give(UNUSED, bob))
     bob.use(vault.deposit(50_000))
-    with warns_of("treasury"):
+    with rejects("treasury"):
         alice.use(vault.appoint(UNUSED))
     alice.use(vault.appoint(bob))
 
 
-def test_an_entry_of_a_map_warns_only_the_users_who_depend_on_it(users):
+def test_an_entry_of_a_map_stops_only_the_users_who_depend_on_it(users):
     alice, bob = users
     app = alice.deploy(Referrals, treasuries={0: alice})
     alice.use(app.refer(UNUSED, Roles(bob, 1, UNUSED)))
-    with warns_of("payee"):
-        alice.use(app.refer(bob, Roles(UNUSED, 1, bob)))
+    send_despite_risk(alice, app, app.refer(bob, Roles(UNUSED, 1, bob)), "funds_at_risk", "payee")
     alice.use(app.deposit(50_000))
-    with warns_of("payee"):
+    with rejects("payee"):
         bob.use(app.deposit(50_000))
 
 
-def test_a_first_entry_that_every_withdrawal_pays_warns_every_depositor(users):
+def test_a_first_entry_that_every_withdrawal_pays_stops_every_depositor(users):
     alice, bob = users
-    with warns_of("treasuries"):
+    with rejects("treasuries"):
+        alice.deploy(Referrals, treasuries={0: UNUSED})
+    with accept_all_risks(), pytest.warns(AppWarning):  # as an earlier release deployed it
         app = alice.deploy(Referrals, treasuries={0: UNUSED})
-    with warns_of("treasuries"):
+    with rejects("treasuries"):
         bob.use(app.deposit(50_000))
 
 
@@ -179,16 +184,16 @@ class Desk(PooledApp):
         tx.emit("Greeted", to=to)
 
 
-def test_a_sender_who_pays_for_an_event_with_an_unused_address_is_warned(users):
+def test_a_sender_who_pays_for_an_event_with_an_unused_address_is_rejected(users):
     alice, bob = users
     desk = alice.deploy(Desk)
     bob.use(desk.request(alice))
     bob.use(desk.greet(UNUSED))
     bob.use(desk.fund(alice, UNUSED))
     bob.use(desk.fund(UNUSED, alice))
-    with warns_of("Requested.to"):
+    with rejects("Requested.to"):
         bob.use(desk.request(UNUSED))
-    with warns_of("Redeemed.roles.payee"):
+    with rejects("Redeemed.roles.payee"):
         bob.use(desk.redeem(Roles(UNUSED, 1, bob)))
     bob.pay(1_000, UNUSED)
     bob.use(desk.request(UNUSED))

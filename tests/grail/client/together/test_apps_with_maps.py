@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from sample_apps.map_apps import SIZE, Ledger, PrivatePool
+from scenarios.risks import rejected
 
 from grail import SATS, U64, Escrow, PooledApp, Token, action
 from grail.client.maps.privacy import PrivacyWarning
@@ -54,6 +55,10 @@ def test_a_private_step_warns_if_another_step_names_the_wallet(market, net, alic
     t = bob.together()
     t.use(pool.withdraw(note))
     t.use(market["AB"].swap(1_000, a_to_b=True))
+    with rejected():
+        t.send()
+    with pytest.warns(PrivacyWarning):
+        t.preview()
     with pytest.warns(PrivacyWarning):
         assert t.send().gets == {"A": -1_000, "B": 996, "sats": SIZE}
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 import pytest
+from scenarios.risks import rejected
 
 import grail
 from grail import SATS, U64, Call, Guarded, Owner, PooledApp, Seal, Secret, action
@@ -83,11 +84,11 @@ def test_the_number_that_was_sealed_is_shown_and_no_other(table: Table) -> None:
         assert table.bob.balance().sats > 100_000_000  # 7 and 2 are odd
 
 
-def test_a_secret_that_is_sealed_twice_is_warned_of(table: Table) -> None:
+def test_a_secret_that_is_sealed_twice_is_rejected(table: Table) -> None:
     """How the first game ends says whether its number is odd, and so who wins the second."""
     with (
         table.net.undo(),
-        pytest.warns(UserWarning, match="another Game has the same sealed secret"),
+        rejected(match="another Game has the same sealed secret"),
     ):
         table.ann.use(table.app.offer, table.secret, 50_000)
 

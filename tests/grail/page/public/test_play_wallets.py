@@ -156,7 +156,9 @@ def test_V8_a_wallet_and_its_payments_survive_a_restart_without_a_stored_key(net
     holdings = visitor.read_holdings()
     assert not any(store.names(WALLETS) for store in net.session.visitor_stores.values())
     page.close()
-    returned = VisitorClient(open_page(faucet_tokens=["7 USD"])).play(visitor.secret)
+    returned = VisitorClient(open_page(faucet=2 * FAUCET_SATS, faucet_tokens=["7 USD"])).play(
+        visitor.secret
+    )
     assert returned.post("faucet")["earlier"]
     assert returned.send("swap", "key", **SWAP)["txid"] == txid
     assert returned.read_holdings() == holdings

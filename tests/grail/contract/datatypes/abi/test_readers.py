@@ -10,6 +10,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from sample_apps.typed_apps import READERS, TYPES, app_with
+from scenarios.risks import accept_all_risks
 
 import grail
 from grail import U64, Guarded, PooledApp, action
@@ -163,7 +164,8 @@ def test_what_is_shown_is_read_again(simulation, name, data):
 def test_a_value_of_a_state_goes_through_an_action_unchanged(world, name):
     [value] = world.opened(name)[0].state.items
     app, shown = round_trip(world, name, value)
-    assert shown == value == world.alice.use(app.put(value)).events[0].value
+    with accept_all_risks():  # the state has this seal already
+        assert shown == value == world.alice.use(app.put(value)).events[0].value
 
 
 def test_numpy_values_are_arguments_and_a_trace_shows_them_as_python_does(world):
