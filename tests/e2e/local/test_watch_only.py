@@ -21,7 +21,7 @@ from scenarios.risks import rejected
 import grail
 from grail import U64, Call, Guarded, Map, Owner, OwnToken, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
-from grail.bitcoin import addresses, psbt_file, taproot
+from grail.bitcoin import psbt_file, taproot
 from grail.errors import (
     DecodeError,
     InsufficientFunds,
@@ -898,9 +898,8 @@ def test_X8_tokens_are_at_an_address_that_the_other_program_does_not_have(net, c
     assert shared.pay(5_000, "bob").txid
 
 
-def test_X8_tokens_for_the_other_programs_own_address_are_rejected(carol):
-    script = taproot.output(carol.inner.account.internal_key).script_pubkey
-    address = addresses.to_address(script, "bcrt")
+def test_X8_tokens_for_the_other_programs_own_address_are_rejected(carol, keys):
+    address = descriptors.parse(keys.descriptor, "regtest").address(2)
     assert carol.prepare.pay(5_000, address).psbt
     for wallet in (carol, carol.prepare):
         with rejected("funds_at_risk"):

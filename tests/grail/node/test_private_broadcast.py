@@ -72,5 +72,6 @@ def test_a_dropped_transaction_that_is_not_relayed_leaves_the_wallet_usable(net,
     receipt = alice.pay(10_000, bob)
     queue_only(monkeypatch, back_after=0)
     monkeypatch.setattr(node, "PRIVATE_SECONDS", 0)
-    net.network.bitcoin.forget()
+    net.network.line.up = False  # a restart empties the mempool
+    net.network.line.up = True
     assert net.tx_status(receipt).state == "dropped"

@@ -103,6 +103,7 @@ def test_a_history_has_the_frame_of_a_real_network(stages):
         assert dict(ours.dtypes) == dict(real.dtypes)
 
 
+@pytest.mark.filterwarnings("ignore::grail.PrivacyWarning")
 def test_orders_notes_and_coins_replay():
     stage = Stage.begun(grail.simulate())
     for name in ("close", "note out", "fill an order", "emit", "pay any token"):
