@@ -31,6 +31,12 @@ def test_new_wallets(net, round):
 def test_this_roster(net):
     assert net.tx_status(net.wallet("alice").deposit(50_000)).state == "confirmed"
 
+@pytest.mark.grail_network(mint=True)
+def test_mints(net):
+    alice = net.wallet("alice")
+    net.mint(net.zkbtc, 5_000, alice)
+    assert alice.balance(net.zkbtc) == 5_000
+
 @pytest.mark.grail_network(operators=4)
 def test_another_roster(net):
     pass
@@ -101,7 +107,7 @@ def test_pytest_only_adds_to_a_running_devnet(net, pytester):
     pytester.makepyfile(GUEST_TESTS)
     options = ("-p", "grail_devnet.pytest_plugin", "--grail-keep-failed")
     result = pytester.runpytest_inprocess(*options, "--grail-network=lab")
-    result.assert_outcomes(passed=3, skipped=6, failed=1)
+    result.assert_outcomes(passed=4, skipped=6, failed=1)
     result.stdout.fnmatch_lines(["*faucet paid alice*"])
     result.stdout.no_fnmatch_line("*not available*")
     assert (net.wallet("alice").balance().sats, len(net.wallets()), devnet.processes()) == before

@@ -9,7 +9,6 @@ import anyio
 from msgspec import UNSET, Struct, UnsetType
 
 from grail.bitcoin.network import Chain
-from grail.calls.user_warnings import redirect_warnings
 from grail.page.api.values import Input
 from grail.page.public.play_wallets import derive_play_account
 from grail.page.public.session import WALLET_NAME
@@ -31,7 +30,6 @@ class IssuedChallenge(Struct):
     challenge: str
     message: str
     psbt: str
-    warnings: list[str]
 
 
 class SignedChallenge(WalletKey):
@@ -93,19 +91,14 @@ class SignInRoutes:
 
     async def issue_challenge(self, _call: SignInCall, body: WalletKey) -> IssuedChallenge:
         """Get what your own wallet signs for `connect`."""
-        warnings = list[Warning]()
-        with redirect_warnings(warnings.append):
-            account = await self._make_account(body)
+        account = await self._make_account(body)
         challenge = self._challenges.issue()
         message = self._challenges.make_message(challenge, account)
-        return IssuedChallenge(
-            challenge, message.text, message.encode_psbt(), [*map(str, warnings)]
-        )
+        return IssuedChallenge(challenge, message.text, message.encode_psbt())
 
     async def connect_wallet(self, call: SignInCall, body: SignedChallenge) -> ConnectedWallet:
         """Connect your own wallet. Send the response's cookie with later requests."""
-        with redirect_warnings(lambda _: None):  # they came with the challenge
-            account = await self._make_account(body)
+        account = await self._make_account(body)
         self._challenges.verify(body.challenge, account, signature=body.signature, psbt=body.psbt)
         return self._sign_in(call, account)
 

@@ -51,10 +51,11 @@ def test_bitcoin_cores_answer_connects(visitor):
     assert visitor.post("connect", **answer)["address"] == visitor.address
 
 
-def test_the_challenge_warns_of_a_descriptor_without_steps(visitor):
+def test_the_challenge_rejects_a_descriptor_without_steps(visitor):
     descriptor = visitor.key.descriptor.replace("/0/*", "")
-    [warning] = visitor.post("challenge", descriptor=descriptor)["warnings"]
-    assert "/0/*" in warning
+    hint = visitor.post("challenge", 400, descriptor=descriptor)["hint"]
+    assert "/0/*" in hint
+    assert visitor.post("challenge", descriptor=hint.split()[-1])["challenge"]
 
 
 def test_a_prompt_has_its_call_and_the_previews_warnings_and_the_receipt_its_metrics(visitor):
