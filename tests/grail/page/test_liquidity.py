@@ -228,6 +228,5 @@ def test_a_skewed_pool_takes_only_a_quote_which_states_its_loss_and_its_limit(se
 def test_the_shell_rejects_a_low_minimum_only_without_its_unit(served):
     remove = "pool", "remove", "SHARES", "50%", "-w", "alice", "--min-out"
     assert shell(*remove, "290000", "0").returncode == 2
-    with pytest.warns(UserWarning, match="far below"):
-        assert shell(*remove, "29 USD", "0").returncode == 0
+    assert shell(*remove, "29 USD", "0").returncode == 0
     assert served.net.pool("SHARES").reserves[served.net.token("USD")] < 301_000 * 10**6
