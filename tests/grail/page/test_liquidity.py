@@ -225,6 +225,7 @@ def test_a_skewed_pool_takes_only_a_quote_which_states_its_loss_and_its_limit(se
     assert served.post(f"{SHARES}/remove", wallet="tom", part="max")["gets"]["USD"] != "0"
 
 
+@pytest.mark.filterwarnings("ignore:.*is far below")
 def test_the_shell_rejects_a_low_minimum_only_without_its_unit(served):
     remove = "pool", "remove", "SHARES", "50%", "-w", "alice", "--min-out"
     assert shell(*remove, "290000", "0").returncode == 2
