@@ -72,7 +72,7 @@ def _pay_unless_repeated(
 ) -> T:
     world = wallet.simulation.world
     if key is None:
-        return _pay_and_stamp_result(world, pay)
+        return stamp_fee(world, _pay_and_stamp_result(world, pay))
     full_key = wallet.number, parse_idempotency_key(key)
     if (earlier_call := _find_earlier_call(wallet, key)) is None:
         context = copy_context()
@@ -82,7 +82,7 @@ def _pay_unless_repeated(
         [(step, balances, effects, blocks, plans)] = deferred
         store_result = world.done.__setitem__, (full_key, (identity, result))
         commit(world, step, balances, [*effects, store_result], blocks, plans=plans)
-        return result
+        return stamp_fee(world, result)
     if earlier_call[0] != identity:
         raise make_key_reused_error(full_key[1], getattr(earlier_call[1], "what", "a deploy"))
     repeated_result: T = mark_as_repeat(earlier_call[1])
@@ -159,6 +159,13 @@ def _pay_and_stamp_result(world: World, pay: Callable[[], T]) -> T:
     result = pay()
     if hasattr(type(result), "_sent_at"):
         vars(result)["_sent_at"] = sent_at
+    return result
+
+
+def stamp_fee(world: World, result: T) -> T:
+    """Give a receipt the miners' fee that a running market has just charged."""
+    if world.meter is not None and hasattr(type(result), "_sent_at"):
+        vars(result)["fee"] = world.meter.last_fee
     return result
 
 

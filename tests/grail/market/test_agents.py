@@ -100,7 +100,7 @@ def test_an_app_has_24_calls_in_a_block_and_then_traders_go_elsewhere():
     @market.on_step
     def ring(_step):
         for _ in range(24):
-            town.lp.use(bell.ring())
+            assert town.lp.use(bell.ring()).fee > 500
         with pytest.raises(ChainFull):
             town.lp.use(bell.ring())
         town.lp.swap(pools["large"], town.btc, 50_000)
