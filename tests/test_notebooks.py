@@ -25,12 +25,13 @@ AMM = FOLDER / "04_your_own_amm.ipynb"
 """Its whole run is long, so it has tests of its own."""
 
 V3 = FOLDER / "06_uniswap_v3.ipynb"
-"""It has only a simulation, and so no keys that it could show."""
+MARKET = FOLDER / "07_a_market.ipynb"
+"""These two have only a simulation, and so no keys that they could show."""
 
-NOTEBOOKS = sorted({*FOLDER.glob("*.ipynb")} - {AMM, V3})
+NOTEBOOKS = sorted({*FOLDER.glob("*.ipynb")} - {AMM, V3, MARKET})
 
 
-@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3, MARKET], ids=lambda path: path.stem)
 def test_outputs_are_there_and_tell_nothing_of_the_machine(path: Path) -> None:
     book = json.loads(path.read_text())
     cells = [cell for cell in book["cells"] if cell["cell_type"] == "code"]
@@ -42,7 +43,7 @@ def test_outputs_are_there_and_tell_nothing_of_the_machine(path: Path) -> None:
         assert "<script" not in shown
 
 
-@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3, MARKET], ids=lambda path: path.stem)
 def test_stored_pictures_need_no_inline_svg(path: Path) -> None:
     assert not has_inline_pictures(json.loads(path.read_text())), "run `make notebooks`"
 
@@ -71,7 +72,7 @@ class Run:
         kept = folder / "kept"
         book = await executed(path, folder, kept)
         secrets = []
-        if path != V3:
+        if path not in (V3, MARKET):
             secrets = secrets_in(kept)
             shutil.rmtree(kept)
         outputs, errors = dict[str, str](), list[str]()
@@ -222,6 +223,13 @@ def test_uniswap_v3(tmp_path: Path) -> None:
     run = asyncio.run(Run.of(V3, tmp_path))
     assert not run.errors
     assert_holds(V3, run)
+
+
+@pytest.mark.docs
+def test_market(tmp_path: Path) -> None:
+    run = asyncio.run(Run.of(MARKET, tmp_path))
+    assert not run.errors
+    assert_holds(MARKET, run)
 
 
 def amm_with(trades: int, folder: Path) -> Run:
