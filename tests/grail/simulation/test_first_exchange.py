@@ -103,8 +103,8 @@ def test_an_error_class_that_grail_lacks_names_its_module():
         _ = grail.InvalidInput
 
 
-def test_a_large_swap_warns_with_its_price_impact(alice, exchange):
-    with pytest.warns(UserWarning, match=r"20\.0 %"):
+def test_a_large_swap_is_rejected_with_its_price_impact(alice, exchange):
+    with pytest.raises(grail.Refused, match=r"20\.00 %"):
         alice.swap(exchange, "GOLD", 250_000)
 
 

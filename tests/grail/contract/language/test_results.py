@@ -113,10 +113,11 @@ def test_a_caller_unpacks_the_results_of_its_callee(world):
 def test_a_later_step_follows_each_value_of_a_result(world):
     _, alice, gold, desk = world
     other = alice.deploy(Desk(coin=gold), name="OTHER")
-    with alice.together() as t:
-        total, _, entry, _ = t.use(desk.vote(4)).returned
-        t.use(other.vote(total * 10 + entry.count))
-        alice.use(desk.vote(1))
+    t = alice.together()
+    total, _, entry, _ = t.use(desk.vote(4)).returned
+    t.use(other.vote(total * 10 + entry.count))
+    alice.use(desk.vote(1))
+    t.send()
     assert other.tally() == (51, 0)
 
 
