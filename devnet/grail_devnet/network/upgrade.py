@@ -48,14 +48,17 @@ def installed(folder: StateFolder, configuration: Configuration) -> Image:
             f"{len(RULES)}",
             hint=f"continue the network with its old enclaves: {format_start_command(folder.path)}",
         )
-    new_image = launch.made(folder.build(len(folder.builds) + 1))
-    for existing_image in map(measured_before, folder.builds[:-1]):
+    # A build gets its number only when it is complete, so a killed upgrade leaves none half made.
+    if folder.next_build.exists():
+        launch.removed(folder.next_build)
+    new_image = launch.made(folder.next_build)
+    for existing_image in map(measured_before, folder.builds):
         if existing_image.pcrs == new_image.pcrs:
             launch.removed(new_image.folder)
             return existing_image
-    measurement = new_image.measurement(folder.configuration.read_bytes())
-    believe(new_image.folder.with_suffix(".json"), measurement)
-    return new_image
+    target = folder.build(len(folder.builds) + 1)
+    believe(target.with_suffix(".json"), new_image.measurement(folder.configuration.read_bytes()))
+    return measured_before(new_image.folder.rename(target))
 
 
 @dataclass(frozen=True)
