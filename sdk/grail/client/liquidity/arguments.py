@@ -193,7 +193,7 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
             token=provider.labels.show(provider.market.contract.token),
         )
     if not stakes:
-        wanted = "liquidity" if position is None else f"position {position}"
+        wanted = "liquidity" if position is None else f"position {as_given(int(position))}"
         raise InvalidInput(
             f"this wallet has no {wanted} in {name}",
             hint="list its positions: wallet.liquidity(pool)",

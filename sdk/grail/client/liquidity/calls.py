@@ -24,6 +24,7 @@ from grail.client.liquidity.on_chain import read_provider
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.quoting import (
     check_same_part,
+    has_part_shrunk,
     list_positions,
     plan_request,
     plan_without_guards,
@@ -190,6 +191,9 @@ class _Call:
         if self.latest is not None and self.latest[0] == chain:
             return self.latest[2]
         provider = self.read_provider(chain)
+        is_waiting = self.latest is not None and not self.is_shown
+        if is_waiting and self.first and has_part_shrunk(provider, self.request, self.first):
+            self.first = None  # another call of this wallet has removed a part meanwhile
         if self.first is None:
             quote = yield from self._make_first_quote(provider, chain)
         else:

@@ -31,6 +31,7 @@ from grail.client.liquidity.steps import Steps
 from grail.client.liquidity.terms import (
     ADD,
     COLLECT,
+    REMOVE,
     Caps,
     LiquidityTerms,
     Pair,
@@ -38,7 +39,7 @@ from grail.client.liquidity.terms import (
     limit_payments,
 )
 from grail.client.trade_limits import stale
-from grail.display.basis_points import PER_WHOLE
+from grail.display.basis_points import PER_WHOLE, is_percentage
 from grail.display.user_input import SLIPPAGE
 from grail.errors import InsufficientFunds, InvalidInput, Refused, Unsatisfied
 
@@ -169,6 +170,16 @@ def check_same_part(provider: Provider, request: Request, first: LiquidityTerms)
             return
     message = "not sent: this wallet's liquidity has changed since the first attempt of this call"
     raise stale(message, 0, first.size, "repeat the call, to remove from its current liquidity")
+
+
+def has_part_shrunk(provider: Provider, request: Request, first: LiquidityTerms) -> bool:
+    """Whether a removal's percentage now stands for less than its `first` terms remove."""
+    if request.what != REMOVE or not is_percentage(request.amounts[0]):
+        return False
+    with suppress(InvalidInput, InsufficientFunds):  # `requote` reports these
+        stake = choose_stake(provider, request.position)
+        return read_part(provider, stake, *request.amounts) < first.size
+    return False
 
 
 def _make_empty_terms(provider: Provider, request: Request) -> LiquidityTerms:

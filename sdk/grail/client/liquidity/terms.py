@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from grail.display.basis_points import PER_WHOLE
-from grail.display.user_input import is_max_word
+from grail.display.user_input import is_max_word, whole
 from grail.errors import GrailError, InvalidInput, WrongArguments
 from grail.protocol.charms.app import App, Contract
 
@@ -56,7 +56,8 @@ class Request:
     def words(self) -> tuple[str, ...]:
         """What identifies a repeated call. Amounts would not: "50%" is less the second time."""
         prices = self.prices if isinstance(self.prices, tuple | list) else [self.prices]
-        return tuple(map(str, (*self.amounts, *prices, self.position_id)))
+        values = *self.amounts, *prices, self.position_id
+        return tuple(str(whole(each, "units") if type(each) is int else each) for each in values)
 
 
 class LiquidityTerms(msgspec.Struct, frozen=True, kw_only=True):

@@ -3,6 +3,7 @@
 import asyncio
 import json
 from contextlib import contextmanager
+from functools import partial
 
 import pytest
 import uniswap_v2
@@ -15,7 +16,7 @@ from sample_apps.map_apps import elsewhere
 import grail
 from grail.client.liquidity import calls, guards, on_chain, runners
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Refused, Unavailable
-from grail.payments import steps
+from grail.payments import send, steps
 from grail.payments.prepared_store import FirstLimits
 
 pytestmark = pytest.mark.devnet
@@ -388,3 +389,43 @@ def test_L31_a_psbt_of_0_14_keeps_its_limits(net, bob, carol):
     store_first_quote(2 * first.gets["POOL"])
     with pytest.raises(LimitMissed):
         carol.prepare.add_liquidity("POOL", *amounts)
+
+
+def test_two_simultaneous_removals_of_a_half_leave_a_quarter(net, alice, monkeypatch):
+    alice.add_liquidity("V2", "0.1 BTC")
+    token = net.app("V2").token
+    shares, prepare = alice.balance(token), send._prepare_provers
+
+    async def remove_meanwhile(call):
+        monkeypatch.setattr(send, "_prepare_provers", prepare)
+        await asyncio.to_thread(alice.remove_liquidity, "V2", "50%")
+        await prepare(call)
+
+    monkeypatch.setattr(send, "_prepare_provers", remove_meanwhile)
+    alice.remove_liquidity("V2", "50%")
+    assert alice.balance(token) == pytest.approx(shares / 4, abs=1)
+
+
+@pytest.mark.parametrize("number", [10**5_000, -(10**5_000)], ids=["positive", "negative"])
+def test_an_integer_of_5000_digits_is_invalid(net, number):
+    sim = grail.simulate()
+    set_up(sim)
+    for network in (sim, net):
+        bob = network.wallet("bob")
+        for call in (
+            partial(bob.pay, number, "alice"),
+            partial(bob.peg_out, number),
+            partial(bob.swap, "V2", "USD", number),
+            partial(bob.swap, "V2", "USD", "5 USD", min_out=number),
+            partial(bob.add_liquidity, "V2", number, number),
+            partial(bob.remove_liquidity, "V2", number),
+            partial(bob.remove_liquidity, "V2", "50%", position=number),
+            partial(bob.remove_liquidity, "V2", "50%", min_out=(number, number)),
+        ):
+            with pytest.raises(InvalidInput):
+                call()
+
+
+def test_a_very_long_path_is_rejected_before_any_pool_is_opened(bob):
+    with pytest.raises(InvalidInput, match="100,000"):
+        bob.together().swap(["V2"] * 100_000, "USD", "5 USD")
