@@ -103,6 +103,7 @@ async def fetch_description(
     if with_bundle and contract.vk not in session.ledger.bundles:
         for fetched_bundle in await session.known_apps.fetch_bundles([contract.vk], hosts):
             session.ledger.learn(fetched_bundle)
+        session.known_apps.check_answered(contract.vk, hosts)
         await session.refresh()
     bundle = session.ledger.bundles.get(contract.vk)
     if bundle is None or bundle.about is None:
