@@ -54,6 +54,7 @@ EVERYDAY = [
     Row("deposit", "wallet.deposit", "deposit", "POST deposit"),
     Row("peg in", "wallet.peg_in", "peg-in", "POST peg-in"),
     Row("peg out", "wallet.peg_out", "peg-out", "POST peg-out"),
+    Row("preview a peg-out", "wallet.preview_peg_out", "peg-out --preview", "POST peg-out/preview"),
     Row("deploy", "wallet.deploy", "app deploy", RUNS_CODE),
     Row("call an action", "wallet.use", "app use", "POST apps/{app}/use/{action}"),
     Row("swap", "wallet.swap", "swap", "POST swap"),

@@ -11,11 +11,8 @@ from grail.errors import GrailError, InvalidInput
 from grail.node.node import Node
 from grail.storage.network_file import NetworkFile
 from grail.storage.private_files import read_private, write_private
-from grail.storage.store import FAUCET
+from grail.storage.store import BLOCK_TIME_FILE, FAUCET
 from grail.wallet.account import Account
-
-BLOCK_TIME_FILE = "block-time"
-"""The file in a devnet's folder with the interval in seconds. So a restarted devnet mines too."""
 
 MIN_SECONDS, MAX_SECONDS = 0.5, 86_400
 """Limits of the interval in seconds. The operators have to read each block."""

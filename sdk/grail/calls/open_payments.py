@@ -350,6 +350,7 @@ def tracks_payments(
 
 def _add_payments_to_error(error: GrailError, txids: list[str]) -> None:
     """Add the payments that were sent before an error to the error's message and hint."""
-    if txids and SAFE_TO_REPEAT_HINT not in error.hint:
+    is_partly_sent = "unsent_units" in error.details  # then a repeat does pay more
+    if txids and SAFE_TO_REPEAT_HINT not in error.hint and not is_partly_sent:
         error.args = (f"{error} (after {', '.join(txids)} was sent)", *error.args[1:])
         error.hint = f"that is paid. {SAFE_TO_REPEAT_HINT}{'; ' if error.hint else ''}{error.hint}"

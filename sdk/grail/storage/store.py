@@ -52,6 +52,9 @@ FOLDERS = (WALLETS, UNFINISHED, SENT, ONCE, ASKED, APPS)
 CLAIMS = "claims.json"
 """The file with the coins that running calls have reserved."""
 
+BLOCK_TIME_FILE = "block-time"
+"""The file in a devnet's folder with the seconds between its blocks, if it mines by itself."""
+
 FAUCET = "faucet.json"
 """The file with the key to which a devnet mines its coins."""
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail.bitcoin.tx import Tx
+from grail.node.cluster_limits import MAX_CLUSTER_COUNT
 from grail.types import BlockHash, OutPoint, Txid
 from grail_devnet.local.node import answers
 from grail_devnet.local.node.answers import btc
@@ -285,6 +286,7 @@ class Calls:
             "usage": mempool.usage,
             "maxmempool": mempool.limit,
             "mempoolminfee": btc(max(mempool.least_rate(self._state.now), MIN_RATE)),
+            "limitclustercount": MAX_CLUSTER_COUNT,
         }
 
     # ---- the node itself

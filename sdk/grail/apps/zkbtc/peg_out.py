@@ -7,7 +7,7 @@ the same outputs as the units.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from grail.apps.zkbtc.peg_in import SETTLE
 from grail.bitcoin import script
@@ -17,7 +17,7 @@ from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, INPUT_VSIZE, Draft, Payment, Purse
 from grail.draft.fee_limit import at_rate
 from grail.errors import InsufficientFunds, InvalidInput
-from grail.protocol.charms.vault_rules import MAX_VAULT_INPUTS
+from grail.protocol.charms.vault_rules import MAX_VAULT_INPUTS, VAULT_OUTPUT
 from grail.wallet.coins import Coin
 
 MANY_VAULT_COINS = 200
@@ -29,27 +29,25 @@ def select_vault(vault: Sequence[Coin], burn: int) -> list[Coin]:
 
     Confirmed coins come first, and then the largest coins. Raises `InsufficientFunds`.
     """
-    ordered = sorted(vault, key=lambda c: (c.height is None, -c.sats, c.outpoint))
-    fewest = 2 if len(ordered) > MANY_VAULT_COINS else 1
-    dust = script.dust_limit(ordered[0].output.script) if ordered else 0
-    chosen: list[Coin] = []
-    have = 0
-    for coin in ordered[:MAX_VAULT_INPUTS]:
-        chosen.append(coin)
-        have += coin.sats
-        left = have - burn
-        if len(chosen) >= fewest and (left == 0 or left >= dust):
-            return chosen
+    largest_first = sorted(vault, key=lambda coin: (-coin.sats, coin.outpoint))
+    confirmed_first = sorted(largest_first, key=lambda coin: coin.height is None)
+    fewest = 2 if len(vault) > MANY_VAULT_COINS else 1
+    dust = script.dust_limit(vault[0].output.script) if vault else 0
+    for ordered in (confirmed_first, largest_first):
+        chosen: list[Coin] = []
+        have = 0
+        for coin in ordered[:MAX_VAULT_INPUTS]:
+            chosen.append(coin)
+            have += coin.sats
+            left = have - burn
+            if left == 0 or (left >= dust and len(chosen) >= fewest):
+                return chosen
+    have = sum(coin.sats for coin in vault)
     hint = "burn less, or wait for a block: other transactions may be spending vault coins"
-    if len(ordered) > MAX_VAULT_INPUTS:
-        hint = (
-            f"a peg-out spends at most {MAX_VAULT_INPUTS} of the vault's {len(ordered):,} coins: "
-            f"split it into several peg-outs, the first of at most {have - dust:,}"
-        )
-    elif have > burn:
+    if have > burn:
         hint = f"burn exactly {have:,}, or at most {max(have - dust, 0):,}"
     raise InsufficientFunds(
-        f"{amount(have)} in {len(chosen)} vault coins: after a payout of {burn:,}, 0 or at least "
+        f"{amount(have)} in {len(vault):,} vault coins: after a payout of {burn:,}, 0 or at least "
         f"{dust:,} must be left",
         hint=hint,
     )
@@ -63,12 +61,15 @@ def draft_peg_out(
     *,
     burn: int,
     pay_to: bytes,
+    should_divide: Callable[[Sequence[Coin]], bool] = lambda _: False,
 ) -> Assembled:
     """Draft the transaction that burns `burn` units, and pays the sats to `pay_to`.
 
     The other tokens and sats on the user's spent coins go back to the user. If these sats are too
     few for an output of their own, they are added to the payout. Raises `InsufficientFunds`, and
     `InvalidInput` if the payout would be dust.
+
+    `should_divide` gets the spent vault coins, and says whether their rest should become two coins.
     """
     if burn <= 0:
         raise InvalidInput(f"burn of {amount(burn, 'zkBTC')}, expected more than 0")
@@ -79,14 +80,17 @@ def draft_peg_out(
     mine = [spent.coin for spent in chosen.spends]
     taken = select_vault(vault, burn)
     left = sum(coin.sats for coin in taken) - burn
+    vault_outputs = [left] if left else []
+    if left >= 2 * VAULT_OUTPUT and should_divide(taken):
+        vault_outputs = [left // 2, left - left // 2]
     worth = max(script.dust_limit(purse.keep_at), 2 * INPUT_VSIZE * purse.rate)
 
     def with_fee(fee: int) -> Assembled:
         draft = Draft(context)
         draft.spend_guarded(context.zkbtc, *taken)
         draft.spend(*mine)
-        if left:
-            draft.pay_guard(context.zkbtc, left)
+        for sats in vault_outputs:
+            draft.pay_guard(context.zkbtc, sats)
         kept = draft.keep_rest(purse.keep_at, CARRIER, {token: -burn})
         own = sum(coin.sats for coin in mine) - (0 if kept is None else CARRIER)
         if pay_to != purse.keep_at and own > worth:

@@ -242,7 +242,7 @@ def _list_contested(operation: Operation) -> set[Hashable]:
     if operation.app is not None:
         return {operation.app, *operation.other_apps}
     needs_operators = CoinPolicy.UNCONFIRMED not in operation.coins
-    return {operation.name} if needs_operators else set()  # peg-outs share the vault's coins
+    return {operation.name} if needs_operators else set()
 
 
 def _list_unconfirmed(funding: Purse) -> list[Coin]:

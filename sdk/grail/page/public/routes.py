@@ -46,6 +46,7 @@ _WITH_WALLET = {
     "wallets/{wallet}/progress",
     "outcome",
     "max/pay",
+    "peg-out/preview",
     "apps/{app}/max/{action}",
     "apps/{app}/preview/{action}",
     "apps/{app}/liquidity/quote-remove",

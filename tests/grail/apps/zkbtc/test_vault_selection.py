@@ -5,10 +5,12 @@ from __future__ import annotations
 import hashlib
 
 import pytest
-from hypothesis import given
+from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from grail.apps.zkbtc.peg_out import MANY_VAULT_COINS, MAX_VAULT_INPUTS, select_vault
+from grail.apps.zkbtc.peg_out_parts import size_next_part
+from grail.draft.draft import Purse
 from grail.errors import InsufficientFunds
 from grail.types import OutPoint, Txid, TxOut
 from grail.wallet.coins import Coin
@@ -68,10 +70,19 @@ def test_vault_that_is_too_small_is_named() -> None:
         select_vault([], 1)
 
 
-def test_the_limit_of_inputs_is_explained_with_an_amount_that_works():
-    vault = coins([100_000] * 25)
-    with pytest.raises(InsufficientFunds) as caught:
-        select_vault(vault, 2_500_000)
-    advised = MAX_VAULT_INPUTS * 100_000 - DUST
-    assert f"{advised:,}" in caught.value.hint
-    assert len(select_vault(vault, advised)) == MAX_VAULT_INPUTS
+def test_a_large_unconfirmed_coin_serves_if_the_confirmed_ones_are_too_small():
+    small, large = coins([1_000] * 25), coins([0] * 25 + [900_000], None)[-1]
+    assert select_vault([*small, large], 500_000) == [large]
+
+
+@given(st.lists(st.integers(20_000, 10**6), min_size=1, max_size=90), st.floats(0.01, 1))
+def test_the_parts_of_a_peg_out_fit_and_add_up(amounts, share):
+    vault, units = coins(amounts), int(sum(amounts) * share)
+    assume(not 0 < sum(amounts) - units < DUST)
+    purse = Purse([], SCRIPT, 2)
+    while units:
+        burn = size_next_part(vault, purse, None, units)
+        taken = select_vault(vault, burn)
+        units -= burn
+        assert not units or (units >= 8_000 and sum(coin.sats for coin in taken) == burn)
+        vault = [coin for coin in vault if coin not in taken]
