@@ -27,7 +27,9 @@ def run(name: str, folder: Path, *arguments: str) -> subprocess.CompletedProcess
 
 
 @pytest.mark.parametrize(
-    "options", [[], pytest.param(["--v3"], marks=pytest.mark.nightly)], ids=["v2", "v3"]
+    "options",
+    [[], *(pytest.param([option], marks=pytest.mark.nightly) for option in ("--v3", "--market"))],
+    ids=["v2", "v3", "market"],
 )
 def test_public_web_ui(tmp_path: Path, options: list[str]) -> None:
     command = [sys.executable, "-u", str(EXAMPLES / "public_web_ui.py"), *options]

@@ -37,6 +37,7 @@ from grail.storage.private_files import unwritable
 from grail.storage.store import WALLETS, DiskStore
 from grail.storage.this_system import system
 from grail.types import OutPoint, Txid
+from grail.wallet.account import Account
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -107,6 +108,7 @@ class OnChain:
 
     def __init__(self, wallet: AsyncWallet, portal: Portal) -> None:
         self._wallet = wallet
+        self._accounts = {wallet.script: wallet.account}
         self._session = wallet.session
         self.portal = portal
         self.owner: object = wallet.session
@@ -122,6 +124,10 @@ class OnChain:
     def height(self) -> int:
         """See `Backend.height`."""
         return self._session.ledger.height
+
+    def add_account(self, account: Account) -> None:
+        """Also finish the interrupted transactions that handlers begin with another wallet."""
+        self._accounts[account.script] = account
 
     def refresh(self) -> None:
         """See `Backend.refresh`."""
@@ -174,7 +180,7 @@ class OnChain:
         """See `Backend.track_transactions`."""
 
         def before_store(job: Outgoing) -> None:
-            if self._wallet.script in job.accounts:
+            if not self._accounts.keys().isdisjoint(job.accounts):
                 self.progress.state.pending.setdefault(str(job.txid), self.height)
             if on_key is not None and (key := get_idempotency_key(job.intent)) is not None:
                 on_key(f"{job.accounts[0].hex()} {key}")
@@ -235,7 +241,9 @@ class OnChain:
             is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
             if not is_outdated and self.height < start_height + session.network.k:
                 raise
-            await recovery.cancel_pending(session, self._wallet.account, job)
+            payers = (self._accounts[script] for script in job.accounts if script in self._accounts)
+            if (payer := next(payers, None)) is not None:
+                await recovery.cancel_pending(session, payer, job)
 
     @_run_in_event_loop
     def payment(self, key: str, confirmations: int) -> PaymentState:

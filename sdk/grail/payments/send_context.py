@@ -14,6 +14,7 @@ from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Purse
 from grail.node.node import Node
 from grail.payments.known_apps import KnownApps
+from grail.payments.open_psbts import OpenPsbts
 from grail.payments.outbox import Outbox
 from grail.payments.receipt import Receipt
 from grail.payments.request_log import RequestLog
@@ -52,6 +53,7 @@ class SendContext(Protocol):
     ledger: Ledger
     known_apps: KnownApps
     outbox: Outbox
+    open_psbts: OpenPsbts
     labels: Labels
     request_log: RequestLog
     receipts: list[Receipt]

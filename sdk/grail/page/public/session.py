@@ -55,6 +55,7 @@ class VisitorSession(Session):
         self.decimals_index = author.decimals_index
         self.known_apps = copy.copy(author.known_apps)
         self.known_apps.metric_programs = {}  # a program has its session's names of wallets
+        self.open_psbts = author.open_psbts
         self.limits = author.limits
         self.slow = author.slow
         self.labels = _VisitorLabels(store, author.labels)
