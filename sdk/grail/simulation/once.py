@@ -100,6 +100,12 @@ def find_earlier_identity(wallet: Owned, key: str) -> object:
     return earlier_call and earlier_call[0]
 
 
+def find_earlier_result(wallet: Owned, key: str) -> Any:
+    """Return the result of the call that has paid under this key, or None."""
+    earlier_call = _find_earlier_call(wallet, key)
+    return earlier_call and earlier_call[1]
+
+
 def _find_earlier_call(wallet: Owned, key: str) -> Any:
     """Return the identity and the result of the call with a key, or None."""
     calls_by_key = wallet.simulation.world.done

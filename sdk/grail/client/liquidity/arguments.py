@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from numbers import Integral
 from typing import Any, NamedTuple
 
@@ -16,6 +16,7 @@ from grail.client.max_amount.remainders import make_empty_error
 from grail.display.basis_points import PER_WHOLE, is_percentage, read_basis_points
 from grail.display.user_input import as_given, is_max_word, split_amount, whole
 from grail.errors import InsufficientFunds, InvalidInput, WrongArguments
+from grail.protocol.charms.app import App
 from grail.wallet.amount_parser import (
     convert_amount,
     parse_amount,
@@ -48,6 +49,21 @@ def split_quote(pool: Any, request: Request) -> tuple[Any, LiquidityTerms | None
     return terms.pool, terms
 
 
+@dataclass(frozen=True)
+class StepAmount:
+    """Units that an earlier step of a transaction gives, with their token if that is known.
+
+    If it `is_cap`, it only limits the payment, as "max" does, and so confirms no price.
+    """
+
+    units: int
+    token: App | None
+    is_cap: bool
+
+    def __repr__(self) -> str:
+        return f"{self.units:,} units"
+
+
 class Amounts(NamedTuple):
     """The most to pay of each token, and the part of that which the user has typed as numbers."""
 
@@ -64,6 +80,7 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
             "add_liquidity: the amount is missing", hint=f"pass an amount, such as {example}"
         )
     typed: list[int | None] = [None, None]
+    cap_sides = set[int]()
     for index, value in enumerate(values):
         if value is None or is_max_word(value):
             continue
@@ -71,18 +88,22 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
         token = None
         if text is not None:
             units, token = parse_amount(provider.labels, text, market.pair)
+        elif isinstance(value, StepAmount):
+            units, token = value.units, value.token
         if token is None and any(other is None for other in values):
             raise InvalidInput(
                 f"got {as_given(value)}, expected an amount with its token, or two amounts",
                 hint=f'write {example}, or "max"',
             )
-        side = index if token is None else market.pair.index(token)
+        side = index if token is None else market.side(token)
         if typed[side] is not None:
             raise InvalidInput(
                 f"got two amounts of {market.names[side]}",
                 hint=f"pass one of each token: {' and '.join(market.names)}",
             )
-        if text is None:
+        if isinstance(value, StepAmount):
+            cap_sides |= {side} if value.is_cap else set()
+        elif text is None:
             units = whole(value, provider.labels.format_unit(market.pair[side]))
         typed[side] = units
     has_max = any(map(is_max_word, values))
@@ -95,6 +116,8 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
     if not any(caps) or min(cap or 0 for cap in caps) < 0:
         got = " and ".join(as_given(value) for value in values if value is not None)
         raise InvalidInput(f"got {got} to add, expected more than 0", hint=f"write {example}")
+    for side in cap_sides:
+        typed[side] = None
     return Amounts((caps[0], caps[1]), (typed[0], typed[1]))
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
@@ -68,7 +68,7 @@ Position = LiquidityPosition | int | None
 
 async def liquidity(wallet: Payer, pool: Pool) -> LiquidityPositions:
     """This wallet's positions in a pool: its shares, or each of its ranges."""
-    app = await _open_pool(wallet, pool)
+    app = await open_pool(wallet, pool)
     return await run_yielding(list_positions(read_provider(app, wallet.account.script)))
 
 
@@ -129,7 +129,8 @@ def check_amount_types(request: Request) -> None:
             raise
 
 
-async def _open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
+async def open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
+    """Open a pool with its class, if this program has that. Raises `InvalidInput`."""
     reject_forked_pool(pool)
     await wallet.session.refresh()
     record_handle_classes(wallet.session, pool)
@@ -140,8 +141,53 @@ async def _open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
 
 async def _quote(wallet: Payer, pool: Pool, request: Request) -> LiquidityQuote:
     check_amount_types(request)
-    call = _Call(wallet, await _open_pool(wallet, pool), request)
+    call = _Call(wallet, await open_pool(wallet, pool), request)
     return await run_yielding(quote_request(call.read_provider(), request))
+
+
+def plan_first_quote(  # noqa: PLR0917 -- all but the last two may be bound
+    app: AsyncDeployedApp,
+    chain: AppOnChain,
+    provider: Provider,
+    read_provider_at: Callable[..., Provider],
+    request: Request,
+    limits: Limits,
+) -> Steps[LiquidityQuote]:
+    """As `plan_request`, but also compare with the pool before others' unconfirmed calls.
+
+    `provider` is the result of `read_provider_at(chain=chain)`.
+    """
+    slippage = max(limits.choose_slippage(provider, request), JUST_MOVED)
+    earlier_provider = None
+    is_limited = request.what != COLLECT and slippage < PER_WHOLE
+    if is_limited and (main_utxo := app.pool_in_block()) is not None:
+        rewound = related_apps.rewind_to_confirmed(app.session, chain)
+        earlier_provider = read_provider_at(chain=replace(rewound, pool=main_utxo))
+    quote = yield from plan_request(provider, request, limits)
+    earlier = None
+    if earlier_provider is not None:
+        with suppress(GrailError):  # the call was not possible then
+            earlier = (yield from plan_without_guards(earlier_provider, request)).terms
+    if earlier is not None and (earlier.what == ADD or earlier.size == quote.size):
+        try:
+            check_terms(provider, earlier, quote.terms, slippage)
+        except LimitMissed as error:
+            replace_hint(error, f"{NEXT_BLOCK_HINT}; or send a quote")
+            raise
+    return quote
+
+
+def check_planned_flows(provider: Provider, quote: LiquidityQuote, planned: Planned) -> None:
+    """Raise `Refused` if the circuit pays less than a quote, which the class may have made."""
+    gets, shares = provider.split_flows(quote.action, Flows.from_plan(planned))
+    quoted_shares = 0 if provider.has_ranges else quote.size * (1 if quote.what == ADD else -1)
+    pairs = zip((*gets, shares), (*quote.gets.values(), quoted_shares), strict=True)
+    if any(units < quoted for units, quoted in pairs):
+        raise Refused(
+            "PriceUnfair",
+            f"not sent: the circuit of {provider.market.name} pays less than its class has quoted",
+            hint="open the pool again, with the class that it was deployed with",
+        )
 
 
 @dataclass
@@ -205,29 +251,15 @@ class _Call:
         return quote
 
     def _make_first_quote(self, provider: Provider, chain: AppOnChain) -> Steps[LiquidityQuote]:
-        """Quote the words, and compare that with the pool before others' unconfirmed calls."""
         if self._has_attempt_at(chain):  # it has passed the guards of its time
             quote = yield from plan_without_guards(provider, self.request)
             self.limits.check_min_out(provider, quote.terms)
             return quote
-        slippage = max(self.limits.choose_slippage(provider, self.request), JUST_MOVED)
-        earlier_provider = None
-        is_limited = self.request.what != COLLECT and slippage < PER_WHOLE
-        if is_limited and (main_utxo := self.app.pool_in_block()) is not None:
-            rewound = related_apps.rewind_to_confirmed(self.app.session, chain)
-            earlier_provider = self.read_provider(replace(rewound, pool=main_utxo))
-        quote = yield from plan_request(provider, self.request, self.limits)
-        earlier = None
-        if earlier_provider is not None:
-            with suppress(GrailError):  # the call was not possible then
-                earlier = (yield from plan_without_guards(earlier_provider, self.request)).terms
-        if earlier is not None and (earlier.what == ADD or earlier.size == quote.size):
-            try:
-                check_terms(provider, earlier, quote.terms, slippage)
-            except LimitMissed as error:
-                replace_hint(error, f"{NEXT_BLOCK_HINT}; or send a quote")
-                raise
-        return quote
+        return (
+            yield from plan_first_quote(
+                self.app, chain, provider, self.read_provider, self.request, self.limits
+            )
+        )
 
     def _has_attempt_at(self, chain: AppOnChain) -> bool:
         """Whether a stored transaction of this call spends the pool's current main UTXO."""
@@ -253,18 +285,9 @@ class _Call:
         return self.app.reader.read(self.app.description.method(quote.action), quote.arguments, {})
 
     def check_plan(self, planned: Planned) -> None:
-        """The class may have made the quote, but the circuit decides what the transaction pays."""
         assert self.latest is not None
         _, provider, quote = self.latest
-        gets, shares = provider.split_flows(quote.action, Flows.from_plan(planned))
-        quoted_shares = 0 if provider.has_ranges else quote.size * (1 if quote.what == ADD else -1)
-        pairs = zip((*gets, shares), (*quote.gets.values(), quoted_shares), strict=True)
-        if any(units < quoted for units, quoted in pairs):
-            raise Refused(
-                "PriceUnfair",
-                f"not sent: the circuit of {self.app.name} pays less than its class has quoted",
-                hint="open the pool again, with the class that it was deployed with",
-            )
+        check_planned_flows(provider, quote, planned)
 
     def encode(self) -> bytes:
         """See `QuoteLimit`."""
@@ -302,7 +325,7 @@ async def send_request(
     pool, shown = split_quote(pool, request)
     fee_rate, max_fee = limit(fee_rate, "sat/vB"), FeeLimit(limit(fee_limit))
     deadline, limits = limit(deadline, "blocks"), Limits.from_arguments(min_out, slippage)
-    app = await _open_pool(wallet, pool)
+    app = await open_pool(wallet, pool)
     identity = _choose_identity(wallet, app, shown or request, once)
     intent = make_intent(request.what, identity, once)
     call = _Call(wallet, app, request, intent, shown, limits, deadline, is_shown=shown is not None)

@@ -14,8 +14,9 @@ from grail.client.exchanges.declared_price import view_pool
 from grail.client.metrics.moments import Moment
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.compiled.description import Description, Method
-from grail.contract.datatypes.abi.composites import GuardedCoinsType
+from grail.contract.datatypes.abi.composites import GuardedCoinsType, PriceType
 from grail.contract.datatypes.abi.scalars import Integer
+from grail.contract.datatypes.abi.types import AbiType
 from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
@@ -60,12 +61,7 @@ class ClassRunner:
 
     def run(self, method: Method, inputs: Mapping[str, int]) -> tuple[Flows, Callable[[], Runner]]:
         """See `Runner`."""
-        arguments: list[Any] = [
-            self.coins[type_.kinds[0], inputs[name]]
-            if isinstance(type_, GuardedCoinsType)
-            else inputs[name]
-            for name, type_ in method.types.items()
-        ]
+        arguments = [self._read_argument(*parameter, inputs) for parameter in method.types.items()]
         try:
             tx = self.state.run(self.plain, method.name, arguments)
         except Refusal as rejection:
@@ -79,6 +75,16 @@ class ClassRunner:
                 new_outputs += 1
         sats = gets.pop(0) - CARRIER * new_outputs
         return Flows(gets, sats), partial(self._advance, tx)
+
+    def _read_argument(self, name: str, type_: AbiType, inputs: Mapping[str, int]) -> Any:
+        if isinstance(type_, GuardedCoinsType):
+            return self.coins[type_.kinds[0], inputs[name]]
+        if isinstance(type_, PriceType):
+            prefix = f"{name}."
+            return {
+                key.removeprefix(prefix): inputs[key] for key in inputs if key.startswith(prefix)
+            }
+        return inputs[name]
 
     def _advance(self, tx: PlainCall) -> Runner:
         maps = [*map(snapshot_map, self.state.maps, map(get_map_writes, tx.maps))]
