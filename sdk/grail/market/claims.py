@@ -16,7 +16,7 @@ from grail.simulation.plans import Plan
 from grail.simulation.world import SATS_NUMBER, AppState, World
 
 
-def iter_recorded_numbers(call: Plan) -> Iterator[int]:
+def _iter_recorded_numbers(call: Plan) -> Iterator[int]:
     """Yield the numbers in the guarded coins and the map entries that a call uses."""
     tx = call.tx
     for coin in (*tx.before[1:], *tx.after[1:]):
@@ -92,7 +92,7 @@ class Claims:
 
     def _records_sender(self, plan: Plan) -> bool:
         return any(
-            plan.sender in chain(iter_recorded_numbers(call), call.tx.main_utxo_after.fields)
+            plan.sender in chain(_iter_recorded_numbers(call), call.tx.main_utxo_after.fields)
             for call in (plan, *plan.called)
             if call.state.app.key not in self._valued_apps
         )

@@ -10,6 +10,7 @@ from uniswap_v2 import Pair
 import grail
 from grail import U64, Call, Map, OracleKey, Owner, Price, Token, action
 from grail.errors import InsufficientFunds, InvalidInput
+from grail.market.positions import PositionBook
 
 WALK = grail.random_walk(30, volatility=0.003, seed=7)
 FINAL_PRICE = 950 * WALK[-1]
@@ -309,3 +310,24 @@ def test_an_oracle_that_no_app_listens_to_is_rejected():
     town = Town()
     with pytest.raises(InvalidInput, match="olga"):
         grail.Market(town.deploy_v2(), oracle=town.olga)
+
+
+def test_a_liquidity_call_values_only_the_range_that_it_changes(monkeypatch):
+    town = Town()
+    pool = town.deploy_v3(*[("1 BTC", 90_000, 100_000)] * 4)
+    market = grail.Market(pool, [1, 1], traders=None)
+    ids = []
+    read_position = PositionBook._read_position
+
+    def record(book, provider, stake, listing):
+        ids.append(stake.id)
+        return read_position(book, provider, stake, listing)
+
+    @market.on_step
+    def add(_step):
+        with monkeypatch.context() as patch:
+            patch.setattr(PositionBook, "_read_position", record)
+            town.alice.use(pool.increase(3, 10**8))
+
+    assert market.run().positions["alice in PoolV3 #3"]["miners_fees"] > 0
+    assert ids == [3, 3]
