@@ -21,6 +21,12 @@ def test_D27_a_node_with_a_peer_port_opens_itself_no_further(tmp_path):
     assert {"-natpmp=0", "-listenonion=0", "-discover=0", "-connect=0"} <= set(options)
 
 
+def test_a_node_accepts_its_peers_transactions_after_a_pause_of_years(tmp_path):
+    options = command(Path("bitcoind"), tmp_path / "node", 18_443, peer_port=18_444)
+    values = dict(option.partition("=")[::2] for option in options)
+    assert int(values["-maxtipage"]) > 10 * 365 * 86_400
+
+
 @pytest.mark.parametrize(
     "options",
     [
