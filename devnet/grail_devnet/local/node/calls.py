@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from grail.bitcoin.script import ScriptType, classify
 from grail.bitcoin.tx import Tx
 from grail.node.cluster_limits import MAX_CLUSTER_COUNT
 from grail.types import BlockHash, OutPoint, Txid
@@ -13,7 +14,13 @@ from grail_devnet.local.node.answers import btc
 from grail_devnet.local.node.bitcoin import Bitcoin
 from grail_devnet.local.node.blocks import Block, wtxid
 from grail_devnet.local.node.mempool import MIN_RATE
-from grail_devnet.local.node.params import CallError, parse_descriptor, parse_hash, parse_tx
+from grail_devnet.local.node.params import (
+    CallError,
+    parse_amount,
+    parse_descriptor,
+    parse_hash,
+    parse_tx,
+)
 from grail_devnet.local.node.rules import MissingInputs, Rejected
 
 VERSION = 310_000
@@ -237,10 +244,21 @@ class Calls:
             return ids | {"allowed": False, "reject-reason": str(exc)}
         return ids | {"allowed": True, "vsize": tx.vsize, "fees": {"base": btc(accepted.fee)}}
 
-    def submitpackage(self, package: Sequence[str]) -> object:
+    def submitpackage(
+        self, package: Sequence[str], maxfeerate: str = "0.10", maxburnamount: str = "0"
+    ) -> object:
         """Add parents and their child to the mempool. The child may pay for its parents."""
         txs = list(map(parse_tx, package))
-        rejections = self._state.send_together(txs)
+        max_burn = parse_amount(maxburnamount)
+        if any(
+            output.sats > max_burn and classify(output.script) is ScriptType.OP_RETURN
+            for tx in txs
+            for output in tx.outputs
+        ):
+            raise CallError(
+                -25, "Unspendable output exceeds maximum configured by user (maxburnamount)"
+            )
+        rejections = self._state.send_together(txs, parse_amount(maxfeerate))
         results = {
             str(wtxid(tx)): {"txid": str(tx.txid)}
             | ({"error": str(rejections[tx.txid])} if tx.txid in rejections else {})

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from decimal import Decimal
+
 from grail.bitcoin import addresses
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.tx import Tx
@@ -33,6 +35,17 @@ def parse_tx(text: str) -> Tx:
         return Tx.parse(bytes.fromhex(text))
     except (GrailError, ValueError):
         raise CallError(-22, "TX decode failed. Make sure the tx has at least one input.") from None
+
+
+def parse_amount(btc: str | float) -> int:
+    """Return the sats of an amount in BTC. Raises `CallError`."""
+    try:
+        sats = Decimal(str(btc)).scaleb(8)
+        if 0 <= sats <= 21 * 10**14 and sats == int(sats):
+            return int(sats)
+    except ArithmeticError:
+        pass
+    raise CallError(-3, "Invalid amount")
 
 
 def parse_descriptor(descriptor: str) -> bytes:

@@ -1,8 +1,8 @@
 """Decides which transactions enter the mempool, by Bitcoin Core's rules and with its messages.
 
 Some rules are left out, because wallets do not need them: version 3 transactions (BIP 431),
-ephemeral dust, packages that replace other transactions, non-standard inputs, and the limit on
-signature operations.
+packages that replace other transactions, non-standard inputs, and the limit on signature
+operations.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from grail_devnet.local.node.rules import (
     is_final,
     money,
 )
-from grail_devnet.local.node.standard import check_form, check_witnesses
+from grail_devnet.local.node.standard import check_form, check_witnesses, list_dust
 
 MAX_RATE = 10_000_000
 """Maximum fee rate in sats per 1,000 vB. A higher fee is considered a mistake."""
@@ -53,12 +53,16 @@ class Accepted:
 
 
 class Relay:
-    """Checks transactions against a chain and a mempool. `now` is in seconds since 1970."""
+    """Checks transactions against a chain and a mempool.
 
-    def __init__(self, chain: Chain, mempool: Mempool, now: int) -> None:
+    `now` is in seconds since 1970. `max_rate` is in sats per 1,000 vB, and 0 means no limit.
+    """
+
+    def __init__(self, chain: Chain, mempool: Mempool, now: int, max_rate: int = MAX_RATE) -> None:
         self.chain = chain
         self.mempool = mempool
         self.now = now
+        self.max_rate = max_rate
 
     def judge(self, tx: Tx, *, undone: bool = False) -> Accepted:
         """Check whether the mempool accepts a transaction. Raises `Rejected`.
@@ -69,7 +73,9 @@ class Relay:
         conflicts = {self.mempool.spenders.get(txin.outpoint) for txin in tx.inputs} - {None}
         replaced_txids = self.mempool.descendants(txid for txid in conflicts if txid is not None)
         if not undone:
-            self._check_fee(fee, tx.vsize)
+            self._check_max_fee(fee, tx.vsize)
+            self._check_min_fee(fee, tx.vsize)
+            self._check_dust_is_spent(tx, {})
             self._check_cluster_limits([tx], replaced_txids)
         if replaced_txids:
             self._check_replacement(tx, fee, replaced_txids)
@@ -80,14 +86,21 @@ class Relay:
 
         Raises `Rejected`.
         """
+        spent = [txin.outpoint for tx in txs for txin in tx.inputs]
+        if len(set(spent)) < len(spent):
+            raise Rejected("conflict-in-package")
+        package = {tx.txid: tx for tx in txs}
         package_outputs: dict[OutPoint, TxOut] = {}
         accepted_txs = []
         for tx in txs:
-            accepted_txs.append(Accepted(tx, self._validate_tx(tx, package_outputs)))
+            fee = self._validate_tx(tx, package_outputs)
+            self._check_max_fee(fee, tx.vsize)
+            self._check_dust_is_spent(tx, package)
+            accepted_txs.append(Accepted(tx, fee))
             if any(txin.outpoint in self.mempool.spenders for txin in tx.inputs):
                 raise Rejected("bip125-replacement-disallowed")
             package_outputs |= {tx.outpoint(vout): output for vout, output in enumerate(tx.outputs)}
-        self._check_fee(
+        self._check_min_fee(
             sum(accepted_tx.fee for accepted_tx in accepted_txs), sum(tx.vsize for tx in txs)
         )
         self._check_cluster_limits(txs, set())
@@ -127,9 +140,20 @@ class Relay:
         if not is_aged(tx, coins, tip, self.chain.median):
             raise Rejected("non-BIP68-final")
         fee = check_amounts(tx, coins, tip.height + 1)
+        if fee and list_dust(tx):
+            raise Rejected("dust", "tx with dust output must be 0-fee")
         check_scripts(tx, coins, "mempool")
         check_witnesses(tx, coins)
         return fee
+
+    def _check_dust_is_spent(self, tx: Tx, package: Mapping[Txid, Tx]) -> None:
+        """Raise `Rejected` unless a transaction spends the dust of its unconfirmed parents."""
+        spent = {txin.outpoint for txin in tx.inputs}
+        for txid in {outpoint.txid for outpoint in spent}:
+            entry = self.mempool.entries.get(txid)
+            parent = package.get(txid) if entry is None else entry.tx
+            if parent is not None and not spent.issuperset(list_dust(parent)):
+                raise Rejected("missing-ephemeral-spends")
 
     def _find_coin(
         self, outpoint: OutPoint, package_outputs: Mapping[OutPoint, TxOut]
@@ -144,10 +168,13 @@ class Relay:
 
     # ---- fees and clusters
 
-    def _check_fee(self, fee: int, vsize: int) -> None:
-        """Raise `Rejected` if the fee is too high, and `TooCheap` if it is too low."""
-        if fee > fee_at(MAX_RATE, vsize):
-            raise Rejected("max-fee-exceeded", f"{fee} > {fee_at(MAX_RATE, vsize)}")
+    def _check_max_fee(self, fee: int, vsize: int) -> None:
+        """Raise `Rejected` if the fee is too high."""
+        if self.max_rate and fee > (max_fee := fee_at(self.max_rate, vsize)):
+            raise Rejected("max-fee-exceeded", f"{fee} > {max_fee}")
+
+    def _check_min_fee(self, fee: int, vsize: int) -> None:
+        """Raise `TooCheap` if the fee is too low."""
         min_fee = fee_at(self.mempool.least_rate(self.now), vsize)
         if fee < min_fee:
             raise TooCheap("mempool min fee not met", f"{fee} < {min_fee}")

@@ -8,6 +8,7 @@ from grail.bitcoin.script import Op, ScriptType, classify, dust_limit, is_witnes
 from grail.bitcoin.tx import Tx
 from grail.errors import Truncated
 from grail.protocol.charms.user_signatures import has_high_s
+from grail.types import OutPoint
 from grail_devnet.local.node.blocks import Coin
 from grail_devnet.local.node.rules import Rejected, make_script_error
 
@@ -25,10 +26,19 @@ def check_form(tx: Tx) -> None:
         raise Rejected("tx-size")
     if not all(is_standard(output.script) for output in tx.outputs):
         raise Rejected("scriptpubkey")
-    if any(output.sats < dust_limit(output.script) for output in tx.outputs):
-        raise Rejected("dust", "tx with dust output must be 0-fee")
+    if len(list_dust(tx)) > 1:
+        raise Rejected("dust")
     if len(tx.serialize_unsigned()) < MIN_SIZE:
         raise Rejected("tx-size-small")
+
+
+def list_dust(tx: Tx) -> list[OutPoint]:
+    """Return the outputs below the dust limit. A transaction without a fee may have one."""
+    return [
+        tx.outpoint(vout)
+        for vout, output in enumerate(tx.outputs)
+        if output.sats < dust_limit(output.script)
+    ]
 
 
 def check_witnesses(tx: Tx, coins: Sequence[Coin]) -> None:
