@@ -1,11 +1,12 @@
 """A shared web UI. It listens on loopback here, and its visitors have addresses of 127.0.0.0/8."""
 
 import base64
+import io
 import json
 import re
 import socket
 import sys
-from contextlib import ExitStack, closing, nullcontext
+from contextlib import ExitStack, closing, nullcontext, redirect_stdout
 from importlib.resources import files
 from types import SimpleNamespace
 
@@ -142,7 +143,28 @@ def test_the_link_and_its_qr_code_are_printed_and_shown(net, capsys):
     [image] = re.findall(r'src="data:image/png;base64,(.+?)"', card)
     assert base64.b64decode(image).startswith(b"\x89PNG")
     assert page.url in card
-    assert format_qr_code(page.url, "cp1252") == ""
+    assert format_qr_code(page.url, io.TextIOWrapper(io.BytesIO(), "cp1252")) == ""
+    assert "\x1b" not in printed
+
+
+def test_a_terminal_gets_the_qr_code_dark_on_light_in_any_theme(net, monkeypatch):
+    terminal = io.StringIO()
+    terminal.isatty = lambda: True
+    monkeypatch.delenv("NO_COLOR", raising=False)
+    monkeypatch.setattr(join, "open_network", lambda _: nullcontext(net))
+    monkeypatch.setattr(join, "wait_for_interrupt", lambda: None)
+    words = ["page", "--play-wallets", "--share", "--address", "127.0.0.1", "--public"]
+    with redirect_stdout(terminal):
+        build()(words, standalone_mode=False)
+        net.public_page(**OPTIONS).close()
+    printed = terminal.getvalue()
+    rows = re.findall(r"(?m)^\x1b\[38;5;231;48;5;16m([ ▀▄█]+)\x1b\[0m$", printed)
+    links = re.findall(r"http://127.0.0.1:\d+/\w{10}/", printed)
+    assert len(links) == 2
+    expected = [row for link in links for row in list(segno.make_qr(link).matrix_iter())[::2]]
+    assert [tuple(character in " ▄" for character in row) for row in rows] == expected
+    monkeypatch.setenv("NO_COLOR", "1")
+    assert "\x1b" not in format_qr_code(links[0], terminal)
 
 
 def test_the_command_prints_the_link(net, monkeypatch):
