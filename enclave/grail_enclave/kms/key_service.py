@@ -88,6 +88,11 @@ class KeyService:
         description = self._call_api("DescribeKey", {})
         policy = self._call_api("GetKeyPolicy", {"PolicyName": "default"})
         grants = self._call_api("ListGrants", {})
+        if grants.get("Truncated"):  # even an empty page can be followed by one with grants
+            raise InvalidInput(
+                "the key service's key: got a truncated list of grants, expected no grants",
+                hint=key_policy.HINT,
+            )
         try:
             key_policy.check(
                 dict(description["KeyMetadata"]), str(policy["Policy"]), grants["Grants"], images

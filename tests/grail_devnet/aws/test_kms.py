@@ -132,6 +132,19 @@ def test_a_data_key_comes_back_to_the_next_enclave_of_the_same_build(service, au
     assert data_key not in wrapped
 
 
+def test_P22_an_empty_first_page_of_grants_is_rejected(service, authority, key, monkeypatch):
+    handle_call = KmsKey.handle_call
+
+    def truncate_grants(self, action, *arguments):
+        if action == "ListGrants":
+            return {"Grants": [], "Truncated": True, "NextMarker": "page-2"}
+        return handle_call(self, action, *arguments)
+
+    monkeypatch.setattr(KmsKey, "handle_call", truncate_grants)
+    with enclave(service, authority, key) as ours, pytest.raises(InvalidInput, match="grants"):
+        ours.check([IMAGE.hex()])
+
+
 def test_the_host_cannot_stand_for_the_key_service(service, authority, key):
     other = Authority.draw(now())
     with pytest.raises(InvalidInput, match="not the one that the configuration names"):
