@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime as dt
+import importlib.metadata
 import ipaddress
 import socket
 import ssl
@@ -320,6 +321,10 @@ def test_a_proxy_in_the_environment_gets_no_request(monkeypatch: pytest.MonkeyPa
         assert asked_at("http", Server().answer) == b"1"
 
 
+@pytest.mark.skipif(
+    tuple(map(int, importlib.metadata.version("anyio").split(".")[:2])) < (4, 16),
+    reason="before 4.16, anyio can lose a task's cancellation while it connects",
+)
 def test_a_request_that_is_cancelled_at_any_step_leaves_no_connection_open() -> None:
     """A transport of httpx keeps a connection whose request is cancelled just after connecting."""
     server = Server(*[OK] * 40)  # no answer ends
