@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Collection
 from contextlib import suppress
 from itertools import zip_longest
 from statistics import median_high
 from typing import Any
+
+from btclib.block.partial_merkle_tree import PartialMerkleTree
 
 from grail.bitcoin.addresses import to_address
 from grail.bitcoin.network import REGTEST
@@ -16,12 +20,15 @@ from grail.codec import compact_size
 from grail.errors import InvalidInput
 from grail.esplora.index import ChainIndex, IndexedBlock, IndexedTx
 from grail.esplora.scripts import disassemble, name_script_type
-from grail.types import OutPoint, TxOut
+from grail.types import OutPoint, Txid, TxOut
 
 _UNIT_TARGET = target_from_bits(0x1D00FFFF)
 """The target whose difficulty is 1."""
 
 _MEDIAN_BLOCKS = 11
+
+_HISTOGRAM_BIN_VSIZE = 50_000
+"""A bin of the fee histogram ends once it is larger than this."""
 
 _ANNEX = b"\x50"
 
@@ -30,6 +37,14 @@ def serialize_block(block: IndexedBlock) -> bytes:
     """Return a block's bytes."""
     txs = (tx.serialize() for tx in block.txs)
     return b"".join((block.header.serialize(), compact_size(len(block.txs)), *txs))
+
+
+def serialize_merkle_block(block: IndexedBlock, txid: Txid) -> bytes:
+    """Return the proof that a block has a transaction: the `merkleblock` of BIP 37."""
+    tree = PartialMerkleTree.from_txids(
+        [str(tx.txid) for tx in block.txs], [tx.txid == txid for tx in block.txs]
+    )
+    return block.header.serialize() + tree.serialize()
 
 
 def describe_block(index: ChainIndex, block: IndexedBlock) -> dict[str, Any]:
@@ -69,7 +84,6 @@ def describe_status(entry: IndexedTx | None) -> dict[str, Any]:
 def describe_tx(entry: IndexedTx) -> dict[str, Any]:
     """Return Esplora's transaction format."""
     tx = entry.tx
-    fee = sum(prevout.sats for prevout in entry.prevouts) - sum(out.sats for out in tx.outputs)
     return {
         "txid": str(tx.txid),
         "version": tx.version,
@@ -78,8 +92,37 @@ def describe_tx(entry: IndexedTx) -> dict[str, Any]:
         "vout": list(map(_describe_output, tx.outputs)),
         "size": len(tx.serialize()),
         "weight": tx.weight,
-        "fee": fee if entry.prevouts else 0,
+        "fee": entry.fee,
         "status": describe_status(entry),
+    }
+
+
+def summarize_tx(entry: IndexedTx) -> dict[str, Any]:
+    """Return an item of the mempool's recent transactions."""
+    return {
+        "txid": str(entry.tx.txid),
+        "fee": entry.fee,
+        "vsize": entry.tx.vsize,
+        "value": sum(prevout.sats for prevout in entry.prevouts),
+    }
+
+
+def describe_mempool(entries: Collection[IndexedTx]) -> dict[str, Any]:
+    """Return the mempool's totals. A bin of the histogram is its lowest fee rate, and its vsize."""
+    vsize_by_rate = Counter[float]()
+    for entry in entries:
+        vsize_by_rate[entry.fee / entry.tx.vsize] += entry.tx.vsize
+    histogram: list[tuple[float, int]] = []
+    for rate, vsize in sorted(vsize_by_rate.items(), reverse=True):
+        if histogram and histogram[-1][1] <= _HISTOGRAM_BIN_VSIZE:
+            histogram[-1] = rate, histogram[-1][1] + vsize
+        else:
+            histogram.append((rate, vsize))
+    return {
+        "count": len(entries),
+        "vsize": vsize_by_rate.total(),
+        "total_fee": sum(entry.fee for entry in entries),
+        "fee_histogram": histogram,
     }
 
 

@@ -32,6 +32,13 @@ class IndexedTx:
     block: IndexedBlock | None
     position: int
 
+    @property
+    def fee(self) -> int:
+        """The fee in sats. That of a coinbase is 0."""
+        if not self.prevouts:
+            return 0
+        return sum(out.sats for out in self.prevouts) - sum(out.sats for out in self.tx.outputs)
+
 
 @dataclass(slots=True)
 class ScriptTotals:

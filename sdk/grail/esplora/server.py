@@ -6,7 +6,7 @@ import json
 import re
 import threading
 import weakref
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from http import HTTPStatus
 
 import anyio
@@ -15,12 +15,19 @@ from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.types import Receive, Scope, Send
 
 from grail.bitcoin.network import REGTEST
-from grail.bitcoin.tx import MAX_STANDARD_WEIGHT, Tx
+from grail.bitcoin.tx import Tx
 from grail.display import Cell, Renderable
 from grail.errors import GrailError, InvalidInput, NodeError
 from grail.esplora.follower import follow_node
 from grail.esplora.index import ChainIndex
-from grail.esplora.routes import answer_query, make_unknown_route_error
+from grail.esplora.routes import UnknownRoute, answer_query
+from grail.esplora.submissions import (
+    MAX_BODY,
+    MAX_PACKAGE_BODY,
+    parse_package,
+    parse_package_limits,
+    parse_tx,
+)
 from grail.web.api import NotFound
 from grail.web.listener import LOOPBACK, bind_sockets, start_server
 from grail.web.site import Network
@@ -31,10 +38,17 @@ TOKEN_WARNING = "an ordinary wallet does not see tokens, and burns those whose c
 FEE_TARGETS = (*range(1, 26), 144, 504, 1008)
 """The numbers of blocks for which Esplora has a fee estimate."""
 
-MAX_BODY = 2 * MAX_STANDARD_WEIGHT
-"""No transaction that a node relays has more hexadecimal digits."""
+_LOCALHOST = r"localhost|127\.0\.0\.1|\[::1\]"
+_PORT = r"(:[0-9]{1,5})?"
 
-_LOCAL_HOST = r"(localhost|127\.0\.0\.1|\[::1\])(:[0-9]{1,5})?"
+_ALLOWED_HOST = re.compile(rf"({_LOCALHOST}|10\.0\.[23]\.2){_PORT}")
+"""Android's emulator reaches this machine's loopback as 10.0.2.2, and Genymotion as 10.0.3.2.
+DNS rebinding needs a name, so it cannot produce such a `Host`."""
+
+_ALLOWED_ORIGIN = re.compile(
+    rf"https?://({_LOCALHOST}){_PORT}|(chrome|moz|safari-web)-extension://[0-9A-Za-z-]+"
+)
+"""The emulators' addresses are not origins: outside an emulator, they belong to other machines."""
 
 _HEADERS = {
     "cache-control": "no-store",
@@ -60,7 +74,7 @@ class EsploraServer(Renderable):
                 hint="use a devnet or grail.local(). For a signet, run Blockstream's electrs",
             )
         app = _EsploraApp(network)
-        network.portal.call(app.query, ["blocks", "tip", "height"])  # a client might time out
+        network.portal.call(app.query, ["blocks", "tip", "height"], {})  # a client might time out
         sockets = bind_sockets(port)
         self.port: int = sockets[0].getsockname()[1]
         self._stop_server = start_server(app, sockets, threading.Event(), sockets)
@@ -114,29 +128,33 @@ class _EsploraApp:
 
     async def _respond(self, request: Request) -> Response:
         path = request.scope["path"].strip("/").split("/")
+        query = request.query_params
         call = self._network.portal.call
         try:
             match request.method, path:
                 case "OPTIONS", _:
                     return Response(status_code=HTTPStatus.NO_CONTENT, headers=_PREFLIGHT)
                 case "POST", ["tx"]:
-                    tx = _parse_tx(await read_body(request, MAX_BODY))
+                    body = await read_body(request, MAX_BODY)
+                    tx = parse_tx(body.decode("ascii", "replace"))
                     result = await anyio.to_thread.run_sync(call, self._broadcast, tx)
+                case "POST", ["txs", "package"]:
+                    txs = parse_package(await read_body(request, MAX_PACKAGE_BODY))
+                    limits = parse_package_limits(query)
+                    result = await anyio.to_thread.run_sync(call, self._submit_package, txs, limits)
                 case "GET" | "HEAD", _:
-                    result = await anyio.to_thread.run_sync(call, self.query, path)
+                    result = await anyio.to_thread.run_sync(call, self.query, path, query)
                 case _:
-                    raise make_unknown_route_error()
+                    raise UnknownRoute
         except ClientDisconnect:
             return Response(status_code=HTTPStatus.BAD_REQUEST)
         except GrailError as exc:
-            text = f"{exc}\n{exc.hint}".strip()
-            status = 404 if isinstance(exc, NotFound) else 400
-            return PlainTextResponse(text, status if isinstance(exc, InvalidInput) else 503)
+            return PlainTextResponse(f"{exc}\n{exc.hint}".strip(), _choose_status(exc))
         if isinstance(result, bytes):
             return Response(result, media_type="application/octet-stream")
         return PlainTextResponse(result) if isinstance(result, str) else JSONResponse(result)
 
-    async def query(self, path: Sequence[str]) -> object:
+    async def query(self, path: Sequence[str], parameters: Mapping[str, str]) -> object:
         """Answer from the node's present state, so that a test need not wait after a block."""
         session = self._network.session
         if path == ["fee-estimates"]:
@@ -144,33 +162,51 @@ class _EsploraApp:
             return dict.fromkeys(map(str, FEE_TARGETS), float(session.rate))
         async with self._index_lock:
             await follow_node(self._index, session.node)
-            return answer_query(self._index, path)
+            return answer_query(self._index, path, parameters)
 
     async def _broadcast(self, tx: Tx) -> object:
         try:
             return str(await self._network.session.node.sendrawtransaction(tx.serialize()))
-        except NodeError as exc:  # clients look for the node's code in this text
-            error = {"code": exc.code, "message": str(exc).removeprefix("sendrawtransaction: ")}
-            error_json = json.dumps(error, separators=(",", ":"))
-            raise InvalidInput(f"sendrawtransaction RPC error: {error_json}") from exc
+        except NodeError as exc:
+            raise _make_rpc_error("sendrawtransaction", exc) from exc
+
+    async def _submit_package(self, txs: Sequence[Tx], limits: Sequence[str]) -> object:
+        """Return the node's verdict on each transaction. As in Esplora, a rejection is no error."""
+        package = [tx.serialize().hex() for tx in txs]
+        try:
+            verdicts = await self._network.session.node.call("submitpackage", package, *limits)
+        except NodeError as exc:
+            raise _make_rpc_error("submitpackage", exc) from exc
+        return json.loads(json.dumps(verdicts, default=float))  # the fees are `Decimal`
+
+
+def _make_rpc_error(method: str, error: NodeError) -> InvalidInput:
+    """Clients look for the node's code in this text."""
+    fields = {"code": error.code, "message": str(error).removeprefix(f"{method}: ")}
+    return InvalidInput(f"{method} RPC error: {json.dumps(fields, separators=(',', ':'))}")
+
+
+def _choose_status(error: GrailError) -> HTTPStatus:
+    match error:
+        case UnknownRoute():  # clients take 404 for an unknown or unconfirmed transaction
+            return HTTPStatus.NOT_IMPLEMENTED
+        case NotFound():
+            return HTTPStatus.NOT_FOUND
+        case InvalidInput():
+            return HTTPStatus.BAD_REQUEST
+    return HTTPStatus.SERVICE_UNAVAILABLE
 
 
 def _reject_foreign_request(request: Request) -> Response | None:
     """The response to a request from another website, directly or by DNS rebinding."""
-    if not re.fullmatch(_LOCAL_HOST, request.headers.get("host", "").lower()):
+    if not _ALLOWED_HOST.fullmatch(request.headers.get("host", "").lower()):
         return PlainTextResponse(
-            "this API is served only as localhost", HTTPStatus.MISDIRECTED_REQUEST
+            "this API is served only as localhost, and as 10.0.2.2 in Android's emulator\n"
+            "for a phone, forward the port: adb reverse tcp:PORT tcp:PORT",
+            HTTPStatus.MISDIRECTED_REQUEST,
         )
-    origins = request.headers.getlist("origin")
-    if not all(re.fullmatch(f"https?://{_LOCAL_HOST}", origin) for origin in origins):
-        return PlainTextResponse("only pages on localhost may use this API", HTTPStatus.FORBIDDEN)
+    if not all(map(_ALLOWED_ORIGIN.fullmatch, request.headers.getlist("origin"))):
+        return PlainTextResponse(
+            "only browser extensions and pages on localhost may use this API", HTTPStatus.FORBIDDEN
+        )
     return None
-
-
-def _parse_tx(body: bytes) -> Tx:
-    try:
-        return Tx.parse(bytes.fromhex(body.decode("ascii")))
-    except ValueError as exc:
-        raise InvalidInput(
-            f"the body is not a transaction: {exc}", hint="send the signed transaction as hex"
-        ) from exc

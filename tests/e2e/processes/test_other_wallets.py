@@ -6,6 +6,7 @@ import httpx
 import psutil
 import pytest
 from scenarios.bdk_wallet import BdkWallet
+from scenarios.esplora_packages import check_packages
 
 import grail
 from grail_devnet.backend.bitcoind_process import PROCESS, free_ports
@@ -54,6 +55,19 @@ def test_esploras_blocks_are_those_of_bitcoin_core(net):
             assert [(tx["txid"], tx["fee"]) for tx in txs] == [
                 (tx["txid"], tx.get("fee", 0) * 10**8) for tx in core["tx"]
             ]
+
+
+def test_bitcoin_core_accepts_esploras_packages_and_verifies_its_merkle_blocks(net):
+    node = net.network.node
+    with httpx.Client(base_url=net.esplora().url, trust_env=False, timeout=120) as http:
+        check_packages(net, http)
+        net.mine()
+        txids = node.call("getblock", node.call("getbestblockhash"))["tx"]
+        assert len(txids) >= 3
+        for txid in txids:
+            proof = http.get(f"tx/{txid}/merkleblock-proof").text
+            assert node.call("verifytxoutproof", proof) == [txid]
+            assert proof == node.call("gettxoutproof", [txid])
 
 
 def test_bdk_pays_through_esplora_which_follows_a_loaded_state(net):

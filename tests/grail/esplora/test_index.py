@@ -8,7 +8,7 @@ import pytest
 from grail.bitcoin.script import op_return, p2tr, p2wpkh, push
 from grail.bitcoin.spv import Header
 from grail.bitcoin.tx import Tx, TxIn
-from grail.esplora.formats import describe_tx
+from grail.esplora.formats import describe_mempool, describe_tx
 from grail.esplora.index import ChainIndex, IndexedTx, hash_script
 from grail.esplora.scripts import disassemble, name_script_type
 from grail.types import OutPoint, Txid, TxOut
@@ -114,3 +114,10 @@ def test_an_input_shows_the_script_that_it_reveals(script, script_sig, witness, 
     entry = IndexedTx(Tx(2, (txin,), (TxOut(1, b""),)), [TxOut(2, script)], None, 0)
     [vin] = describe_tx(entry)["vin"]
     assert {key.split("_")[1]: vin[key] for key in vin if key.startswith("inner_")} == expected
+
+
+def test_the_fee_histogram_has_bins_of_over_50_000_vbytes_from_the_highest_rate():
+    tx = Tx(2, (TxIn(NULL),), (TxOut(0, bytes(30_000)),))
+    entries = [IndexedTx(tx, [TxOut(rate * tx.vsize, b"")], None, 0) for rate in (1, 4, 5, 2, 4, 3)]
+    histogram = describe_mempool(entries)["fee_histogram"]
+    assert histogram == [(4, 3 * tx.vsize), (2, 2 * tx.vsize), (1, tx.vsize)]

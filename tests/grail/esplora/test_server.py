@@ -14,6 +14,7 @@ import httpx
 import pytest
 from btclib_wallet.fetch.esplora import EsploraFetcher
 from scenarios.bdk_wallet import BdkWallet
+from scenarios.esplora_packages import check_packages
 from typer.testing import CliRunner
 
 import grail
@@ -24,7 +25,8 @@ from grail.bitcoin.spv import merkle_root_of
 from grail.cli import build
 from grail.commands import esplora as command
 from grail.errors import InvalidInput
-from grail.esplora.server import MAX_BODY, EsploraServer
+from grail.esplora.server import EsploraServer
+from grail.esplora.submissions import MAX_BODY, MAX_PACKAGE_BODY
 from grail.types import Txid
 
 BITCOINLIB = """
@@ -136,6 +138,65 @@ def test_a_history_has_pages_newest_first(net, busy, http):
             assert txids == [mempool + newest, mempool, newest, busy.txids[4::-1], []]
 
 
+def test_after_txid_continues_a_history_from_any_transaction(net, busy, http):
+    def read_page(path, after):
+        response = http.get(f"address/{busy.address}/{path}", params={"after_txid": after})
+        return [tx["txid"] for tx in response.json()]
+
+    with net.undo():
+        older, newer = (str(net.wallet("alice").pay(999, busy.address).txid) for _ in range(2))
+        confirmed = busy.txids[::-1]
+        assert read_page("txs", "") == [newer, older, *confirmed[:25]]
+        assert read_page("txs", newer) == [older, *confirmed[:25]]
+        assert read_page("txs", confirmed[24]) == confirmed[25:]
+        assert read_page("txs", confirmed[-1]) == []
+        assert read_page("txs/mempool", newer) == [older]
+        assert read_page("txs/chain", confirmed[0]) == confirmed[1:26]
+    for after in (older, "xyz"):
+        assert http.get(f"address/{busy.address}/txs?after_txid={after}").status_code == 400
+
+
+def test_only_a_confirmed_transaction_has_a_merkle_block(net, http):
+    txid = str(net.wallet("alice").pay(5_000, net.wallet("bob")).txid)
+    assert http.get(f"tx/{txid}/merkleblock-proof").status_code == 404
+    net.mine()
+    proof = http.get(f"tx/{txid}/merkleblock-proof").text
+    assert proof.startswith(http.get(f"block/{http.get('blocks/tip/hash').text}/header").text)
+    assert Txid.from_hex(txid) in bytes.fromhex(proof)
+
+
+def test_the_mempools_totals_are_those_of_the_node(net, http):
+    empty = {"count": 0, "vsize": 0, "total_fee": 0, "fee_histogram": []}
+    assert http.get("mempool").json() == empty
+    with net.undo():
+        txids = [net.wallet("alice").pay(2_000, net.wallet("bob")).txid for _ in range(2)]
+        entries = [net.portal.call(net.session.node.getmempoolentry, txid) for txid in txids]
+        vsize = sum(entry.vsize for entry in entries)
+        assert http.get("mempool").json() == {
+            "count": 2,
+            "vsize": vsize,
+            "total_fee": sum(entry.fee for entry in entries),
+            "fee_histogram": [[min(entry.fee / entry.vsize for entry in entries), vsize]],
+        }
+        assert [
+            (tx["txid"], tx["fee"], tx["vsize"]) for tx in http.get("mempool/recent").json()
+        ] == [(str(entry.txid), entry.fee, entry.vsize) for entry in reversed(entries)]
+
+
+def test_a_child_pays_for_its_parent_in_a_package(net, http):
+    with net.undo():
+        check_packages(net, http)
+
+
+def test_a_malformed_package_gets_400(busy, http):
+    raw = http.get(f"tx/{busy.txids[0]}/hex").text
+    for package in ([], [raw] * 26, [42], ["00"], ["é"], {"txs": [raw]}, raw):
+        assert http.post("txs/package", json=package).status_code == 400
+    for body in (b"", b'["\xff"]', b"[" * 100_000, b" " * (MAX_PACKAGE_BODY + 1)):
+        assert http.post("txs/package", content=body).status_code == 400
+    assert http.post("txs/package?maxfeerate=high", json=[raw]).status_code == 400
+
+
 def test_bitcoinlib_reads_an_address(busy, url, tmp_path):
     if importlib.util.find_spec("bitcoinlib") is None:
         pytest.skip("bitcoinlib is not installed on this Python")
@@ -173,15 +234,17 @@ def test_a_request_asks_the_node_only_for_what_has_changed(net, busy, http, monk
     assert [last - first for first, last in ranges] == [1]
 
 
-def test_bad_requests_get_400_and_other_routes_404(busy, http):
+def test_bad_requests_get_400_unknown_things_404_and_other_routes_501(busy, http):
     txid = busy.txids[0]
-    missing = ["", "mempool/recent", f"tx/{'0' * 64}", f"block/{'0' * 64}", "block-height/99999999"]
-    missing += [f"tx/{txid}/outspend/99", f"tx/{txid}/merkleblock-proof", "address-prefix/bcrt"]
+    missing = [f"tx/{'0' * 64}", f"block/{'0' * 64}", "block-height/99999999"]
+    missing += [f"tx/{txid}/outspend/99", f"tx/{'0' * 64}/merkleblock-proof"]
+    lacking = ["", "address-prefix/bcrt", f"tx/{txid}/rbf", f"address/{busy.address}/txs/summary"]
+    assert {path: http.get(path).status_code for path in lacking} == dict.fromkeys(lacking, 501)
     invalid = ["tx/xyz", "tx/ab", "block-height/-1", "blocks/²", f"blocks/{'9' * 5_000}"]
     invalid += [f"address/{to_address(p2wpkh(bytes(20)), 'bc')}", "scripthash/%ff/txs"]
     assert {path: http.get(path).status_code for path in missing} == dict.fromkeys(missing, 404)
     assert {path: http.get(path).status_code for path in invalid} == dict.fromkeys(invalid, 400)
-    assert http.post("blocks").status_code == 404
+    assert http.post("blocks").status_code == 501
     for body in (b"", b"zz", b"\xff", b"0200"):
         assert http.post("tx", content=body).status_code == 400
     assert f"{MAX_BODY:,}" in http.post("tx", content=b"0" * (MAX_BODY + 1)).text
@@ -190,17 +253,31 @@ def test_bad_requests_get_400_and_other_routes_404(busy, http):
     assert json.loads(rejected.text.partition("RPC error: ")[2])["code"] == -27
 
 
-def test_D26_only_pages_on_localhost_may_use_the_api(http):
-    for origin in ("http://localhost:5173", "https://127.0.0.1", "http://[::1]:8080"):
+def test_D26_only_extensions_and_pages_on_localhost_may_use_the_api(http):
+    uuid = "0F1E2D3C-4b5a-6978-8796-a5b4c3d2e1f0"
+    origins = ["http://localhost:5173", "https://127.0.0.1", "http://[::1]:8080"]
+    origins += [f"chrome-extension://{'a' * 32}"]
+    origins += [f"moz-extension://{uuid}", f"safari-web-extension://{uuid}"]
+    for origin in origins:
         for method in ("GET", "OPTIONS"):
             response = http.request(method, "blocks", headers={"origin": origin})
             assert response.is_success
             assert response.headers["access-control-allow-origin"] == origin
-    for origin in ("https://example.org", "http://localhost.example.org", "null"):
+    websites = ["https://example.org", "http://localhost.example.org", "null", "http://10.0.2.2"]
+    for origin in (*websites, "https://chrome-extension.example.org"):
         response = http.post("tx", headers={"origin": origin})
         assert response.status_code == 403
         assert "access-control-allow-origin" not in response.headers
-    assert http.get("blocks", headers={"host": "localhost.example.org"}).status_code == 421
+
+
+def test_D26_the_host_is_localhost_or_that_of_an_android_emulator(http):
+    statuses = {"10.0.2.2:3000": 200, "10.0.3.2": 200}
+    statuses |= {"localhost.example.org": 421, "10.0.2.2.example.org": 421, "10.0.2.20": 421}
+    assert {
+        host: http.get("blocks", headers={"host": host}).status_code for host in statuses
+    } == statuses
+    website = {"host": "10.0.2.2:3000", "origin": "https://example.org"}
+    assert http.get("blocks", headers=website).status_code == 403
 
 
 def test_D26_the_server_needs_regtest():
