@@ -74,6 +74,35 @@ class FunctionTests:
                 for test in iter_tests(node):
                     yield from self._judge_truth(test)
 
+    def has_suspect_test(self) -> bool:
+        """Return whether the source alone suggests a mistaken test, which a trace can confirm."""
+        for node in walk_source(self._function):
+            for test in iter_tests(node):
+                is_method = inspect.isfunction(self._index.look_up(self._function, test))
+                if is_method or self._is_tuple(self._function, test):
+                    return True
+            match node:
+                case ast.BoolOp(
+                    ast.Or(), [ast.Compare(ops=[ast.Eq()]), ast.Name() | ast.Attribute(), *_]
+                ):
+                    return True  # `tx.sender == self.admin or self.owner`
+        return False
+
+    def _is_tuple(self, function: FunctionType, node: ast.expr, depth: int = 0) -> bool:
+        """Return whether each definition of a value spells out a tuple, as `return ok, reason`."""
+        match node:
+            case ast.Tuple(items):
+                return any(not isinstance(item, ast.Starred) for item in items)
+            case ast.IfExp(_, first, second):
+                definitions = [(function, first), (function, second)]
+            case _:
+                definitions = self._index.list_definitions(function, node, depth)
+        if isinstance(node, ast.Call) and definitions:
+            helper = source.parse_function(definitions[0][0])
+            if not isinstance(helper, ast.FunctionDef) or _can_reach_end(helper.body):
+                return False  # with another switch, it may return None
+        return bool(definitions) and all(self._is_tuple(*each, depth + 1) for each in definitions)
+
     def _find_only_outcome(self, test: ast.expr) -> bool | None:
         outcomes = set(map(_get_fixed_truth, self._list_values(test)))
         return outcomes.pop() if len(outcomes) == 1 else None
@@ -240,6 +269,10 @@ class FunctionTests:
             return (
                 "it is a collection. Hint: write all(...) or any(...)" if is_unconditional else ""
             )
+        has_answer = type(value) is tuple and any(isinstance(v, Condition | bool) for v in value)
+        is_passed = has_answer and self._index.is_helper_parameter(self._function, test)
+        if has_answer and not is_passed and self._is_tuple(self._function, test):
+            return "it is a tuple. Hint: unpack it, and test its bool"
         if not _is_always_true(value):
             return ""
         own_name = value.name if isinstance(value, Enum) else ""
@@ -261,6 +294,15 @@ def _holds_data(node: ast.AST) -> bool:
     """Return whether a comparison inside this node is a value, and so decides nothing."""
     is_arithmetic = isinstance(node, ast.BinOp) and not isinstance(node.op, ast.BitAnd | ast.BitOr)
     return is_arithmetic or isinstance(node, ast.Tuple | ast.Compare)
+
+
+def _can_reach_end(block: list[ast.stmt]) -> bool:
+    match block:
+        case [*_, ast.Return() | ast.Raise()]:
+            return False
+        case [*_, ast.If(_, body, otherwise)]:
+            return _can_reach_end(body) or _can_reach_end(otherwise)
+    return True
 
 
 def _is_always_true(value: Any) -> bool:

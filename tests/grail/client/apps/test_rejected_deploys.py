@@ -39,6 +39,8 @@ class Both(Counted):
 
 DEBIT = "def _debit(self, n):\n if self.total < n:\n  return False\n self.total -= n\n return True"
 QUOTE = "def _quote(self, n):\n if self.total < n:\n  return n, False\n return 2 * n, True"
+CHECK = "def _check(self, n):\n if n > 9:\n  return False, 'too much'\n return True, ''"
+SECOND_QUOTE = "b, ok = self._quote(1)\nassert ok\nself.total += a + b"
 READ = "tx.blocks_since_last"
 VOTE = "last: Hash = 0\n@action\ndef vote(self, tx, yes: Private[bool]{}):\n self.last = {}"
 ADD = "self.total += n"
@@ -54,6 +56,25 @@ CASES = {
         ("cost, ok = self._quote(n)\nself.total += cost", QUOTE),
         ("cost, ok = self._quote(n)\nassert ok\nself.total += cost", QUOTE),
         ("cost, _ = self._quote(n)\nself.total += cost", QUOTE),
+    ],
+    "an overwritten answer": [
+        ("ok = self._debit(n)\nok = self._debit(1)\nassert ok", DEBIT),
+        ("ok = self._debit(n)\nassert ok\nok = self._debit(1)\nassert ok", DEBIT),
+        ("ok = self._debit(n)\nok = ok and self._debit(1)\nassert ok", DEBIT),
+        ("_ = self._debit(n)\n_ = self._debit(1)", DEBIT),
+    ],
+    "an overwritten ok": [
+        (f"a, ok = self._quote(n)\n{SECOND_QUOTE}", QUOTE),
+        (f"a, ok = self._quote(n)\nassert ok\n{SECOND_QUOTE}", QUOTE),
+    ],
+    "a tested tuple": [
+        (f"assert self._quote(n)\n{ADD}", QUOTE),
+        (f"_, ok = self._quote(n)\nassert ok\n{ADD}", QUOTE),
+    ],
+    "a tested answer with its reason": [
+        (f"answer = self._check(n)\nif not answer:\n raise ValueError('no')\n{ADD}", CHECK),
+        (f"ok, _ = self._check(n)\nassert ok\n{ADD}", CHECK),
+        (f"if self._find(n):\n {ADD}", "def _find(self, n):\n if Paused:\n  return n, True"),
     ],
     "a comma": [
         (f"assert n > 0, n < 9\n{ADD}", ""),
@@ -124,6 +145,43 @@ def test_a_flaw_is_rejected_and_each_way_out_deploys(net, case):
     assert str(assert_rejected(net, flawed)).startswith("written")
     for app in corrected:
         net.wallet("alice").deploy(app)
+
+
+CALLEE = """
+import grail
+from grail import Owner
+
+class Callee(grail.PooledApp):
+    count: grail.U64 = 0
+
+    @grail.action
+    def bump(self, tx):
+        self.count += 1
+"""
+
+
+@pytest.mark.parametrize(
+    ("flawed", "corrected"),
+    [
+        ("self._is_open", "self._is_open()"),
+        ("self._quote(n)", "self._quote(n)[1]"),
+        ("tx.sender == self.admin or self.heir", "tx.sender in (self.admin, self.heir)"),
+    ],
+)
+def test_a_simulation_rejects_a_lost_rule_in_a_class_that_uses_another_app(flawed, corrected):
+    members = (
+        "callee: Callee\nadmin: Owner = grail.NOBODY\nheir: Owner = grail.NOBODY\n"
+        "def _is_open(self):\n return self.total < self.callee.count\n"
+    )
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    for test in flawed, corrected:
+        app = write_app(f"assert {test}\n{ADD}", CALLEE, members + QUOTE)[0]
+        callee = alice.deploy(app.put.__globals__["Callee"])
+        if test == flawed:
+            assert_rejected(sim, app, callee=callee)
+        else:
+            alice.deploy(app, callee=callee)
 
 
 def test_a_read_that_each_change_of_its_test_resets_only_warns():
