@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from grail.client.liquidity.provider import Deploy
+from grail.client.liquidity.provider import Deploy, RecentCall
 from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.stored import Content
 from grail.wallet.account import Account
@@ -34,6 +34,7 @@ class ForkSource:
     - `exchange_utxos`: the main UTXO of each exchange at the start, for its price at that time.
     - `accounts`: this machine's wallets by name, for notes and messages. A pickle omits them.
     - `deploys`: the deploy of each pool with ranges, for the check of a deposit's price.
+    - `recent_calls`: each pool's calls in the last blocks before the start, for the same check.
     """
 
     name: str
@@ -45,9 +46,11 @@ class ForkSource:
     accounts: dict[str, Account] = field(default_factory=dict, repr=False)
     deploys: dict[bytes, Deploy] = field(default_factory=dict, repr=False)
     exchange_utxos: dict[bytes, Coin] = field(default_factory=dict, repr=False)
+    recent_calls: dict[bytes, list[RecentCall]] = field(default_factory=dict, repr=False)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"deploys": {}, "exchange_utxos": {}} | state)  # a pickle may lack them
+        # An older pickle lacks these.
+        vars(self).update({"deploys": {}, "exchange_utxos": {}, "recent_calls": {}} | state)
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "accounts": {}}

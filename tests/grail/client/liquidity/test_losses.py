@@ -9,6 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from sample_apps.liquidity_apps import BTC, USD, count_moved
 
+import grail
 from grail.client.liquidity.provider import RECENT_BLOCKS
 from grail.errors import GrailError, InvalidInput, LimitMissed
 
@@ -59,6 +60,24 @@ def test_L36_a_price_that_others_have_just_moved_is_not_trusted(sim, pool, sold,
     reject("price_moved", alice, alice.add_liquidity, pool, amount, prices=prices)
     sim.mine()
     assert alice.add_liquidity(pool, amount, prices=prices).gets
+
+
+def test_L36_a_fork_knows_that_others_have_just_moved_the_price():
+    with grail.local(1, 1, automine=True, proofs=False) as net:
+        alice, mallory = net.wallet("alice"), net.wallet("mallory")
+        gold, usd = (alice.issue(10**9, name).token for name in ("GOLD", "USD"))
+        alice.create_pool(gold, 10**6, usd, 10**6, name="POOL")
+        alice.transfer(usd, 10**8, mallory)
+        mallory.swap("POOL", usd, 3 * 10**6, min_out=1)
+        net.mine(2)
+        fork = grail.simulate(fork=net)
+    fork = pickle.loads(pickle.dumps(fork))
+    alice, mallory = fork.wallet("alice"), fork.wallet("mallory")
+    assert succeeds(fork, mallory.add_liquidity, "POOL", "1_000 GOLD")  # its own trade
+    fork.mine(RECENT_BLOCKS - 3)
+    reject("price_moved", alice, alice.add_liquidity, "POOL", "1_000 GOLD")
+    fork.mine()
+    assert alice.add_liquidity("POOL", "1_000 GOLD").gets
 
 
 def test_L36_the_loss_is_that_of_the_constant_product_formula(sim, alice, mallory):
