@@ -66,6 +66,14 @@ def test_a_column_of_whole_tokens_is_not_read_in_units(deploy, header):
     assert deploy(io.StringIO(f"name,{header}\nben,2 USD"), "USD") == {"ben": 2 * 10**6}
 
 
+def test_the_name_of_a_series_is_its_header(deploy):
+    series = pd.Series({"ann": 1, "ben": 2}, name="amount (USD)")
+    with pytest.raises(InvalidInput) as rejected:
+        deploy(series, "USD")
+    units = re.findall(r'"(\w+)"', rejected.value.hint)
+    assert [deploy(Amounts(series, unit), "USD")["ben"] for unit in units] == [2 * 10**6, 2]
+
+
 @pytest.mark.parametrize("columns", [None, [0, 1]])
 @pytest.mark.parametrize(("named", "unit"), [("sats", "BTC"), ("mBTC", "BTC"), ("EUR", "USD")])
 def test_a_header_that_contradicts_the_given_unit_is_rejected(deploy, named, unit, columns):
