@@ -24,7 +24,19 @@ def chain():
         yield net
 
 
-@pytest.mark.parametrize("text", ["731 USD", "0.731BTC", "731 sats", "731 vUSD", "731 USD@ann"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "731 USD",
+        "0.731BTC",
+        "731 sats",
+        "731 vUSD",
+        "731 USD@ann",
+        "731 usd",
+        "0.731 btc",
+        "731 units",
+    ],
+)
 def test_hashing_a_written_amount_is_rejected_without_quoting_it(text):
     with pytest.raises(InvalidInput, match="parse_units") as rejected:
         grail.hash(text, 7)
