@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from decimal import Decimal
+from fractions import Fraction
 from typing import SupportsIndex
 
 from grail.calls.user_warnings import warn, warn_once
@@ -37,7 +38,7 @@ def check_minimum_scale(
     if isinstance(minimum, float | Decimal):
         units = math.ceil(minimum)
         is_mistake = minimum > 0 and units < max(quoted // 2, 2)
-    elif isinstance(minimum, SupportsIndex):
+    elif isinstance(minimum, SupportsIndex | Fraction):
         units = int(minimum)
         is_mistake = 2 <= units < quoted // 2
     else:

@@ -4,6 +4,7 @@ import contextlib
 import json
 import pickle
 import re
+from fractions import Fraction
 
 import cloudpickle
 import pytest
@@ -148,6 +149,11 @@ def test_a_bare_minimum_below_half_of_the_quote_is_a_mistake_of_units(net, alice
         alice.swap("POOL", "ETH", "1 ETH", min_out=error.hint.split('"')[1])
     with pytest.warns(UserWarning, match="far below"):
         assert alice.swap("POOL", "ETH", "1 ETH", min_out=f"{minimum} units").amount_out
+
+
+def test_a_fraction_is_a_bare_minimum_too(net, alice):
+    error = reject(net, alice.swap, "POOL", "ETH", "1 ETH", min_out=Fraction(1_900))
+    assert error.error_code == "missing_unit"
 
 
 def test_half_of_the_quote_is_no_mistake(net, alice):
