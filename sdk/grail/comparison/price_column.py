@@ -24,7 +24,9 @@ _NON_PRICE_WORDS = QUANTITIES - {"tick"}
 _NON_PRICE_WORDS |= {"log", "change", "chg", "impact", "return", "funding", "percent", "pct"}
 _NON_PRICE_WORDS |= {"volumen", "turnover", "marketcap", "tvl", "reserve", "balance", "trade"}
 _NON_PRICE_WORDS |= {"gas", "fee", "apr", "apy", "yield", "volatility", "id", "count", "tx"}
-"""Words in the names of numbers that are not a market's prices, in the singular."""
+_NON_PRICE_WORDS |= {"interest", "oi", "shares", "dividends", "revenue", "mcap", "spread", "rsi"}
+_NON_PRICE_WORDS |= {"transactions", "txn", "user", "address", "hashrate", "difficulty"}
+"""Words in the names of numbers that are not a market's prices. A singular covers its plural."""
 
 
 def find_price_column(table: PriceTable) -> int:

@@ -160,7 +160,17 @@ UNCERTAIN = {
     "a close without numbers": (lines("Date,Open,Close", "{t:%F},{c},?"), {"column": "Open"}),
     **{
         f"only {name}": (lines(f"Date,{name}", "{t:%F},{c}"), {"column": name})
-        for name in ("Volume", "total_volumes", "gasPrice", "Market Cap", "price_change", "TVL")
+        for name in (
+            "Volume",
+            "total_volumes",
+            "gasPrice",
+            "Market Cap",
+            "price_change",
+            "TVL",
+            "Open Interest",
+            "Shares",
+            "Transactions",
+        )
     },
     "unknown name of times": (lines("x,close", "{s},{c}"), {"order": "x"}),
 }

@@ -16,7 +16,9 @@ def net(request):
         yield net
 
 
-@pytest.mark.parametrize("name", ["market.pkl", "lesson/market.pickle", "./market", r"C:\market"])
+@pytest.mark.parametrize(
+    "name", ["market.pkl", "lesson/market.pickle", "./market", r"C:\market", "market.snapshot"]
+)
 def test_a_files_name_is_rejected(net, name):
     with pytest.raises(InvalidInput) as rejected:
         net.save(name)
