@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import hashlib
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from types import FunctionType
 from typing import NamedTuple
 
@@ -32,6 +32,15 @@ from grail.runtime.code_origin import (
 )
 
 PYTHON_VERSION = sys.version_info[:2]
+
+_HASHED_NAMES = {
+    "grail.apps.batch.rules": {"args": "given"},
+    "grail.apps.lending.bank": {"args": "given"},
+}
+"""The names that the hashes in pickles have for those in a shipped app's module.
+
+A subclass's hashes cover its inherited invariants, so our own rename would look like an edit.
+"""
 
 
 class Rules(NamedTuple):
@@ -58,9 +67,11 @@ def hash_bytecode(code: Code) -> bytes:
     """Hash the bytecode of an app's functions, ignoring line numbers."""
     summaries = []
     for function in _list_hashed_functions(code):
+        hashed_names = _get_hashed_names(function)
         for part in source.iter_code_objects(function.__code__):
             constants = [value for value in part.co_consts if isinstance(value, int | str | tuple)]
-            summaries.append((part.co_code, part.co_names, constants))
+            names = tuple(hashed_names.get(name, name) for name in part.co_names)
+            summaries.append((part.co_code, names, constants))
     return _hash_unordered(summaries)
 
 
@@ -75,13 +86,17 @@ def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
                 return None
             # The hashes in pickles cover the first of several lambdas on a line.
             tree = list_functions_at(parse_text(verified.text), get_first_line(verified.tree))[0]
-            serialized_trees.append(list(_serialize_syntax_tree(tree)))
+            serialized_trees.append(list(_serialize_syntax_tree(tree, _get_hashed_names(function))))
     return _hash_unordered(serialized_trees)
 
 
 def _list_hashed_functions(code: Code) -> list[FunctionType]:
     """Omit the invariants that an upgrade may add to a shipped app: they are not an edit."""
     return [function for function in code.functions if not hasattr(function, "follows_from")]
+
+
+def _get_hashed_names(function: FunctionType) -> Mapping[str, str]:
+    return _HASHED_NAMES.get(function.__module__, {})
 
 
 def _is_portable(function: FunctionType) -> bool:
@@ -91,7 +106,7 @@ def _is_portable(function: FunctionType) -> bool:
     return not source.is_generated(function) and not source.is_foreign(module, file)
 
 
-def _serialize_syntax_tree(node: object) -> Iterator[object]:
+def _serialize_syntax_tree(node: object, hashed_names: Mapping[str, str]) -> Iterator[object]:
     """Yield a syntax tree without its empty parts, of which later versions of Python have more."""
     if isinstance(node, ast.Constant):
         if node.value != "":
@@ -99,11 +114,13 @@ def _serialize_syntax_tree(node: object) -> Iterator[object]:
     elif isinstance(node, ast.AST):
         yield type(node).__name__
         for name, part in ast.iter_fields(node):
-            if tokens := list(_serialize_syntax_tree(part)):
+            if tokens := list(_serialize_syntax_tree(part, hashed_names)):
                 yield name, tokens
     elif isinstance(node, list):
         for child in node:
-            yield from _serialize_syntax_tree(child)
+            yield from _serialize_syntax_tree(child, hashed_names)
+    elif isinstance(node, str):
+        yield hashed_names.get(node, node)
     elif node is not None:
         yield node
 

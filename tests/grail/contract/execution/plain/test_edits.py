@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 import grail
+from grail.apps.batch.rules import Exchange
+from grail.apps.lending.bank import Bank
 from grail.contract.execution.plain import edits
 from grail.contract.execution.plain.app import PlainApp
 
@@ -132,3 +134,34 @@ def test_a_class_that_only_an_annotation_names_is_not_among_the_rules(written):
     written(SOURCE, SOURCE + HOLDER)
     functions = PlainApp(sys.modules["till"].Holder).code.functions
     assert {each.__name__ for each in functions} == {"rest"}
+
+
+class MyBank(Bank):
+    pass
+
+
+class MyExchange(Exchange):
+    pass
+
+
+# The hashes that 0.14.0 pickles for each class: of its bytecode on Python 3.11, and of its syntax.
+RELEASED_HASHES = {
+    MyBank: (
+        "474a78979ad21c68ea88709530113cd11d10d3731d61fca4cf586021157bbfe5",
+        "d5ef7949c2b57bbc5cd391403427d5fcf78f77829e445f275f3c73be7aef1f59",
+    ),
+    MyExchange: (
+        "b314631739c1d2699e1abae9510692e9d6ba2d86684dab1abb48d15c23ba199e",
+        "48a57ba964ae0b24009249db782d5a2425b713f7bd533ea6f52611a81cdfdd92",
+    ),
+}
+
+
+@pytest.mark.parametrize("app", RELEASED_HASHES)
+def test_an_upgrade_is_no_edit_of_a_shipped_apps_subclass(app):
+    code, syntax = map(bytes.fromhex, RELEASED_HASHES[app])
+    released = PlainApp(app).portable_rules._replace(code=code, syntax=syntax, compiler=b"0.14.0")
+    with warnings.catch_warnings(record=True, action="always") as said:
+        for python in (3, 11), (3, 99):
+            PlainApp(released._replace(python=python))
+    assert not said
