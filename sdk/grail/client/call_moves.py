@@ -31,3 +31,14 @@ def iter_call_moves(planned: Planned) -> Iterator[Move]:
             yield from ((token, "payees", units) for token, units in amounts.items())
             if not amounts:
                 yield None, "payees", outcome.value(payment.sats)
+
+
+def is_deposit(planned: Planned) -> bool:
+    """Whether a call's sender pays more into its apps than a withdrawal would."""
+    # Shares and an app's own tokens are paid in to take money out.
+    contracts = {call.app.contract for call in planned.called} | {planned.app.contract}
+    pays_tokens = any(
+        units < 0 and token.contract not in contracts for token, units in planned.flows.items()
+    )
+    # Even a withdrawal pays the sats that carry its outputs.
+    return pays_tokens or -planned.sats > CARRIER * len(planned.built.tx.outputs)

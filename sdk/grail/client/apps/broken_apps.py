@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from grail.client.apps import related_apps, stale_reads
 from grail.client.apps.old_payments import OpenPaymentWarning
+from grail.client.call_moves import is_deposit
 from grail.client.name_clashes import AppWarning
 from grail.draft.app_call import AppOnChain, Planned
-from grail.draft.draft import CARRIER
 from grail.errors import InvalidInput
 from grail.payments.keys.acceptance import hides_public_seed
 from grail.payments.session import Session
@@ -31,16 +31,8 @@ def check_app_intact(session: Session, app: AppOnChain) -> None:
 
 def iter_payment_risks(session: Session, planned: Planned) -> Iterator[Warning]:
     """Yield the defects of the apps into which a call pays. A preview accepts them."""
-    apps = [planned.app, *(call.app for call in planned.called)]
-    # Shares and an app's own tokens are paid in to take money out.
-    contracts = {app.contract for app in apps}
-    pays_tokens = any(
-        units < 0 and token.contract not in contracts for token, units in planned.flows.items()
-    )
-    # Even a withdrawal pays the sats that carry its outputs.
-    pays_sats = -planned.sats > CARRIER * len(planned.built.tx.outputs)
-    if planned.app.pool is not None and (pays_tokens or pays_sats):
-        for app in apps:
+    if planned.app.pool is not None and is_deposit(planned):
+        for app in planned.app, *(call.app for call in planned.called):
             yield from _iter_defects(session, app)
 
 

@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from grail.bitcoin.addresses import to_address
+from grail.client.call_moves import is_deposit
 from grail.client.leaf_values import (
     collect_numbers,
     flatten_inputs,
@@ -77,7 +78,7 @@ class UnusedAddressCheck:
             return
         written = {owner for call in calls for owner in _iter_written_owners(call)}
         # A withdrawal request pays with a balance in a map, or with one of the app's coins.
-        if not (_is_deposit(planned) or sender in written or asked.coins):
+        if not (_pays_anything(planned) or sender in written or asked.coins):
             return
         stored = {owner for call in calls for owner in _iter_coin_owners(call)}
         paid_now = {script_fe(output.script) for output in planned.built.tx.outputs}
@@ -91,9 +92,9 @@ class UnusedAddressCheck:
         self, planned: Planned, call: Planned | Called, slot: OwnerSlot, what: str
     ) -> Iterator[AppWarning]:
         sender = script_fe(planned.sender)
-        is_deposit = _is_deposit(planned)
+        adds_funds = is_deposit(planned)
         stored = _read_map(call, slot, sender) if slot.is_map else _read_coins(call, slot)
-        relevant = [each for each in stored if each.is_new or is_deposit]
+        relevant = [each for each in stored if each.is_new or adds_funds]
         paid_now = {script_fe(output.script) for output in planned.built.tx.outputs}
         owners = {each.owner for each in relevant} - {0, sender, *paid_now}
         unused = self._session.ledger.find_unused(owners)
@@ -131,7 +132,7 @@ class UnusedAddressCheck:
         )
 
 
-def _is_deposit(planned: Planned) -> bool:
+def _pays_anything(planned: Planned) -> bool:
     return min([planned.sats, *planned.flows.values()]) < 0
 
 

@@ -6,7 +6,7 @@ import pytest
 from scenarios.risks import accept_all_risks, rejected, send_despite_risk
 
 import grail
-from grail import SATS, U64, Map, Owner, PooledApp, action
+from grail import SATS, U64, Map, Owner, PooledApp, Token, action
 from grail.bitcoin.addresses import to_address
 from grail.client.name_clashes import AppWarning
 
@@ -197,3 +197,53 @@ def test_a_sender_who_pays_for_an_event_with_an_unused_address_is_rejected(users
         bob.use(desk.redeem(Roles(UNUSED, 1, bob)))
     bob.pay(1_000, UNUSED)
     bob.use(desk.request(UNUSED))
+
+
+class FeePool(PooledApp):
+    """Only its trades pay the treasury."""
+
+    eth: Token
+    usd: Token
+    treasury: Owner
+    trades = grail.Trades("eth", "usd", "sell")
+    liquidity_actions = grail.LiquidityActions(add="add", remove="remove")
+
+    def start(self, tx):
+        tx.pay_in(self.eth, 10**6)
+        tx.pay_in(self.usd, 10**6)
+        tx.mint(10**6)
+
+    @action
+    def appoint(self, _tx, treasury: Owner):
+        self.treasury = treasury
+
+    @action
+    def sell(self, tx, token: Token, amount: U64):
+        other = self.usd if token == self.eth else self.eth
+        tx.pay_out(other, self.holds(other) * amount // (self.holds(token) + amount))
+        tx.pay_in(token, amount)
+        tx.pay_out(token, 1, to=self.treasury)
+
+    @action
+    def add(self, tx, shares: U64):
+        for token in self.eth, self.usd:
+            tx.pay_in(token, grail.ceil_div(shares * self.holds(token), self.shares))
+        tx.mint(shares)
+
+    @action
+    def remove(self, tx, shares: U64):
+        for token in self.eth, self.usd:
+            tx.pay_out(token, shares * self.holds(token) // self.shares)
+        tx.burn(shares)
+
+
+def test_an_unused_address_stops_deposits_but_no_removal_of_shares(users):
+    alice, _ = users
+    for name in "ETH", "USD":
+        alice.issue(10**9, name)
+    pool = alice.deploy(FeePool(eth="ETH", usd="USD", treasury=alice))
+    send_despite_risk(alice, pool, pool.appoint(UNUSED), "funds_at_risk")
+    with rejects("treasury"):
+        alice.add_liquidity(pool, 1_000, 1_000)
+    assert alice.use(pool.remove(1_000)).gets["ETH"] == 1_000
+    assert alice.remove_liquidity(pool, "50%").gets["ETH"] == 499_500
