@@ -14,9 +14,10 @@ from grail.errors import InvalidInput
 RISK_CODES = "privacy_leak", "funds_at_risk"
 
 CALL_HINT = (
-    "nothing was sent. To accept this, send a preview: alice.use(app.preview(alice, ...)), or "
-    "add --preview --yes"
+    "nothing was sent. To accept this, send a preview of the app's action: "
+    "alice.use(app.preview(alice, ...)), or `grail app use ... --preview --yes`"
 )
+"""It names the command, since a swap or a liquidity call has no preview that accepts a risk."""
 
 TOGETHER_HINT = (
     "nothing was sent. To accept this, call the block's preview() after its last step, or add "

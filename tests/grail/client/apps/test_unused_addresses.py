@@ -1,8 +1,11 @@
 """A wallet rejects a never-used address that others must pay."""
 
+import re
+from contextlib import nullcontext
 from typing import NamedTuple
 
 import pytest
+from drivers import shell
 from scenarios.risks import accept_all_risks, rejected, send_despite_risk
 
 import grail
@@ -237,13 +240,31 @@ class FeePool(PooledApp):
         tx.burn(shares)
 
 
-def test_an_unused_address_stops_deposits_but_no_removal_of_shares(users):
+@pytest.fixture
+def pool(users):
     alice, _ = users
     for name in "ETH", "USD":
         alice.issue(10**9, name)
-    pool = alice.deploy(FeePool(eth="ETH", usd="USD", treasury=alice))
+    pool = alice.deploy(FeePool(eth="ETH", usd="USD", treasury=alice), name="POOL")
     send_despite_risk(alice, pool, pool.appoint(UNUSED), "funds_at_risk")
+    return pool
+
+
+def test_an_unused_address_stops_deposits_but_no_removal_of_shares(users, pool):
+    alice, _ = users
     with rejects("treasury"):
         alice.add_liquidity(pool, 1_000, 1_000)
     assert alice.use(pool.remove(1_000)).gets["ETH"] == 1_000
     assert alice.remove_liquidity(pool, "50%").gets["ETH"] == 499_500
+
+
+@pytest.mark.filterwarnings("default::grail.client.name_clashes.AppWarning")
+def test_the_hint_of_a_liquidity_call_names_a_command_that_works(pool, request, monkeypatch):
+    net = request.getfixturevalue("_net")
+    monkeypatch.setattr(grail, "connect", lambda *_, **__: nullcontext(net))
+    first = shell.grail("pool", "add", "POOL", "1000", "1000", "--wallet", "alice")
+    assert first.returncode
+    hint = re.search(r"`grail (.+) \.\.\. (.+)`", " ".join(first.stderr.split()))
+    words = *hint[1].split(), "POOL", "add", "1000", *hint[2].split()
+    assert shell.grail(*words, "--wallet", "alice").returncode == 0
+    assert pool.state.holds("ETH") == 10**6 + 1_000
