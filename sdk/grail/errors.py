@@ -24,9 +24,9 @@ class GrailError(Exception):
         self.hint = hint
 
     def with_code(self, code: str, /, **details: object) -> Self:
-        """Set `error_code` and `details`, and return this error. No detail may be a secret."""
+        """Set `error_code`, add `details`, and return this error. No detail may be a secret."""
         self.error_code = code
-        self.details = {name: str(value) for name, value in details.items()}
+        self.details = {**self.details, **{name: str(value) for name, value in details.items()}}
         return self
 
     @property

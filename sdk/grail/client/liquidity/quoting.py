@@ -92,7 +92,7 @@ def quote_request(provider: Provider, request: Request) -> Steps[LiquidityQuote]
         else:
             guards.check_removal_loss(provider, quote, loss)
     except Refused as error:
-        warning = error.detail.removeprefix(guards.NOT_SENT)
+        warning = error.details.get("problem", error.detail)
         return replace(quote, warning=warning, loss_warning=warning)
     return quote
 
