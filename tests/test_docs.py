@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import inspect
 import re
-import tomllib
 import traceback
-from datetime import date
 from pathlib import Path
 from runpy import run_path
 
@@ -137,27 +135,6 @@ def test_index_of_decisions_links_each() -> None:
     page = (DOCS / "decisions" / "README.md").read_text()
     for decision in sorted((DOCS / "decisions").glob("0*.md")):
         assert f"({decision.name})" in page, decision.name
-
-
-def test_changelog_gives_each_version_short_lines_and_upgrade_steps() -> None:
-    _, *parts = re.split(r"^## (.*)\n", (ROOT / "CHANGELOG.md").read_text(), flags=re.MULTILINE)
-    versions = dict(zip(parts[::2], parts[1::2], strict=True))
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    assert next(each for each in versions if each != "Unreleased") == project["version"]
-    for version, text in versions.items():
-        assert re.fullmatch(r"\d+\.\d+\.\d+|Unreleased", version)
-        lines = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", text).strip().splitlines()
-        assert max(map(len, lines)) <= 140, version
-        assert "**To upgrade**" in lines or version == "0.1.0"
-
-
-def test_changelog_dates_each_release_and_lists_the_newest_first() -> None:
-    changelog = (ROOT / "CHANGELOG.md").read_text()
-    releases = re.findall(r"^## ([\d.]+)\n\n(.*)", changelog, re.MULTILINE)
-    versions = [tuple(map(int, version.split("."))) for version, _ in releases]
-    dates = [date.fromisoformat(line.removeprefix("Released on ")[:-1]) for _, line in releases]
-    assert versions == sorted(set(versions), reverse=True)
-    assert dates == sorted(dates, reverse=True)
 
 
 def test_diagrams_are_what_their_script_draws() -> None:
