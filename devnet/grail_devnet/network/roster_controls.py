@@ -155,6 +155,7 @@ class RosterControls(DevnetHandle):
             report_progress = progress or bar
             report_progress("preparing the installed build")
             image = installed(self.folder, self.configuration)
+            # A stop may have interrupted the last roster change.
             self._portal.call(self._make_roster_change().has_key)
             newest_state = self._portal.call(self._make_roster_change().newest)
             if image.registers not in newest_state.images:

@@ -115,7 +115,11 @@ def test_an_upgrade_drops_the_old_build_only_when_no_link_attests_to_it(monkeypa
         builds_at_drop.extend(seen_builds[key] for key in state.keys)
         return replace(state, images=(new,))
 
+    async def has_key(_):
+        """No roster change was interrupted."""
+
     image = SimpleNamespace(registers=new, pcrs={0: new[0]})
+    monkeypatch.setattr(type(made), "has_key", has_key)
     monkeypatch.setattr(roster_change, "POLL_SECONDS", 0.0)
     monkeypatch.setattr(roster_change, "_fetch_roster_view", fetch_view)
     monkeypatch.setattr(roster_controls, "installed", lambda *_: image)
