@@ -5,6 +5,7 @@ A user passes `alice` and `gold` to an app. So `event.who == alice` and `gets[go
 
 from __future__ import annotations
 
+import reprlib
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Self, TypeVar
 
@@ -132,7 +133,9 @@ class _ByName(dict[str, V]):
     def __missing__(self, raw_key: object) -> V:
         key = self._resolve_key(raw_key)
         if not self._has_exact_key(key):
-            raise KeyError(key)
+            error = KeyError(key)
+            error.add_note(f"hint: the keys are {reprlib.repr([*self])}")
+            raise error
         return super().__getitem__(str(key))
 
     def __contains__(self, raw_key: object) -> bool:

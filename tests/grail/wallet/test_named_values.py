@@ -46,6 +46,11 @@ def test_a_name_equals_its_thing_and_no_other(name, same, other):
         assert {str(name): 1}[each] == 1
 
 
+def test_a_missing_token_lists_the_keys(labels):
+    with pytest.raises(KeyError, match="zkBTC"):
+        Gets({"zkBTC": 70}, labels)["BTC"]
+
+
 def test_a_token_is_a_key_in_every_form(labels):
     gets = Gets({"GOLD": 70, "sats": -5, str(LEAD): 1}, labels)
     for key in (GOLD, GOLD.contract, "GOLD", "gold", str(GOLD), TokenName("AU", GOLD)):
