@@ -95,7 +95,7 @@ class ChainListing(Listing):
         """See `Listing`. All trades are assumed to have the size of the last one."""
         return self._vbytes * self._fee_rate
 
-    def get_funding_wallet(self) -> str:
+    def get_funding_wallet(self, role: Role) -> str:  # noqa: ARG002
         """See `Listing`."""
         return self.keeper_name
 

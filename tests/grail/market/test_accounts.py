@@ -306,6 +306,25 @@ def test_the_agents_never_mint_a_token_that_an_app_backs():
     assert sum_results(market) == pytest.approx(0, abs=1e-6)
 
 
+def test_the_results_say_that_the_traders_lack_a_token_that_an_app_backs():
+    crash = Crash([95, 95])
+    market = grail.Market(crash.pool, [95, 95], traders=grail.Traders(per_step=9)).run()
+    assert "market-traders" in market.exchanges["Pair"]["note"]
+
+
+@pytest.mark.parametrize("mover", [None, "oracle", "on_step"])
+def test_the_results_name_an_app_whose_signed_price_nobody_moves(mover):
+    crash = Crash([95, 90])
+    olga = crash.town.olga
+    options = {"oracle": olga, "lag": 5} if mover == "oracle" else {}
+    market = grail.Market(crash.pool, [95, 90], traders=None, **options)
+    if mover == "on_step":
+        market.on_step(lambda step: olga.set_price(crash.coin, f"{step.price:.0f} DAI per BTC"))
+    market.run()
+    for table in market.exchanges, market.wallets, market.positions:
+        assert ('oracle=sim.wallet("olga")' in str(table)) == (mover is None)
+
+
 def test_an_oracle_that_no_app_listens_to_is_rejected():
     town = Town()
     with pytest.raises(InvalidInput, match="olga"):

@@ -1,6 +1,7 @@
 """`grail.Market` checks its input, keeps its results, and leaves an ordinary simulation."""
 
 import pickle
+import random
 import sys
 
 import matplotlib as mpl
@@ -11,6 +12,7 @@ from uniswap_v2 import Pair
 
 import grail
 from grail.errors import InvalidInput, NotOnThisNetwork
+from grail.market.accounts import Accounts
 from grail.market.positions import PositionBook
 
 
@@ -102,6 +104,47 @@ def test_an_interrupt_inside_a_transaction_loses_nothing_and_counts_nothing_twic
         return [str(table) for table in (market.exchanges, market.wallets, market.positions)]
 
     assert play(is_interrupted=True) == play(is_interrupted=False)
+
+
+@pytest.mark.parametrize(
+    ("owner", "name"),
+    [
+        (PositionBook, "store"),  # at the start of a run
+        (Accounts, "build_rows"),
+        (Accounts, "pause"),  # at its end
+        (random.Random, "lognormvariate"),  # while the traders choose their orders
+    ],
+)
+def test_after_an_interrupt_the_run_goes_on_with_right_results(town, monkeypatch, owner, name):
+    pool = town.deploy_v2()
+    market = grail.Market(pool, [1, 1.02, 1.04, 1.06], traders=grail.Traders(per_step=5))
+
+    def interrupt(*_):
+        monkeypatch.undo()
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(owner, name, interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        market.run(1)
+    market.run()
+    assert any(trade.step == 3 for trade in market.trades if trade.role == "order")
+    assert market.wallets["lp"]["result"] == 0
+    result = market.exchanges[pool]["result"]
+    assert market.wallets["alice"]["result"] == pytest.approx(result, abs=0.01)
+    assert market.positions["alice in Pair"]["result"] == pytest.approx(result, abs=0.01)
+    assert sum_results(market) == pytest.approx(0, abs=1e-6)
+
+
+def test_a_market_goes_on_only_after_a_revert_that_keeps_its_steps(town):
+    market = grail.Market(town.deploy_v2(), [1, 1.02, 1.04, 1.06])
+    start = town.sim.snapshot()
+    market.run(1)
+    town.sim.revert(town.sim.snapshot())
+    results = str(market.run(1).exchanges)
+    town.sim.revert(start)
+    with pytest.raises(InvalidInput, match="step 2"):
+        market.run()
+    assert str(market.exchanges) == results
 
 
 def test_calls_inside_an_undo_leave_no_trace(town):
