@@ -115,10 +115,16 @@ class SwapSteps:
             yield sale.method.name, arguments
             units = self.previews[-1].gets.get(output, 0)
 
-    def check_quote(self, markets: Sequence[Quotes], height: int, limits: TotalLimits) -> None:
-        """Raise and warn as `wallet.swap` does. The block's limits count as the swap's own."""
-        accepted_loss = max(self._order.accepted_loss, limits.find_accepted_loss(self._names[:1]))
-        replace(self._order, accepted_loss=accepted_loss).quote(markets, height)
+    def check_quote(
+        self, markets: Sequence[Quotes], height: int, limits: TotalLimits
+    ) -> TotalLimits:
+        """Raise and warn as `wallet.swap` does. Returns the block's limits, which count too."""
+
+        def check(accepted_loss: int) -> None:
+            accepted_loss = max(self._order.accepted_loss, accepted_loss)
+            replace(self._order, accepted_loss=accepted_loss).quote(markets, height)
+
+        return limits.check_impact(self._names[:1], check)
 
     def add_limits(self, limits: TotalLimits, last_step: int) -> TotalLimits:
         """Add the swap's limits, for each build. Steps that seem a repeat get no `check_quote`."""

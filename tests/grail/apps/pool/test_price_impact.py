@@ -193,6 +193,19 @@ def test_the_limit_of_a_block_replaces_the_bound_of_its_swap(net, alice, limit):
     assert swap_in_block(alice, **limit).gets["ETH"] == -25_000_000
 
 
+def test_a_minimum_of_a_token_that_no_step_moves_keeps_the_bound(net, alice):
+    alice.issue("1_000_000 DAI", "DAI", decimals=6)
+    for token in "DAI", "sats":
+        error = reject(net, swap_in_block, alice, at_least={token: 0})
+        assert error.error_code == "unfair_price"
+    assert swap_in_block(alice, "1 ETH", at_least={"DAI": 0}).gets
+    assert swap_in_block(alice, at_least={"USD": 0}).gets
+    alice.create_pool("USD", "500_000 USD", "DAI", "500_000 DAI", name="STABLE")
+    with alice.together(at_least={"DAI": 0}) as t:
+        t.swap("STABLE", "USD", t.swap("POOL", "ETH", LARGE).amount_out)
+    assert t.receipt.gets["DAI"] > 0
+
+
 def test_the_bare_minimum_of_a_block_is_a_mistake_unless_the_block_only_gains(net, alice):
     error = reject(net, swap_in_block, alice, at_least={"USD": 39_000})
     assert error.error_code == "missing_unit"
@@ -215,6 +228,7 @@ def test_on_a_chain_the_action_of_an_exchange_has_the_bound_of_a_swap(chain):
     slippage = read_hint(error.hint, "slippage")
     reject(chain, alice.use, pool.swap(LARGE, a_to_b=True), slippage=slippage - 1)
     assert read_hint(reject(chain, use_in_block).hint, "slippage") == slippage
+    assert reject(chain, use_in_block, at_least={"sats": 0}).error_code == "unfair_price"
     for way_out in (
         lambda: alice.use(pool.swap(LARGE, a_to_b=True), slippage=slippage),
         lambda: alice.use(pool.preview(alice, pool.swap(LARGE, a_to_b=True))),
