@@ -29,4 +29,6 @@ def setup(keeper: grail.Keeper, net: grail.Connection, bank: str, prices: str) -
             with keeper.reporting():  # a rival may be faster, or this loan too large for us
                 # None means that no collateral is left. Such a loan blocks `supply` until closed.
                 if loan.liquidated_at is None or price["value"] <= loan.liquidated_at:
-                    keeper.wallet.use(app.liquidate(loan, price), fee_limit=MOST_FEE)
+                    # A bank with a known defect takes a payment only with its preview.
+                    preview = app.preview(keeper.wallet, app.liquidate(loan, price))
+                    keeper.wallet.use(preview, fee_limit=MOST_FEE)

@@ -11,6 +11,7 @@ import grail
 from grail import SATS
 from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
+from grail.client.apps import broken_apps
 from grail.errors import InsufficientFunds
 from grail.payments.session import Session
 from grail.storage.store import MemoryStore
@@ -137,7 +138,8 @@ def test_a_deposit_that_cannot_be_pegged_in_holds_up_no_other(net):
     assert {each.handler for each in keeper.errors} == {"peg_in"}
 
 
-def test_the_liquidator_takes_each_bad_loan_that_he_can_pay(net, tmp_path):
+@pytest.mark.filterwarnings("ignore:BANK claims keys from a ceremony")
+def test_the_liquidator_takes_each_bad_loan_that_he_can_pay(net, tmp_path, monkeypatch):
     alice, zoe, oracles = net.wallet("alice"), net.wallet("zoe"), grail.OracleGroup()
     cash, gold = (alice.issue(10**9, name).token for name in ("CASH", "GOLD"))
     alice.transfer(cash, 100_000, zoe)
@@ -153,6 +155,8 @@ def test_the_liquidator_takes_each_bad_loan_that_he_can_pay(net, tmp_path):
     alice.use(bank.liquidate_part(1, 66_500, oracles.sign(bank, 7 * 10**6)))
     assert bank.positions[0].liquidated_at is None  # all its collateral is sold
     file.write_text(json.dumps(dict(oracles.sign(bank, 8 * 10**6))))
+    # Not even a known defect of the bank stops a liquidation.
+    monkeypatch.setattr(broken_apps, "hides_public_seed", lambda _: True)
     example("liquidating")(keeper := zoe.keep(), net, "BANK", str(file))
     net.mine()
     assert [type(each.error) for each in keeper.errors] == [InsufficientFunds]
