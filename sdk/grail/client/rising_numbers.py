@@ -78,7 +78,9 @@ def _iter_doubtful_rises(
             continue
         if _find_recorded_amounts(expected, before) & _find_recorded_amounts(current, after):
             continue  # the limit has checked that amount itself
-        if before.equal_fields & after.equal_fields or not _is_only_proceeds(current, after):
+        is_price = bool(before.equal_fields & after.equal_fields)
+        is_debt = _is_repayment(expected, before) and (after.change or 0) > 0
+        if is_price or is_debt or not _is_only_proceeds(current, after):
             yield name, before, after
 
 
@@ -107,6 +109,11 @@ def _find_recorded_amounts(quote: Quoted, write: Written) -> set[tuple[str, str]
     """Return the sender's amounts that equal a write, as in `self.claimed[who] += payout`."""
     number = write.change if write.is_update else write.value
     return {key for key, units in quote.own.items() if abs(units) == abs(number or 0)}
+
+
+def _is_repayment(quote: Quoted, write: Written) -> bool:
+    """Whether the sender pays to lower a number, which therefore is not what they buy."""
+    return (write.change or 0) < 0 and any(units < 0 for units in quote.own.values())
 
 
 def _is_only_proceeds(quote: Quoted, write: Written) -> bool:

@@ -44,6 +44,11 @@ class Futures(grail.PooledApp):
         self.numbers[tx.sender] += 5 * self.price
 
     @action
+    def repay(self, tx):
+        tx.pay_in(SATS, 2_000)
+        self.numbers[tx.sender] = self.numbers[tx.sender] * self.price // 1_000 - 2_000
+
+    @action
     def claim(self, tx):
         tx.mint(self.price)
         self.numbers[tx.sender] += self.price
@@ -121,3 +126,15 @@ def test_a_lower_number_is_still_rejected_since_it_may_be_shares(front_run):
     alice, app = front_run(500)
     with pytest.raises(LimitMissed):
         alice.use(app.go_long())
+
+
+def test_a_repayment_that_now_raises_the_debt_needs_a_preview(stage, front_run):
+    net, alice, app = stage
+    alice.use(app.borrow())
+    net.mine()
+    front_run(3_000)
+    with pytest.raises(LimitMissed):
+        alice.use(app.repay())
+    assert app.state.numbers[alice] == 5_000
+    alice.use(app.preview(alice, app.repay()))
+    assert app.state.numbers[alice] == 13_000
