@@ -65,10 +65,13 @@ def _iter_header_units(
 ) -> Iterator[tuple[str, ParsedAmount]]:
     """Yield each unit that a header names, with the worth of one of it."""
     words = _WORD.findall(header[:100].replace("₿", " BTC "))
-    if {"per", "price", "rate"} & {word.lower() for word in words[1:]}:
+    lowered = [word.lower() for word in words]
+    if {"price", "rate"} & {*lowered[1:]} or "units" in lowered:
         return  # in `BTC price`, bitcoin is not the unit
-    if "units" in map(str.lower, words):
-        return
+    if "per" in lowered[1:]:
+        divisor = lowered.index("per", 1) + 1
+        if any(_names_asset(labels, word) for word in words[divisor : divisor + 1]):
+            return  # `USD per ETH` is a price, but `USD per person` counts USD
     for word in words:
         token = labels.known(word)
         lower = word.lower()
@@ -79,3 +82,8 @@ def _iter_header_units(
         # An unrelated token may be called REWARD, and a column `reward`.
         elif token is not None and token in labels.decimals and (word.isupper() or token in tokens):
             yield labels.show(token), ParsedAmount(labels.denomination(token).scale, token)
+
+
+def _names_asset(labels: Labels, word: str) -> bool:
+    is_unit = word.lower() in {*BITCOIN_UNITS, *OTHER_BITCOIN_UNITS, "unit", "token", "share"}
+    return is_unit or labels.known(word) is not None

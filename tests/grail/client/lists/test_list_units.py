@@ -55,7 +55,7 @@ def test_a_column_of_btc_is_not_read_in_sats(deploy, load, header):
     assert results == [2 * 10**8, 2]
 
 
-@pytest.mark.parametrize("header", ["amount (USD)", "USD", "amount_usd"])
+@pytest.mark.parametrize("header", ["amount (USD)", "USD", "amount_usd", "USD per person"])
 def test_a_column_of_whole_tokens_is_not_read_in_units(deploy, header):
     with pytest.raises(InvalidInput) as rejected:
         deploy(make_list(header), "USD")
@@ -84,6 +84,12 @@ def test_a_header_that_contradicts_the_given_unit_is_rejected(deploy, named, uni
 
 def test_a_header_may_name_the_currency_of_a_token(deploy):
     assert deploy(Amounts(make_list("amount (USD)"), "USDC"), "USDC")["ann"] == 10**6
+
+
+def test_the_header_of_a_price_names_no_unit(deploy):
+    for header in "USD per GOLD", "USD per BTC", "USD per share", "votes per USD":
+        with pytest.warns(UserWarning, match="no unit"):
+            assert deploy(make_list(header), "USD")["ben"] == 2
 
 
 def test_a_header_that_fits_gives_no_warning(deploy):
