@@ -40,6 +40,7 @@ class Both(Counted):
 DEBIT = "def _debit(self, n):\n if self.total < n:\n  return False\n self.total -= n\n return True"
 QUOTE = "def _quote(self, n):\n if self.total < n:\n  return n, False\n return 2 * n, True"
 CHECK = "def _check(self, n):\n if n > 9:\n  return False, 'too much'\n return True, ''"
+INVARIANT = "@grail.invariant\ndef is_quoted(self, step):\n return self._quote(0)[1]"
 SECOND_QUOTE = "b, ok = self._quote(1)\nassert ok\nself.total += a + b"
 READ = "tx.blocks_since_last"
 VOTE = "last: Hash = 0\n@action\ndef vote(self, tx, yes: Private[bool]{}):\n self.last = {}"
@@ -57,11 +58,22 @@ CASES = {
         ("cost, ok = self._quote(n)\nassert ok\nself.total += cost", QUOTE),
         ("cost, _ = self._quote(n)\nself.total += cost", QUOTE),
     ],
+    "an ok that an index drops": [
+        ("self.total += self._quote(n)[0]", QUOTE),
+        ("cost, _ = self._quote(n)\nself.total += cost", QUOTE),
+        ("self.total += self._quote(n)[0]", f"{QUOTE}\n{INVARIANT}"),
+        ("assert self._quote(n)[1]\nself.total += self._quote(n)[0]", QUOTE),
+        ("_, ok = self._quote(n)\nassert ok\nself.total += self._quote(n)[0]", QUOTE),
+    ],
     "an overwritten answer": [
         ("ok = self._debit(n)\nok = self._debit(1)\nassert ok", DEBIT),
         ("ok = self._debit(n)\nassert ok\nok = self._debit(1)\nassert ok", DEBIT),
         ("ok = self._debit(n)\nok = ok and self._debit(1)\nassert ok", DEBIT),
         ("_ = self._debit(n)\n_ = self._debit(1)", DEBIT),
+    ],
+    "an overwritten answer with a type": [
+        ("ok: bool = self._debit(n)\nok: bool = self._debit(1)\nassert ok", DEBIT),
+        ("ok: bool = self._debit(n)\nok: bool\nassert ok\nok = self._debit(1)\nassert ok", DEBIT),
     ],
     "an overwritten ok": [
         (f"a, ok = self._quote(n)\n{SECOND_QUOTE}", QUOTE),
