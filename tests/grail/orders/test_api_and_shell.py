@@ -154,6 +154,13 @@ def test_visitors_use_the_authors_desk_with_both_kinds_of_wallet(chain):
         assert chain.states(slow, resting) == ["filled", "cancelled"]
 
 
+def test_a_swap_is_offered_as_an_order_only_if_a_desk_takes_its_minimum(api):
+    wish = {"give": "X", "amount": "100000"}
+    near, far = (api.get("quote", get="Y", slippage=each, **wish) for each in (1_000, 1_100))
+    assert ("order_blocks" in near, "order_blocks" in far) == (True, False)
+    api.post(f"{ORDERS}/place", wallet="bob", min_out=f"{near['min_out']} units", **wish)
+
+
 def test_L17_the_page_uses_only_a_desk_that_the_user_has_chosen(chain, api):
     def list_offers():
         quote = api.get("quote", give="X", get="Y", amount="100000")
