@@ -4,6 +4,7 @@ import pickle
 from contextlib import nullcontext
 from dataclasses import dataclass
 from decimal import Decimal
+from fractions import Fraction
 from typing import Annotated, NamedTuple
 
 import pytest
@@ -377,6 +378,19 @@ def test_a_decimal_is_accepted_for_a_number_that_is_not_an_amount(sim):
     alice, desk = sim.wallet("alice"), deploy_desk(sim, Declared)
     assert_rejected(alice, lambda: alice.use(desk.put(Decimal(1), 144)))
     assert alice.use(desk.put(1, Decimal(144))).gets == {"USD": -8}
+
+
+def test_a_fraction_may_count_whole_tokens_too(net):
+    alice, desk = net.wallet("alice"), deploy_desk(net, Declared)
+    for call in (
+        lambda: alice.transfer("USD", Fraction(100), net.wallet("bob")),
+        lambda: alice.use(desk.put(Fraction(100), 144)),
+        lambda: alice.issue(Fraction(100), "NEW", decimals=6),
+    ):
+        with pytest.raises(InvalidInput) as rejected:
+            call()
+        assert rejected.value.error_code == "ambiguous_amount"
+    assert alice.use(desk.put(1, Fraction(144))).gets == {"USD": -8}
 
 
 def test_a_doubtful_amount_warns(net):
