@@ -223,19 +223,19 @@ def test_a_chain_sets_no_field_and_replays_no_mint_of_shares(sim, chain):
     assert chain.height == height
 
 
-@pytest.mark.parametrize("name", ["fee", "weights", "credit"])
-def test_assigning_to_a_field_of_a_handle_raises(store, name):
+@pytest.mark.parametrize("name", ["fee", "weights", "credit", "reserves", "fees"])
+def test_assigning_to_a_handle_raises(store, name):
     with pytest.raises(AttributeError, match=r"sim\.set"):
         setattr(store, name, 5)
     assert name not in vars(store)
 
 
-def test_a_handle_on_a_chain_rejects_only_fields(chain):
+def test_assigning_to_a_handle_on_a_chain_raises(chain):
     tally = chain.wallet("alice").deploy(Tally)
     for handle in (tally, tally.inner):
-        handle.remark = "no field"
-        with pytest.raises(AttributeError):
-            handle.description = 5
+        for name in "description", "reserves":
+            with pytest.raises(AttributeError):
+                setattr(handle, name, 5)
 
 
 def test_travel_takes_days_or_blocks(sim, chain):
