@@ -202,17 +202,32 @@ def _concerns_only_payee(path: ExecutionPath, program: ProgramReader, empty: set
         return False
     # The sender gets or pays nothing if the outputs add up to the inputs.
     outputs: list[CoinAfter | PaymentOut] = [*path.coins, *path.payments]
-    amounts = [(1, each.sats) for each in outputs]
-    amounts += [(1, terms) for each in outputs for _, terms in each.units]
-    balance = Counter[int]()
-    for sign, terms in (*amounts, (-1, path.minted)):
+    amounts: list[tuple[object, int, Terms]] = [(SATS, 1, each.sats) for each in outputs]
+    amounts += [(token, 1, terms) for each in outputs for token, terms in each.units]
+    by_asset = _has_distinct_assets(path)
+    balance = Counter[tuple[object, int]]()
+    for asset, sign, terms in (*amounts, (None, -1, path.minted)):
         for wire, factor in terms:
             if wire != ONE and wire < program.wires:
-                balance[program.read_wire_register(wire)] += sign * factor
+                register = program.read_wire_register(wire)
+                balance[asset if by_asset else None, register] += sign * factor
     for register, each in enumerate(path.inputs):
         holding = _locate_holding(each)
+        key = holding[1] if holding and by_asset else None, register
         if holding in empty:
-            del balance[register]
-        elif holding or (isinstance(each, Fact) and each.number == Name.RECEIVED):
-            balance[register] -= 1
+            del balance[key]
+        elif holding or _is_received(each):
+            balance[key] -= 1
     return not any(factor % MODULUS for factor in balance.values())
+
+
+def _is_received(input_: Input) -> bool:
+    return isinstance(input_, Fact) and input_.number == Name.RECEIVED
+
+
+def _has_distinct_assets(path: ExecutionPath) -> bool:
+    """Whether a path has one name for each token, so that its sums can be compared by token."""
+    if len(path.coins) > 1 or path.minted or any(map(_is_received, path.inputs)):
+        return False
+    held = {token for token, _ in path.main_utxo_after.units}
+    return all(token in held for payment in path.payments for token, _ in payment.units)

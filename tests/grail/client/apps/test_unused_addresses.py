@@ -268,3 +268,31 @@ def test_the_hint_of_a_liquidity_call_names_a_command_that_works(pool, request, 
     words = *hint[1].split(), "POOL", "add", "1000", *hint[2].split()
     assert shell.grail(*words, "--wallet", "alice").returncode == 0
     assert pool.state.holds("ETH") == 10**6 + 1_000
+
+
+class Peg(PooledApp):
+    eth: Token
+    usd: Token
+    treasury: Owner
+
+    @action
+    def convert(self, tx, amount: U64):
+        tx.pay_in(self.eth, amount)
+        tx.pay_out(self.usd, amount - 1)
+        tx.pay_out(self.usd, 1, to=self.treasury)
+
+
+class Sweep(Peg):
+    @action
+    def convert(self, tx, amount: U64):
+        tx.pay_out(self.eth, amount, to=self.treasury)
+        tx.pay_out(self.usd, amount, to=self.treasury)
+
+
+def test_a_swap_of_equal_amounts_depends_on_its_payee(users):
+    alice, _ = users
+    for name in "ETH", "USD":
+        alice.issue(10**9, name)
+    with rejects("treasury"):
+        alice.deploy(Peg(eth="ETH", usd="USD", treasury=UNUSED))
+    alice.deploy(Sweep(eth="ETH", usd="USD", treasury=UNUSED))
