@@ -103,7 +103,7 @@ def play(net: Connection) -> list[tuple[str, object]]:
     refused("swap before a block", alice.swap, pool, zkbtc, 5_000)
     net.mine()
     step("swap", alice.swap, pool, zkbtc, 10_000)
-    refused("swap too dear", alice.swap, pool, zkbtc, 10_000, least=1_000_000)
+    refused("swap too dear", alice.swap, pool, zkbtc, 10_000, min_out=1_000_000)
     refused("swap too late", alice.swap, pool, zkbtc, 10_000, deadline=1)
     refused("swap of more than is held", alice.swap, pool, zkbtc, 10_000_000)
     step("transfer", alice.transfer, token, 1_000, bob)

@@ -156,7 +156,7 @@ def test_an_app_opens_by_an_interface_that_it_offers(net, simulated):
 
 
 @pytest.mark.parametrize("simulated", [True, False])
-def test_a_class_with_its_interfaces_names_in_other_places_is_warned_of(net, simulated):
+def test_a_class_with_its_interfaces_names_in_other_places_is_rejected(net, simulated):
     class Lends(Interface):
         @action
         def lend(self, tx, amount: U64, blocks: U64): ...
@@ -173,5 +173,5 @@ def test_a_class_with_its_interfaces_names_in_other_places_is_warned_of(net, sim
 
     alice = (grail.simulate() if simulated else net).wallet("alice")
     alice.deploy(Renamed)
-    with pytest.warns(UserWarning, match="Swapped.lend"):
+    with pytest.raises(InvalidInput, match=r"Swapped\.lend"):
         alice.deploy(Swapped)
