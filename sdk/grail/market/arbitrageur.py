@@ -110,7 +110,7 @@ class Arbitrageur:
     def record_trade(self, side: int, fill: Fill) -> None:
         """Move the curve along with a trade that was just made."""
         if self._curve is not None and self._curve.predicts(side, fill):
-            self._curve = self._curve.after(side, fill)
+            self._curve = self._curve.after(side, fill).aligned(self.venue.market.reserves)
             self._curve_uses += 1
         else:
             self.forget_curve()

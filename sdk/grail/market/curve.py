@@ -91,6 +91,17 @@ class Curve(NamedTuple):
         reserve_in = curve.reserves[side] * (1 + impact)
         return self._with_reserves(side, reserve_in, curve.reserves[1 - side] / (1 + impact), error)
 
+    def aligned(self, reserves: tuple[int, int]) -> Curve:
+        """Return the curve of an exchange's real reserves, if they lie within this one's errors.
+
+        Unlike a prediction, they show whether the last trade's fee has joined them.
+        """
+        first = reserves[0] / self.reserves[0]
+        second = reserves[1] / self.reserves[1]
+        has_same_depth = abs(first - 1) <= self.depth_error + self.price_error
+        has_same_price = abs(second - first) <= self.price_error
+        return self._replace(reserves=reserves) if has_same_depth and has_same_price else self
+
 
 def fit_curve(quotes: Quotes, fee: float, sizes: tuple[float, float]) -> Curve | None:
     """Fit a curve to two trial trades, and check it with a third in the other direction.
