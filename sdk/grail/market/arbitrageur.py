@@ -46,7 +46,7 @@ class MarginalRate(NamedTuple):
 
 
 class QuoteSource(Protocol):
-    """What an arbitrageur needs of an exchange. `market` is a new object after each change."""
+    """What the agents need of an exchange. `market` is a new object after each change."""
 
     @property
     def market(self) -> Quotes:
@@ -54,6 +54,9 @@ class QuoteSource(Protocol):
 
     def read_fixed_fee(self) -> float | None:
         """Return the fee that the class states, if that is the same share of all trades now."""
+
+    def get_rejection_reason(self, side: int, units: int) -> str:
+        """Return the app's reason to reject an offer, or "" if it has none."""
 
     def find_idle_call(self, side: int, units: int) -> Fill | None:
         """Return the call for an offer, if it only moves the price across a gap."""

@@ -9,7 +9,7 @@ from grail.client.exchanges.market import Fill, Quotes
 from grail.client.exchanges.paths import POOL_VSIZE, SWAP_VSIZE
 from grail.client.exchanges.trade_fees import report_trade_fee
 from grail.connection.blocking_wallet import Wallet
-from grail.errors import ChainFull, GrailError, InsufficientFunds, InvalidInput
+from grail.errors import ChainFull, GrailError, InsufficientFunds
 from grail.keeper.failures import is_outage
 from grail.market.agents import NO_FUNDS, NO_SPACE
 from grail.market.chain_venue import ChainVenue
@@ -113,14 +113,6 @@ class ChainListing(Listing):
         return Funds(sats, {quotes.pair[base]: int(share / price), quotes.pair[quote]: int(share)})
 
     # ---- trading
-
-    def explain_rejection(self, side: int, units: int) -> str:
-        """See `Listing`."""
-        try:
-            self.quotes.sell(side, units)
-        except InvalidInput as error:
-            return str((error.__cause__ or error).args[0])
-        return ""
 
     def send(self, role: Role, side: int, fill: Fill) -> str:
         """See `Listing`. Raises the errors of an outage, after which the keeper waits."""

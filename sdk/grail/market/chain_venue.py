@@ -9,6 +9,7 @@ from grail.client.exchanges.known_classes import record_handle_classes
 from grail.client.exchanges.market import Quotes, Run
 from grail.client.exchanges.on_chain import snapshot_market
 from grail.client.together.routes import reads_other_apps
+from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
 from grail.types import OutPoint
 
@@ -68,6 +69,14 @@ class ChainVenue:
 
     def read_fixed_fee(self) -> None:
         """See `QuoteSource`. Other people's trades would soon outdate a fitted curve."""
+
+    def get_rejection_reason(self, side: int, units: int) -> str:
+        """See `QuoteSource`."""
+        try:
+            self.market.sell(side, units)
+        except InvalidInput as error:
+            return str((error.__cause__ or error).args[0])
+        return ""
 
     def find_idle_call(self, side: int, units: int) -> None:
         """See `QuoteSource`. A swap must buy something, so none can cross a gap."""

@@ -149,7 +149,7 @@ def judged(kind, seed, *, stated, steps=12):
 
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        patch.setattr("grail.comparison.measures.backtest.Backtest", Watched)
+        patch.setattr("grail.comparison.compare.Backtest", Watched)
         patch.setattr("grail.comparison.measures.backtest.Agents", WatchedAgents)
         [found] = grail.compare([app], walk, traders=traders).measured.values()
     true, warned = books[0].figures(), " ".join(str(each.message) for each in said)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from grail.client.exchanges.declarations import FeeUnits, StatedFee
 from grail.client.exchanges.market import ROUNDING_UNITS, Fill
-from grail.comparison.market import Order
+from grail.comparison.market import Traders
 from grail.comparison.measures import fees
 from grail.comparison.measures.dilution import Dilution
 from grail.comparison.measures.holdings import describe_other_holdings
@@ -20,6 +20,7 @@ from grail.comparison.results import MEASURES, Columns
 from grail.errors import InvalidInput
 from grail.market.agents import Agents
 from grail.market.listing import Listing, Role
+from grail.market.loop import MarketLoop
 from grail.market.venue import Venue, copy_without_history
 from grail.protocol.charms.app import Contract
 from grail.simulation.world import World
@@ -32,9 +33,9 @@ FEE_MEASURES = ("fees", "impermanent loss", "LVR")
 class ExchangeSetup:
     """An exchange to compare. `base` is the side of the priced token.
 
-    `market` is the first price in the market, and `value` that of the reserves then. `index` is
-    that of the exchange's `Quotes`, and `funds` the sats of a new wallet. `counts_all_holdings` is
-    True if nothing says which holdings are reserves.
+    `market` is the market's first price, and `value` that of the first exchange's reserves then.
+    `index` is that of the exchange's `Quotes`, and `funds` the sats of a new wallet.
+    `counts_all_holdings` is True if nothing says which holdings are reserves.
     """
 
     world: World
@@ -61,6 +62,7 @@ class Played(NamedTuple):
 class Backtest(Listing):
     """An exchange alone in a copy of its simulation, without miners' fees or limits on calls.
 
+    The agents need no balances here, so they can also pay with a token that only an app may mint.
     Prices and values are in units of the token that is not `base`.
     """
 
@@ -72,6 +74,7 @@ class Backtest(Listing):
         self.has_liquidity_changes = False
         self.counts_all_holdings = entry.counts_all_holdings
         self.market_price = entry.market
+        self.start_value = entry.value
         self.initial_reserves = venue.market.reserves
         self.dilution = Dilution(venue, self.value_reserves)
         self.growth = 1.0  # the factor by which fees have grown the reserves
@@ -177,10 +180,6 @@ class Backtest(Listing):
                 "results omit what the providers gained or lost in those calls"
             )
         return factor
-
-    def explain_rejection(self, side: int, units: int) -> str:
-        """See `Listing`."""
-        return self.venue.get_rejection_reason(side, units)
 
     def send(self, role: Role, side: int, fill: Fill) -> str:
         """See `Listing`. Raises `InvalidInput` if the app pays less than it has quoted."""
@@ -307,46 +306,57 @@ def choose_sample_steps(steps: int, count: int) -> list[int]:
     return [*range(0, steps, math.ceil(steps / count)), steps]
 
 
-def run_backtest(  # noqa: PLR0917 -- one caller
-    entry: ExchangeSetup,
-    path: Sequence[float],
-    orders: Iterator[list[Order]],
-    start_value: float,
-    sampled: Sequence[int],
-    advance: Callable[[], object] | None,
-    *,
-    on_step: OnStep | None = None,
-    check_holdings: bool = False,
-) -> Played:
-    """Play the prices of `path`. Depth is measured, and `advance` called, at the `sampled` steps.
+class BacktestRun(MarketLoop):
+    """A market of one exchange. Depth is measured, and `advance` called, at the `sampled` steps.
 
     Without `advance`, only these steps are kept.
     """
-    backtest = Backtest(entry, on_step)
-    agents = Agents([backtest], start_value)
-    sample_steps = {*sampled}
-    check_steps = {*sampled[::5]}
-    columns: Columns = {key: [] for key in MEASURES}
-    for step, price in enumerate(path):
-        if step:
-            backtest.begin_step(price)
-            agents.play_step(price, next(orders))
-            backtest.end_step()
-        if step in check_steps:
+
+    def __init__(
+        self,
+        backtest: Backtest,
+        traders: Traders,
+        prices: Sequence[float],
+        *,
+        sampled: Sequence[int],
+        advance: Callable[[], object] | None,
+    ) -> None:
+        agents = Agents([backtest], backtest.start_value)
+        super().__init__(agents, traders, prices, backtest.market_price)
+        self._backtest = backtest
+        self._sample_steps = {*sampled}
+        self._check_steps = {*sampled[::5]}
+        self._advance = advance
+        self._columns: Columns = {key: [] for key in MEASURES}
+
+    def run(self, *, check_holdings: bool) -> Played:
+        """Play all prices."""
+        self._measure(0)
+        self._play(range(1, len(self.path)))
+        if check_holdings:
+            self._backtest.check_holdings()
+        return self._backtest.build_result(self._columns)
+
+    def _begin_step(self, price: float) -> None:
+        self._backtest.begin_step(price)
+
+    def _end_step(self, step: int) -> None:
+        self._backtest.end_step()
+        self._measure(step)
+
+    def _measure(self, step: int) -> None:
+        backtest = self._backtest
+        if step in self._check_steps:
             backtest.arbitrageur.check_probes()
-        if step in check_steps or step == sampled[-1]:
+        if step in self._check_steps or step == len(self.path) - 1:
             backtest.check_stated_fee()
         depth = None
-        if step in sample_steps:
+        if step in self._sample_steps:
             depth = backtest.measure_depth()
-            if advance is not None:
-                advance()
-        elif advance is None:
-            continue
-        for column, number in zip(
-            columns.values(), (*backtest.compute_measures(), depth), strict=True
-        ):
+            if self._advance is not None:
+                self._advance()
+        elif self._advance is None:
+            return
+        numbers = *backtest.compute_measures(), depth
+        for column, number in zip(self._columns.values(), numbers, strict=True):
             column.append(number)
-    if check_holdings:
-        backtest.check_holdings()
-    return backtest.build_result(columns)
