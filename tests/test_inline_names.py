@@ -20,6 +20,7 @@ PAGES = {
     path.relative_to(ROOT).as_posix(): path.read_text()
     for pattern in ("*.md", "docs/**/*.md", "examples/**/*.md")
     for path in sorted(ROOT.glob(pattern))
+    if path.name != "CHANGELOG.md"  # it lists the removed names
 }
 
 VARIABLES = {
@@ -30,7 +31,7 @@ VARIABLES = {
     "wallet alice bob carol dora mallory olga": "Wallet AsyncWallet",
     "app": "DeployedApp CompiledApp",
     "tx": "Call Transaction",
-    "step": "Step",
+    "step": "Step MarketStep",
     "receipt": "AppReceipt SwapReceipt TogetherReceipt SimulatedReceipt",
     "preview": "Preview SimulatedPreview",
     "pool": "PoolView Pool DeployedApp",
@@ -55,6 +56,7 @@ EXCEPTIONS = {
     *("preview.simulated", "receipt.simulated", "pool.outpoint"),  # keys in JSON
     *("receipt.proving_ms", "receipt.signing_ms"),  # the same
     *("t.prepared", "wallet.blocking"),  # of a prepared block, and of an async wallet
+    "receipt.parts",  # of a peg-out in several transactions
 }
 
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
