@@ -37,7 +37,7 @@ def test_pages_of_the_repository_are_there(site: Path) -> None:
     for page in (
         "README",
         "docs/tutorials/quickstart",
-        "docs/reference/protocol",
+        "docs/internals/protocol",
         "docs/decisions/README",
     ):
         assert (site / f"{page}.html").is_file(), page

@@ -42,6 +42,8 @@ __all__ = [
     "Transaction",
     "ZkApp",
     "action",
+    "fact_chain",
+    "program_inputs",
     "trace",
 ]
 
