@@ -250,6 +250,7 @@ def test_a_swap_whose_answer_is_lost_is_repeated_and_pays_once(served, tab, card
 
     tab.route("**/api/swap", lose_answer, times=1)
     quote_swap(tab, "0.6", "zkBTC").locator(".main").click()
+    card.get_by_role("button", name="Accept a loss").click()
     expect(card.locator(".main")).to_have_text("Send again")
     expect(quote_swap(tab, "0.1", "zkBTC")).to_contain_text("This is a new swap")
     quote_swap(tab, "0.6", "zkBTC").get_by_role("button", name="Send again").click()
