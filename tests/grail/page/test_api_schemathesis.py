@@ -37,7 +37,7 @@ look-up."""
 VALID = {
     "/pay": {"wallet": "alice", "to": "bob", "token": "TOK", "amount": "1000"},
     "/quote": {"give": "TOK", "get": "GOLD", "amount": "1000"},
-    "/swap": {"wallet": "alice", "give": "TOK", "get": "GOLD", "amount": "1000", "min_out": "1"},
+    "/swap": {"wallet": "alice", "give": "TOK", "pools": ["POOL"], "amount": "1000"},
     "/apps/{app}/use/{action}": {"wallet": "alice", "arguments": {"amount": "5"}},
 }
 """The first request to each of these routes. They have so many optional fields that generated
