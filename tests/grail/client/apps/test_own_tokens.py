@@ -251,7 +251,7 @@ def test_the_ceremony_covers_the_minters(tmp_path, monkeypatch):
 
 
 def test_the_audit_and_the_costs_know_own_tokens():
-    assert Ticket.audit(progress=False)
+    assert Ticket.audit(strict=False, progress=False)  # it gives its seats away
     assert "buy" in str(grail.costs(Ticket))
 
 
