@@ -134,7 +134,7 @@ def test_a_table_leads_to_its_frame_and_not_to_the_methods_of_lists(variables):
         ("token.mint", "mint"),
         ("wallet.mint", "mint"),
         ("wallet.together().pay", "wallet."),
-        ("wallet.together().add_liquidity", "wallet."),
+        ("wallet.together().collect_fees", "wallet."),
         ("net.pool(app).plot", "port"),
         ("app.port", "port"),
         ("app.quote(token, 1_000).size", "side"),

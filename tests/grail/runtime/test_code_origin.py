@@ -94,8 +94,13 @@ def test_no_other_file_decides_by_module_name():
     for path in SDK.rglob("*.py"):
         name = path.relative_to(SDK).as_posix()
         text = path.read_text(encoding="utf-8")
-        # The first two are tables of the modules from which names are imported.
-        is_exempt = name.startswith(("__init__.py", "runtime/code_origin.py"))
+        # The first three look up the modules from which names are imported.
+        is_exempt = name in {
+            "__init__.py",
+            "storage/old_pickles.py",
+            "storage/pickles.py",
+            "runtime/code_origin.py",
+        }
         if not is_exempt and re.search(r'"grail[\w.]*"|-packages', text):
             compared[name] = find_compared_module_names(text)
     assert {name: modules for name, modules in compared.items() if modules} == OTHER_PURPOSES
