@@ -167,6 +167,7 @@ class TicketsWithScratch(Tickets):
         return ticket.size * SCRATCH["rate"]
 
 
+@pytest.mark.usefixtures("unchecked_deploys")
 @pytest.mark.filterwarnings("ignore:.*SCRATCH")
 def test_a_view_sees_what_before_has_left_outside_the_state():
     _, _, app = deploy_tickets(TicketsWithScratch)
