@@ -88,7 +88,8 @@ class PegOutCall:
 
     async def send(self) -> Receipt:
         """Send all parts that an earlier, interrupted call has not paid."""
-        await self._read_total()
+        await self._session.refresh()  # the queue for the vault needs the roster
+        self._read_total()
         try:
             while not self._parts or await self._has_next_part():
                 self._parts.append(await self._send_part())
@@ -128,11 +129,10 @@ class PegOutCall:
         call_hash = sha256(self.wallet.account.script + self._make_intent(0))
         return f"{UNFINISHED}/{call_hash.hexdigest()}.total"
 
-    async def _read_total(self) -> None:
+    def _read_total(self) -> None:
         store = self._session.store
         if (raw := store.read(self._total_file)) is None:
             return
-        await self._session.refresh()
         if not self._has_attempt(0):  # the file is from a call that has ended in another way
             store.remove(self._total_file)
         elif raw.isdigit():

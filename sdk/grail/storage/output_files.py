@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import secrets
 import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -47,7 +46,7 @@ def write_files_atomically(contents: Mapping[Path, str | bytes]) -> None:
                     in_place.append(path)
                 else:
                     target = path.resolve()
-                    temp_path = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
+                    temp_path = target.with_name(f".{target.name}.{os.urandom(4).hex()}")
                     cleanup.callback(temp_path.unlink, missing_ok=True)
                     temp_path.write_bytes(data)
                     if target.exists():

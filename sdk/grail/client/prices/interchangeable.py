@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import combinations
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from grail.client.prices.declarations import (
     Pair,
@@ -17,11 +17,13 @@ from grail.client.prices.declarations import (
 )
 from grail.contract.app_class.utxo_classes import place
 from grail.contract.compiled.description import SATS, Description
-from grail.contract.execution.traced.call import TracedCall
 from grail.errors import InvalidInput
 from grail.wallet.amount_formatter import SHARES, Declarations
 
-Runs = Mapping[str, Sequence[TracedCall]]
+if TYPE_CHECKING:  # most commands need no tracer, which is slow to import
+    from grail.contract.execution.traced.call import TracedCall
+
+Runs = Mapping[str, Sequence["TracedCall"]]
 
 
 class _PriceCheck(NamedTuple):
