@@ -85,7 +85,6 @@ NOT_MADE = {
     "PreparedStore": "a folder of `Unsigned` and `FirstLimits` records, which are made",
     "VisitorStore": "what it writes is others' bytes, as they are",
     "Health": "its JSON is a report for monitors, and nothing here reads it",
-    "OldPoolState": "`PoolState` with old names for its members",
     "Intent": "its bytes are only compared, and nothing reads them",
     "Bank": "its `save` is what people do at the course's bank",
     "MendedBank": "the same",
@@ -106,6 +105,7 @@ NOT_MADE = {
     "Manifest": "its file has a round trip and damaged forms in the ceremony's tests",
     "KeeperProgress": "its file has a round trip and damaged forms in keeper/test_keeper.py",
     "ProgressFile": "the same",
+    "ServedProgressFile": "its file has a round trip and damaged forms in market/test_served_progress.py",
     "TimedLines": "it writes a program's lines to a log",
     "Program": "the crate alone reads it, whose provers run it",
 }
