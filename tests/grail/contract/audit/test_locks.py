@@ -69,7 +69,7 @@ def test_an_overflow_that_locks_only_the_way_out_is_found():
 
     found = breach_of(Exit)
     assert found.invariant.name == "no_overflow_locks_it"
-    assert "leave is refused" in found.invariant.detail
+    assert "leave always fails" in found.invariant.detail
 
 
 @pytest.mark.nightly
