@@ -8,8 +8,6 @@ import traceback
 from pathlib import Path
 from runpy import run_path
 
-import command_line
-
 from grail import errors
 from grail.commands.terminal import EXIT_CODES
 from grail.protocol.attestation import cbor
@@ -55,29 +53,6 @@ def test_page_of_errors_has_the_exit_codes_of_the_command() -> None:
         )
     )
     assert rows == {str(code): kind.__name__ for kind, code in EXIT_CODES}
-
-
-def test_page_of_the_command_is_what_it_prints() -> None:
-    assert command_line.PAGE.read_text() == command_line.page(command_line.all_helps()), (
-        "make cli-page"
-    )
-
-
-def test_page_of_the_command_keeps_an_options_own_description() -> None:
-    shared = "  --network NAME  The network, if there\n                  are several.\n"
-    extended = shared + "                  It must be stopped.\n"
-    assert command_line.remove_shared_text(shared) == "  --network NAME"
-    assert command_line.remove_shared_text(extended) == extended.rstrip()
-
-
-def test_page_of_the_command_drops_only_summaries_that_a_section_repeats() -> None:
-    group = command_line.help_of("grail spell")
-    shortened = command_line.remove_summaries("grail spell", group)
-    for name in ("show", "verify"):
-        summary = command_line.help_of(f"grail spell {name}").splitlines()[2].strip()
-        assert summary in group
-        assert summary not in shortened
-        assert f"\n  {name}\n" in shortened
 
 
 def test_page_of_attestation_names_every_check() -> None:

@@ -87,7 +87,7 @@ def test_commands_of_the_pages_exist_with_their_options():
     lines = {
         (page, line)
         for page, text in PAGES.items()
-        if page not in {"docs/reference/cli.md", "docs/internals/threats.md"}  # both are generated
+        if page not in {"docs/reference/cli.md", "docs/internals/threats.md"}  # placeholders
         for pattern in (r"^(?:    |\$ )grail ((?:\S+ )*\S+)", r"`grail ([^`]+)`")
         for line in re.findall(pattern, text, re.MULTILINE)
     }

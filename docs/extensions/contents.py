@@ -13,6 +13,11 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from typer.main import get_command
+
+from grail.cli import build
+from grail.commands.docs import format_help_pages
+
 if TYPE_CHECKING:
     from sphinx.addnodes import desc_content
     from sphinx.application import Sphinx
@@ -219,6 +224,8 @@ def add(_app: Sphinx, page: str, source: list[str]) -> None:
     """Add to a page what only the site shows."""
     if page.startswith("docs/reference/python/"):
         source[0] = MODULE.sub(reference, source[0])
+    if page == "docs/reference/cli":
+        source[0] += format_help_pages(get_command(build()))
     for caption, pages in TREES.get(page, {}).items():
         source[0] += tree(caption, pages)
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
+from typer.core import TyperGroup
 
 from grail.commands.shared_options import format_epilog
 from grail.commands.terminal import LOCAL_EXITS, Json, emit
@@ -16,6 +17,9 @@ from grail.errors import InvalidInput
 PACKAGE = Path(__file__).parents[1]
 
 INDEX = "docs/index.md"
+
+COMMANDS_PAGE = "docs/reference/cli.md"
+"""The page to which `format_help_pages` is appended, so that it cannot be out of date."""
 
 PAGE_PATTERNS = (
     "docs/**/*.md",
@@ -42,7 +46,7 @@ verbs = typer.Typer()
 
 
 @verbs.command(epilog=format_epilog("docs docs/how-to/write-an-app.md", LOCAL_EXITS))
-def docs(page: Page = None, *, as_json: Json = False) -> None:
+def docs(context: typer.Context, page: Page = None, *, as_json: Json = False) -> None:
     """Print a page of the manual, or its index and its folder.
 
     The pages are Markdown, and describe the installed version. To search them, search the folder.
@@ -51,11 +55,23 @@ def docs(page: Page = None, *, as_json: Json = False) -> None:
     pages = list_pages(root)
     path = resolve_page(INDEX if page is None else page, pages)
     text = (root / path).read_text("utf-8")
+    if path == COMMANDS_PAGE:
+        text += format_help_pages(context.find_root().command)
     result: dict[str, object] = {"folder": str(root / "docs"), "page": path, "text": text}
     if page is None:
         result["pages"] = pages
         text += f"\nfolder: {root / 'docs'}\nto print a page, run: grail docs PAGE"
     emit(result, as_json=as_json, text=text)
+
+
+def format_help_pages(command: Any, parent: typer.Context | None = None) -> str:
+    """Return the `--help` of a command and of all its subcommands, as sections in Markdown."""
+    context = typer.Context(command, parent, command.name, terminal_width=80)
+    text = f"\n## {context.command_path}\n\n```\n{command.get_help(context)}\n```\n"
+    if isinstance(command, TyperGroup):
+        for name in command.list_commands(context):
+            text += format_help_pages(command.commands[name], context)
+    return text
 
 
 def find_manual_root() -> Path:

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from command_line import all_commands, help_of
 from drivers import shell
 
 import grail
@@ -72,6 +73,14 @@ def test_another_name_prints_nothing_and_gets_a_hint(name, hint):
     assert hint in result.stderr
 
 
+def test_the_page_of_the_commands_has_the_help_of_each():
+    page = shell.grail("docs", "cli").stdout
+    sections = dict(re.findall(r"^## (.*?)\n\n```\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
+    assert list(sections) == list(all_commands())
+    for name in ("grail", "grail pool", "grail swap", "grail devnet up"):
+        assert sections[name].split() == help_of(name).split()
+
+
 def test_every_cited_page_exists():
     folders = ("sdk/grail", "enclave", "devnet", "notebooks", "examples/apps")
     names = find_citations(*(ROOT / folder for folder in folders))
@@ -110,4 +119,4 @@ def test_the_installed_wheel_opens_every_cited_page(tmp_path):
     assert index["pages"] == list_pages(ROOT)
     assert len(opened) == len(names) > 30
     for result in opened:
-        assert result["text"] == (ROOT / result["page"]).read_text("utf-8")
+        assert result["text"] == shell.told("docs", result["page"])["text"]
