@@ -90,6 +90,7 @@ TREES = {
         "Explanation": [
             "explanation/from-solidity",
             "explanation/security-model",
+            "explanation/order-of-trades",
         ],
         "Reference": [
             "reference/python/README",
@@ -113,8 +114,6 @@ TREES = {
             "reference/glossary",
             "reference/performance",
             "../CHANGELOG",
-            "reference/older-upgrades",
-            "reference/advisories",
             "../SECURITY",
             "reference/cli",
         ],

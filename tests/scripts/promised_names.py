@@ -38,8 +38,8 @@ MANUAL = (
 )
 """The pages and programs for users, without the API reference, which only lists names."""
 
-NOT_MANUAL = {"cli.md", "older-upgrades.md", "upgrade.md"}
-"""A generated page, and those that name what is gone."""
+NOT_MANUAL = {"upgrade.md"}
+"""The page that names what is gone."""
 
 CODE = re.compile(r"^ *```.*?^ *```|`[^`\n]+`|^ {4}[^\n]*", re.MULTILINE | re.DOTALL)
 MEMBER = re.compile(r"(?<=[.`])\w+|\w+(?==[^=])|(?<=def )\w+")
