@@ -32,12 +32,12 @@ def pool(net):
 
 
 @pytest.fixture
-def bob(net, pool):
+def bob(net, pool):  # noqa: ARG001 - its deploy hands out the tokens
     return net.wallet("bob")
 
 
 @pytest.fixture
-def mallory(net, pool):
+def mallory(net, pool):  # noqa: ARG001 - its deploy hands out the tokens
     return net.wallet("mallory")
 
 
