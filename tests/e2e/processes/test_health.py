@@ -185,8 +185,9 @@ def test_a_devnet_stays_its_programs_own_after_ctrl_c_in_a_revert(net, monkeypat
 @pytest.mark.nightly
 @pytest.mark.usefixtures("state")
 def test_the_script_of_the_guide_passes_and_leaves_only_its_log(tmp_path):
-    guide = (Path(__file__).resolve().parents[3] / "docs/how-to/ci.md").read_text()
-    script = guide.split("```console\n")[1].split("```")[0]
+    guide = (Path(__file__).resolve().parents[3] / "docs/how-to/testing.md").read_text()
+    section = guide.partition("### Share one devnet between steps")[2]
+    script = section.split("```console\n")[1].split("```")[0]
     (tmp_path / "test_it.py").write_text("def test_it(net):\n    net.wallet('alice')\n")
     env = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     result = subprocess.run(

@@ -139,7 +139,7 @@ def test_the_page_about_tests_shows_its_ci_steps_and_its_costs(here: Path) -> No
     guides = Path(__file__).resolve().parents[3] / "docs/how-to"
     page = (guides / "testing.md").read_text()
     steps = [*ci_steps(here / "jar", "test").values(), *ci_steps(here / "jar", "devnet").values()]
-    section = (guides / "ci.md").read_text().split("\n## ")[1]
+    section = page.partition("### Start from the generated workflow")[2].partition("\n### ")[0]
     assert re.findall(r"^\| `(.*?)`", section, re.MULTILINE) == steps
     for name, cost in json.loads((here / "jar/costs.json").read_text())["Jar"].items():
         assert re.search(

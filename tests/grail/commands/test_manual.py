@@ -60,7 +60,7 @@ def test_a_page_is_printed_as_it_is(name):
 @pytest.mark.parametrize(
     ("name", "hint"),
     [
-        ("audit", "docs/how-to/audit.md, docs/internals/audit.md, docs/reference/audit.md"),
+        ("audit", "docs/how-to/audit.md, docs/internals/audit.md"),
         ("how-to/keeper", "docs/how-to/keepers.md"),
         ("", "grail docs"),
         ("docs/../pyproject.toml", "grail docs"),
