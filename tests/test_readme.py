@@ -86,7 +86,7 @@ def test_python_of_the_page_about_apps_runs() -> None:
         with pytest.raises(Unsatisfied, match="somebody else's locker"):
             bob.use(lockers.unlock(lockers.positions[0]))
         with grail.local() as net:
-            sim.replay(net, first=6)  # without the cheque, whose circuit is slow to build
+            sim.replay(net, first=7)  # without the cheque, whose circuit is slow to build
             assert net.app("TOSS").history()[-1].action == "show"
 
 
