@@ -34,6 +34,9 @@ T = TypeVar("T")
 STYLE_SHEETS = ("page.css", "forms.css", "views.css", "metrics.css", "liquidity.css")
 """The files that are served together as `page.css`."""
 
+SEPARATE_SCRIPTS = ("browser-check.js", "passkeys.js")
+"""The scripts that are not part of `page.js`."""
+
 TABS = 200
 """Maximum number of views that get updates at the same time."""
 
@@ -236,11 +239,13 @@ def _build_static_routes() -> Sequence[Route]:
     style += "".join((assets / name).read_text("utf-8") for name in STYLE_SHEETS)
     # A request for each script would run into a proxy's rate limit when a class opens the page.
     script = "".join((assets / name).read_text("utf-8") for name in site.SCRIPTS)
-    passkeys_script = (assets / "passkeys.js").read_text("utf-8")
     return (
         _make_static_route("/page.css", style, "text/css"),
         _make_static_route("/page.js", script, "text/javascript"),
-        _make_static_route("/passkeys.js", passkeys_script, "text/javascript"),
+        *(
+            _make_static_route(f"/{name}", (assets / name).read_text("utf-8"), "text/javascript")
+            for name in SEPARATE_SCRIPTS
+        ),
     )
 
 
