@@ -29,13 +29,16 @@ jobs:
             sdk/native/target
           key: smoke-${{ hashFiles('uv.lock', '**/Cargo.lock') }}
           restore-keys: test-
+      - uses: actions/setup-node@v6  # for snarkjs and ESLint; Debian's is too old for ESLint
+        with:
+          node-version: 24
       - name: install what make begins with
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends python3 make curl iproute2 nodejs npm
+          apt-get install -y --no-install-recommends python3 make curl iproute2
       # The seed also chooses each function's case, so consecutive nights run different ones.
       - run: make smoke SEED=${{ github.run_number }}
         env:
           ENGINE_WORK: /engine
-          REQUIRE: setup,snarkjs,chromium,tools,history,engine
+          REQUIRE: setup,snarkjs,eslint,chromium,tools,history,engine

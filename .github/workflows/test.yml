@@ -30,17 +30,20 @@ jobs:
             sdk/native/target
           key: test-${{ hashFiles('uv.lock', '**/Cargo.lock') }}
           restore-keys: test-
+      - uses: actions/setup-node@v6  # for snarkjs and ESLint; Debian's is too old for ESLint
+        with:
+          node-version: 24
       - name: install what make test begins with
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends python3 make nodejs npm  # Node.js runs snarkjs
+          apt-get install -y --no-install-recommends python3 make
           rustup component add clippy rustfmt
           make setup
       # The external vectors are not part of a clone, so their tests skip.
       - run: make test test-slow
         env:
-          REQUIRE: setup,snarkjs,chromium
+          REQUIRE: setup,snarkjs,eslint,chromium
   newest-python:  # the compiler reads bytecode, which each version of Python changes
     strategy:
       fail-fast: false
