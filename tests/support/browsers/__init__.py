@@ -1,1 +1,1 @@
-"""Chromium, JupyterLab and the course's site, for tests in a real browser."""
+"""Chromium, WebKit, JupyterLab and the course's site, for tests in a real browser."""
