@@ -12,6 +12,8 @@ from grail.display.amounts import Denomination, amount
 from grail.display.number_formats import has_ambiguous_comma
 from grail.markup import Html, card, join, tag
 
+HASH = re.compile(r"[0-9a-f]{64}")
+
 ID = re.compile(r"(?:[tn]/)?([0-9a-f]{64})[/:][0-9a-f]{64}")
 
 _FIELDS_IN_PATH = re.compile(r"^[\w.]+|(?<=\])\.[\w.]+")
@@ -21,6 +23,11 @@ def abbreviate_id(name: str) -> str:
     """Abbreviate the id of an unnamed token or app. Return any other name unchanged."""
     match = ID.fullmatch(name)
     return f"unnamed {match[1][:8]}\N{HORIZONTAL ELLIPSIS}" if match else name
+
+
+def abbreviate_hashes(text: str) -> str:
+    """Abbreviate each txid or other hash in a text."""
+    return HASH.sub(lambda match: f"{match[0][:10]}\N{HORIZONTAL ELLIPSIS}", text)
 
 
 def abbreviate_token(token: Denomination) -> Denomination:

@@ -124,6 +124,14 @@ def list_pending_calls(session: Session) -> list[PendingCall]:
     return _group_by_call(attempts)
 
 
+def list_reserved_coins(session: Session, script: bytes) -> list[Coin]:
+    """Return the coins of a script that its interrupted calls keep from other calls."""
+    outbox = session.outbox
+    reserved = outbox.list_reserved_coins(b"", session.ledger) - outbox.locks.locked()
+    coins = map(session.ledger.coin, sorted(reserved))
+    return [coin for coin in coins if coin and coin.output.script == script]
+
+
 def is_dropped(session: Session, status: TxStatus) -> bool:
     """Whether the node has neither a transaction, nor its replacement, nor a rival."""
     return status.state == DROPPED or (status.state == REPLACED and not _has_rival(session, status))

@@ -14,7 +14,9 @@
 const OUTCOME_POLL_MS = 1000;
 
 // In Jupyter, the pages of several networks share one storage. So do a visitor's wallets.
-const STORAGE_PREFIX = `grail call ${document.body.dataset.network}${visitorAddress()} `;
+function storagePrefix() {
+  return `grail call ${document.body.dataset.network}${shownAddress} `;
+}
 
 // Each form's newest attempt, and the unanswered attempts of this browser tab by their keys.
 const attempts = new WeakMap();
@@ -35,18 +37,18 @@ function withStorage(use) {
 // would give away a vote or a bid. So the server compares a repeat's arguments, with its preview's.
 function storeAttempt(attempt) {
   const stored = { ...attempt, text: attempt.text && attempt.publicText, unanswered: true };
-  withStorage((storage) => storage.setItem(STORAGE_PREFIX + attempt.key, JSON.stringify(stored)));
+  withStorage((storage) => storage.setItem(storagePrefix() + attempt.key, JSON.stringify(stored)));
 }
 
 function forgetAttempt(attempt) {
   attempt.unanswered = false;
   unansweredAttempts.delete(attempt.key);
-  withStorage((storage) => storage.removeItem(STORAGE_PREFIX + attempt.key));
+  withStorage((storage) => storage.removeItem(storagePrefix() + attempt.key));
 }
 
 function loadAttempts() {
   withStorage((storage) => {
-    const names = Object.keys(storage).filter((name) => name.startsWith(STORAGE_PREFIX));
+    const names = Object.keys(storage).filter((name) => name.startsWith(storagePrefix()));
     unansweredAttempts.clear();
     for (const name of names) {
       const attempt = JSON.parse(storage.getItem(name));
@@ -143,8 +145,12 @@ function renderSeparateButton(form) {
   return element("button", { "data-separate": "", type, form: form.getAttribute("id") }, "Make it a second call");
 }
 
-// Stands in for a preview, which would show the effects of a second call.
-function renderRepeatOffer(form, { summary, state }) {
+// Stands in for a preview, which would show the effects of a second call, or lack the coins that the
+// first one has reserved. Returns null unless the attempt may have paid, or may still pay.
+async function offerRepeat(form, attempt) {
+  if (!attempt.wasSent) return null;
+  const { summary, state } = await fetchOutcome(attempt);
+  if (!attempt.unanswered && state !== "pending") return null;
   return [
     headline("You have already sent this form"),
     element("p", {}, `With the same input, this repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),
@@ -154,8 +160,8 @@ function renderRepeatOffer(form, { summary, state }) {
 }
 
 // Says how a call relates to the wallet's pending and unanswered ones. Only the user knows whether an
-// equal call is a repeat or a second payment.
-async function earlierCallNotices(form, attempt) {
+// equal call is a repeat or a second payment. `cancels` has the txids of the calls whose coins it would spend.
+async function earlierCallNotices(form, attempt, cancels = []) {
   const { wallet } = attempt;
   const pending = wallet ? await call(`wallets/${encodeURIComponent(wallet)}/pending`) : [];
   const unlisted = [...unansweredAttempts.values()].filter((each) => each.wallet === wallet && !pending.some(({ key }) => key === each.key));
@@ -163,9 +169,13 @@ async function earlierCallNotices(form, attempt) {
     ...pending.map((each) => (each.may_still_pay ? { ...each, state: "pending" } : each)).filter(({ state }) => state in OUTCOME_TEXTS),
     ...(await Promise.all(unlisted.map(fetchOutcome))).filter(({ state }) => state !== "unpaid"),
   ];
-  return calls.map(({ key, summary, state, retry }) => {
+  return calls.map(({ key, txid, summary, state, retry }) => {
     const earlier = `${summary}, which ${OUTCOME_TEXTS[state]}`;
     if (key === attempt.key) return element("p", {}, `This repeats ${earlier}. Only one of the two pays. `, renderSeparateButton(form));
+    if (cancels.includes(txid)) {
+      const text = `This cancels ${earlier}: the wallet has too few other coins. If you want both, first finish that one under Pending calls.`;
+      return element("p", { class: "bad", "data-pending-notice": "" }, text);
+    }
     const noun = form === swapForm() && unansweredAttempts.has(key) ? "swap" : "call";
     const advice = retry ? " If you only want that one, finish it under Pending calls instead." : "";
     return element("p", { class: "bad", "data-pending-notice": "" }, `This is a new ${noun}, in addition to ${earlier}.${advice}`);
@@ -201,11 +211,12 @@ document.addEventListener("click", ({ target, detail }) => {
   // After a double click's first half, the next call's button is under the pointer.
   if (target.dataset.dismiss && detail < 2) closeAttempt(target.dataset.dismiss, true);
 });
+document.addEventListener("connected", loadAttempts);
 document.addEventListener("updated", showOutcomes);
 // A play wallet's tabs share their attempts, since any tab may be closed before its answer.
 window.addEventListener("storage", ({ key, newValue }) => {
-  if (!isPlayWallet() || !key?.startsWith(STORAGE_PREFIX)) return;
-  const attemptKey = key.slice(STORAGE_PREFIX.length);
+  if (!isPlayWallet() || !key?.startsWith(storagePrefix())) return;
+  const attemptKey = key.slice(storagePrefix().length);
   if (!newValue) unansweredAttempts.delete(attemptKey);
   else if (!unansweredAttempts.has(attemptKey)) unansweredAttempts.set(attemptKey, JSON.parse(newValue));
   showOutcomes();

@@ -35,7 +35,14 @@ from tornado.iostream import StreamClosedError
 
 from grail.web.jupyter import SOCKET_FOLDER_ENV, URL_PREFIX_ENV
 
-FORWARDED_HEADERS = ("Accept", "Content-Type", "Idempotency-Key", "Last-Event-ID", "Sec-Fetch-Site")
+FORWARDED_HEADERS = (
+    "Accept",
+    "Content-Type",
+    "Grail-Display",
+    "Idempotency-Key",
+    "Last-Event-ID",
+    "Sec-Fetch-Site",
+)
 """The headers of a request that the page gets."""
 
 DROPPED_HEADERS = frozenset(

@@ -38,6 +38,7 @@ async function connectPlayWallet() {
   playState.isConnecting = true;
   try {
     rememberConnection({ address: await sendPlaySecret(), isPlay: true });
+    showPlayResult("", []);
   } catch (error) {
     playState.isConnecting = false;
     throw error;
@@ -45,7 +46,8 @@ async function connectPlayWallet() {
 }
 
 function showPlayResult(look, parts) {
-  show(document.getElementById("play-result"), look, parts);
+  const output = document.getElementById("play-result");
+  if (output) show(output, look, parts);
 }
 
 function showPlayError(error) {
@@ -118,6 +120,8 @@ async function followWaiting() {
 
 document.addEventListener("click", ({ target }) => target.matches("#toolbar.visitor #play") && connectPlayWallet().catch(showPlayError));
 document.addEventListener("updated", reconnectPlayWallet);
+document.addEventListener("updated", () => (playState.isConnecting &&= !isPlayWallet()));
+document.addEventListener("connected", fundPlayWallet);
 reconnectPlayWallet();
 fundPlayWallet();
-if (visitorAddress()) followWaiting();
+if (isPublicSite()) followWaiting();

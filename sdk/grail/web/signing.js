@@ -14,18 +14,20 @@ const CORRECTABLE_ERRORS = ["InvalidInput", "DecodeError", "Truncated", "Trailin
 const OVERTAKEN = {
   notice: "Another call came first, so the last PSBT was not used. Check the new result, and sign again.",
   error: "Refused",
+  title: "Rejected",
   message: "Another call came first again.",
   hint: "other users' calls spend the same coin as your PSBT. Send the form again in a quiet moment, or ask them for a pause",
 };
 const EXPIRED = {
   notice: "New blocks came first, so the last PSBT has expired. Check the new result, and sign again.",
   error: "Expired",
+  title: "Not done: the PSBT has expired",
   message: "Blocks come too quickly for the time that signing takes.",
   hint: "send the form again and sign sooner, or ask the network's owner for slower blocks, such as one a minute",
 };
 
 const RECONNECT_ADVICE = "Close this dialog, press Connect wallet, and send the form again";
-const DECLINED = { error: "NotSigned", message: "You closed the request for a signature.", hint: "send the form again if you still want it" };
+const DECLINED = { error: "NotSigned", title: "Not signed", message: "You closed the request for a signature.", hint: "send the form again if you still want it" };
 
 // ---- dialogs
 
@@ -82,7 +84,7 @@ function renderPsbtExchange(view, psbt, buttonText, useSigned) {
   const file = element("input", { type: "file", "aria-label": "File with the signed PSBT" });
   file.addEventListener("change", async () => file.files.length && (signed.value = await readPsbtFile(file.files[0])));
   const handBack = async () => {
-    if (!signed.value.trim()) throw { error: "NotSigned", message: "The signed PSBT is missing.", hint: "paste it, or choose its file" };
+    if (!signed.value.trim()) throw { error: "NotSigned", title: "Not signed", message: "The signed PSBT is missing.", hint: "paste it, or choose its file" };
     await useSigned(signed.value);
   };
   return element(
@@ -125,6 +127,10 @@ function renderPromptRows(rows) {
   return [...warnings({ warnings: select("warning").map(([, text]) => text) }), facts([...select("app"), ...select("action"), ...others])];
 }
 
+function formatCount(number) {
+  return number.toLocaleString("en-US");
+}
+
 // Follows the blocks, the other calls and the connection, so that nobody signs a PSBT in vain.
 function renderExpiry(view, { deadline, rows }, request, leave) {
   const status = element("p", { id: "expiry", role: "status", class: "soft" });
@@ -153,7 +159,7 @@ function renderExpiry(view, { deadline, rows }, request, leave) {
     if (needsConnection()) return show(status, "bad", [`Your wallet is no longer connected. ${RECONNECT_ADVICE}.`]);
     const blocks = deadline ? deadline - document.getElementById("tip")?.dataset.height : NaN;
     if (blocks <= 0) return offerRenewal("This PSBT has expired: new blocks arrived before your signature. ", EXPIRED_RULES[0]);
-    if (blocks > 0) show(status, blocks > 1 ? "soft" : "warn", [`This PSBT expires in ${formatUnits(blocks, 0)} block${blocks > 1 ? "s" : ""} (about ${formatUnits(blocks * MINUTES_PER_BLOCK, 0)} minutes on Bitcoin; a test network may be faster), at block ${formatUnits(deadline, 0)}.`]);
+    if (blocks > 0) show(status, blocks > 1 ? "soft" : "warn", [`This PSBT expires in ${formatCount(blocks)} block${blocks > 1 ? "s" : ""} (about ${formatCount(blocks * MINUTES_PER_BLOCK)} minutes on Bitcoin; a test network may be faster), at block ${formatCount(deadline)}.`]);
   };
   if (request.key) pollTimer = setTimeout(poll, OVERTAKEN_POLL_MS);
   document.addEventListener("updated", update);

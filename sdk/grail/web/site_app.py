@@ -23,9 +23,10 @@ from starlette.routing import BaseRoute, Route
 from starlette.types import Receive, Scope, Send
 
 from grail.display import CUT, STYLE
-from grail.errors import GrailError, InvalidInput
+from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.web import site
 from grail.web.api import MOST_SENT, PREFIX, Endpoint, JsonApi, Stream, make_error_response
+from grail.web.error_texts import NETWORK_DOWN
 from grail.web.openapi import build_openapi_document
 from grail.web.site import Action, Network, PageRequest, PageResponse, View, content, failed, framed
 
@@ -68,7 +69,9 @@ class SiteApp:
         *,
         has_token: bool,
         update_lock: anyio.Lock | None = None,
+        for_visitors: bool = False,
     ) -> None:
+        self._for_visitors = for_visitors
         self._update_lock = update_lock
         self._network = network
         self._name = "Grail"
@@ -88,13 +91,14 @@ class SiteApp:
         await self._app(scope, receive, send)
 
     def _build_routes(self) -> list[BaseRoute]:
+        api = JsonApi(self._network, self._ended.is_set, for_visitors=self._for_visitors)
         return [
             *(Route(v.path, partial(self._handle_view, v), methods=["GET"]) for v in self._views),
             *(
                 Route(a.path, partial(self._handle_action, a), methods=["POST"])
                 for a in self._actions
             ),
-            *JsonApi(self._network, self._ended.is_set).build_routes(self._api),
+            *api.build_routes(self._api),
             Route(
                 f"{PREFIX}openapi.json", lambda _: JSONResponse(build_openapi_document(self._api))
             ),
@@ -137,6 +141,7 @@ class SiteApp:
             network=self._name,
             live=live,
             network_id=self._network_id,
+            for_visitors=self._for_visitors,
         )
         return Response(text, status, media_type="text/html")
 
@@ -145,7 +150,11 @@ class SiteApp:
         try:
             return 200, self._call_handler(view.make, request, request.query_params)
         except GrailError as exc:
-            return 404 if isinstance(exc, InvalidInput) else 503, failed(exc)
+            if isinstance(exc, InvalidInput):
+                return 404, failed(exc)
+            if self._for_visitors:  # only the site's author can act on the cause
+                return 503, failed(Unavailable(NETWORK_DOWN, hint="This page keeps trying."))
+            return 503, failed(exc)
 
     def _call_handler(
         self,

@@ -138,8 +138,8 @@ async function fetchQuote() {
 
 function renderQuoteError(error) {
   const source = error.source && element("p", {}, element("code", {}, error.source));
-  const hint = error.hint && element("p", { class: "soft" }, clarifyAmounts(inPageTerms(error.hint)));
-  return [element("p", { class: "bad" }, clarifyAmounts(error.message)), source, hint];
+  const hint = error.hint && element("p", { class: "soft" }, error.hint);
+  return [element("p", { class: "bad" }, error.message), source, hint];
 }
 
 function discardQuote() {

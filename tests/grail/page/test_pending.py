@@ -95,6 +95,22 @@ def test_a_retry_pays_once_and_an_equal_swap_after_it_is_a_second_one(served):
     assert served.units("bob", "TOK") == 8_000
 
 
+def test_a_repeat_that_finishes_a_pending_call_does_not_claim_to_have_paid_nothing(served):
+    [call] = interrupt_swaps(served, "first")
+    receipts = [swap(served, "first") for _ in range(2)]
+    assert [receipt["earlier"] for receipt in receipts] == [False, True]
+    assert {receipt["txid"] for receipt in receipts} == {call["txid"]}
+
+
+def test_a_balance_and_a_shortfall_name_the_reserved_coins(served):
+    served.http.headers["Grail-Display"] = "auto"
+    assert served.get("wallets/bob")["display"]["reserved"] == ""
+    interrupt_swaps(served, "first")
+    reserved = served.get("wallets/bob")["display"]["reserved"]
+    assert reserved.startswith("10,000 TOK and ")
+    assert reserved in swap(served, "second", 400)["display"]["message"]
+
+
 def test_a_cancelled_call_may_still_pay_until_the_cancellation_is_final(served):
     sats = int(served.get("wallets/bob")["sats"])
     [call] = interrupt_swaps(served, "first")

@@ -138,18 +138,16 @@ def test_a_view_and_its_toolbar_count_zkbtc_in_one_unit(served, tab):
 @pytest.mark.ext
 def test_errors_count_a_token_as_the_view_does(served, tab):
     def read_error(path, **body):
-        problem = served.http.post(path, json={"wallet": "alice", **body}).json()
-        return tab.evaluate("error => problem(error)[2].textContent", problem)
+        script = "([path, body]) => call(path, body).catch((error) => error.message)"
+        return tab.evaluate(script, [path, {"wallet": "alice", **body}])
 
+    swap = {"give": "USD", "pools": ["POOL"], "amount": "5 USD", "min_out": "9000"}
     tab.goto(served.url + "apps/POOL")
-    swap = {"give": "USD", "pools": ["POOL"]}
-    missed = read_error("swap", **swap, amount="5 USD", min_out="9000")
+    missed = read_error("swap", **swap)
     assert re.findall(r"[\d.]+ \w+", missed)[1:] == ["0.00009 BTC"]
     assert "sats" not in missed
-    short = read_error("pay", to="alice", token="USD", amount="90000 USD")
-    assert "has 80,000.00 USD, but needs 90,000.00 USD" in short
-    hint = "max_in is 184,467,440,737.09551615 BTC of zkBTC; try again"
-    assert tab.evaluate("clarifyAmounts", hint) == "max_in is no limit; try again"
+    tab.goto(served.url + "apps/zkBTC")
+    assert "9,000 sats" in read_error("swap", **swap)
 
 
 @pytest.mark.ext

@@ -54,6 +54,16 @@ def check_minimum_scale(
     raise error.with_code("missing_unit", token=token.name, minimum=units, quote=quoted)
 
 
+def make_limit_warning(
+    message: str, code: str, limit: int, quote: int, token: Denomination
+) -> UserWarning:
+    """Return a warning with the `details` from which the web UI builds its own text."""
+    warning = UserWarning(message)
+    name = to_denomination(token).name
+    vars(warning)["details"] = {"code": code, "token": name, "limit": limit, "quote": quote}
+    return warning
+
+
 def warn_of_high_maximum(maximum: int, cost: int, token: Denomination) -> None:
     """Warn of a `max_in` that is more than twice what the trade costs now."""
     if maximum > 2 * cost + 1:
@@ -63,7 +73,7 @@ def warn_of_high_maximum(maximum: int, cost: int, token: Denomination) -> None:
             "somebody who trades first may keep the difference. "
             f"Use max_in={format_argument(cost * 101 // 100 + 1, token)}"
         )
-        warn_once(UserWarning(message), stacklevel=3)
+        warn_once(make_limit_warning(message, "high_maximum", maximum, cost, token), stacklevel=3)
 
 
 def warn_of_low_minimum(
@@ -81,4 +91,4 @@ def warn_of_low_minimum(
             "somebody who trades first may keep the difference. "
             f"Use {keyword}={format_argument(quoted * 99 // 100, token)}"
         )
-        warn(UserWarning(message))
+        warn(make_limit_warning(message, "low_minimum", minimum, quoted, token))

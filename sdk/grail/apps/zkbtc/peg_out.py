@@ -99,10 +99,10 @@ def draft_peg_out(
         least = script.dust_limit(pay_to)
         if payout < least:
             raise InvalidInput(
-                f"burning {amount(burn, 'zkBTC')} pays {amount(payout)}, expected at least "
+                f"burning {amount(burn, 'zkBTC')} pays {amount(max(payout, 0))}, expected at least "
                 f"{least:,} after the fee",
                 hint="burn more at once, or wait for lower fee rates",
-            )
+            ).with_code("peg_out_too_small", minimum=burn + least - payout, fee=fee)
         draft.pay(pay_to, payout)
         draft.act(Act(context.zkbtc, app, SETTLE))
         return draft.assemble()

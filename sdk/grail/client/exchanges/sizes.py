@@ -6,7 +6,12 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 
 from grail.apps.pool.price_impact import TradeLoss, is_loss_too_high
-from grail.apps.pool.stated_limits import check_minimum_scale, format_limit, warn_of_low_minimum
+from grail.apps.pool.stated_limits import (
+    check_minimum_scale,
+    format_limit,
+    make_limit_warning,
+    warn_of_low_minimum,
+)
 from grail.calls.user_warnings import warn
 from grail.contract.compiled.description import Description
 from grail.contract.compiled.description_checks.sales import resolve_pairs
@@ -219,11 +224,9 @@ def check_order(
                 f"{label}: {format_limit(keyword, min_out, tokens.of(token_out))}, "
                 f"and this would get {amount(amount_out, tokens.of(token_out))} now"
             )
-            warn(
-                UserWarning(
-                    f"{message}: nobody fills it until the price is more than twice as good"
-                )
-            )
+            message += ": nobody fills it until the price is more than twice as good"
+            token = tokens.of(token_out)
+            warn(make_limit_warning(message, "high_minimum", min_out, amount_out, token))
     if sats > MUCH:
         message = f"{label}: whoever fills it keeps the {amount(sats)} in it"
         warn(UserWarning(f"{message}; about 1,500 sats are enough to pay the filler's fee"))

@@ -84,6 +84,8 @@ class Limits:
                     minimum.units,
                     "pass a smaller min_out, or wait for a better price",
                     has_decimals=minimum.token.decimals > 0,
+                ).with_code(
+                    "limit_missed", token=minimum.token.name, current=units, minimum=minimum.units
                 )
 
     def warn_of_low_minimums(self, provider: Provider, terms: LiquidityTerms) -> None:

@@ -44,7 +44,7 @@ def _offer_amounts(provider: Provider, action: str, caps: Caps, *, follows: bool
             raise InvalidInput(
                 f"{provider.market.name} has an empty reserve, so the other amount is unknown",
                 hint="pass an amount of each token",
-            )
+            ).with_code("amount_needed", token=provider.market.names[caps[0] is not None])
         pairs = zip(caps, reserves, strict=True)
         part = min(Fraction(cap, reserve) for cap, reserve in pairs if cap is not None)
         offer = [math.ceil(part * reserve) for reserve in reserves]
@@ -130,4 +130,4 @@ def _make_wrong_token_error(provider: Provider, trial: Trial, caps: Caps) -> Inv
     return InvalidInput(
         f"{provider.describe_price()}, where this deposit {takes} {symbol}",
         hint=f"pass an amount of {symbol}" + (", or other prices" if provider.has_ranges else ""),
-    )
+    ).with_code("amount_needed", token=provider.tokens[needed[0]].name)

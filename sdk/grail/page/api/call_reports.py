@@ -9,11 +9,12 @@ from dataclasses import replace
 from typing import Any
 
 from grail.calls.user_warnings import redirect_warnings
+from grail.page.api.outcomes import is_interrupted
 from grail.page.api.pending import Cancellation
 from grail.page.api.values import format_app_name, resolve_contract
 from grail.payments.prepared_call import SignatureNeeded
 from grail.web.api import ApiCall, Endpoint, Stream
-from grail.web.hints import name_web_controls
+from grail.web.hints import name_web_controls, omit_api_notes
 
 
 def add_call_report(route: Endpoint | Stream) -> Endpoint | Stream:
@@ -29,20 +30,27 @@ def add_call_report(route: Endpoint | Stream) -> Endpoint | Stream:
 
     @functools.wraps(route.handle)
     async def handle(call: ApiCall, *inputs: object) -> Any:
+        def adapt(text: str) -> str:
+            api_text = name_web_controls(text)
+            return omit_api_notes(api_text) if call.reader else api_text
+
+        is_resuming = await is_interrupted(call, *inputs)
         try:
-            with redirect_warnings(lambda warning: call.warnings.append(str(warning))):
+            with redirect_warnings(call.record_warning):
                 answer = await route.handle(call, *inputs)
         except SignatureNeeded as needed:
-            in_btc = any(getattr(body, "in_btc", False) for body in inputs)
+            in_btc = call.in_btc or any(getattr(body, "in_btc", False) for body in inputs)
             # Clients find the amounts in the first rows, and the fee in the last.
             *amounts, fee = needed.btc_rows if in_btc else needed.prepared.rows
             rows = [*amounts, *_iter_prompt_rows(call, needed), fee]
-            web_rows = dict.fromkeys((label, name_web_controls(text)) for label, text in rows)
+            web_rows = dict.fromkeys((label, adapt(text)) for label, text in rows)
             needed.prepared = replace(needed.prepared, rows=tuple(web_rows))
             raise
         report = answer.receipt if isinstance(answer, Cancellation) else answer
         if report is not None:
-            report.warnings.extend(dict.fromkeys(map(name_web_controls, call.warnings)))
+            report.warnings = [*dict.fromkeys(map(adapt, [*report.warnings, *call.warnings]))]
+        if is_resuming and hasattr(report, "earlier"):  # the SDK's flag means "an earlier call's"
+            report.earlier = False
         return answer
 
     return replace(route, handle=handle)

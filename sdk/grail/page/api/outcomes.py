@@ -65,6 +65,25 @@ async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
     return _describe_outcome(session, "unpaid" if status.dead else "pending", sent)
 
 
+async def is_interrupted(call: ApiCall, body: object = None) -> bool:
+    """Whether a request repeats a call that has not paid. If it succeeds, it has paid itself."""
+    session = call.session
+    wallet = getattr(body, "wallet", None)
+    if call.once is None or call.once in call.running_keys or wallet is None:
+        return False
+    key = parse_idempotency_key(call.once)
+    script = open_local_wallet(session, wallet).script
+    if all(get_idempotency_key(job.intent) != key for job in session.outbox.find_pending(script)):
+        return False
+    await session.refresh()
+    return any(
+        pending.state is CallState.PENDING
+        and pending.is_made_by(script)
+        and get_idempotency_key(pending.current.job.intent) == key
+        for pending in list_pending_calls(session)
+    )
+
+
 def _is_overtaken(session: Session, script: bytes, key: str) -> bool:
     for unsigned in session.outbox.prepared.list(script):
         if get_idempotency_key(unsigned.job.intent) == key:

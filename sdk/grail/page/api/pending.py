@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Annotated
 
 from msgspec import Meta, Struct
@@ -34,6 +34,7 @@ from grail.payments.receipt import Receipt as SdkReceipt
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
 from grail.payments.signing import OUTDATED
+from grail.types import OutPoint
 from grail.web.api import ApiCall
 
 STATUS_TEXTS = {
@@ -211,6 +212,15 @@ def to_api_pending(
         retry=to_remedy(find_affected_by_retry(call, calls)),
         cancel=to_remedy(find_affected_by_cancel(call, calls, script)),
     )
+
+
+def list_cancelled(session: Session, script: bytes, spent: Collection[OutPoint]) -> list[str]:
+    """Return the txids of a wallet's pending calls that a transaction with these inputs cancels."""
+    return [
+        str(call.txid)
+        for call in list_pending_calls(session)
+        if call.is_made_by(script) and not call.collect_own_coins(script).keys().isdisjoint(spent)
+    ]
 
 
 def _list_wallet_calls(session: Session, script: bytes) -> list[Pending]:

@@ -12,7 +12,7 @@ from grail.display.amounts import append_units_note, has_units_hint
 from grail.display.key_figures import abbreviate_token
 from grail.errors import GrailError, RefusalKind, Unsatisfied
 from grail.wallet.rejected_amounts import get_amount_hint
-from grail.web.api import SOURCE_ATTRIBUTE
+from grail.web.error_texts import SOURCE_ATTRIBUTE
 from grail.zk.location import unsatisfied
 
 

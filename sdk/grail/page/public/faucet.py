@@ -64,7 +64,8 @@ class Faucet:
     def pay(self, address: str, wait: Wait) -> tuple[Receipt, list[str]]:
         """Pay what a visitor has not got yet. Raises `Unavailable` if the sats are used up.
 
-        Returns the receipt of the sats, and a warning for each token that cannot be paid.
+        Returns the receipt of the sats, or that of a token if this call has paid only tokens. Each
+        token that cannot be paid has a warning.
         """
         if address in self._receipts and self._has_paid_all(address):  # a revert undoes payments
             return replace(self._receipts[address], earlier=True), []
@@ -73,16 +74,18 @@ class Faucet:
             if len(self._addresses | {address}) > limits.MAX_FAUCET_PAYMENTS:
                 raise used_up
             self._addresses.add(address)  # a call that fails may have paid
-            has_new_tokens, warnings = self._pay_tokens(address, wait)
+            new_tokens, warnings = self._pay_tokens(address, wait)
             # The sats come last, so that their automined block confirms the tokens too.
             try:
                 receipt = self._retry_after_blocks(partial(self._pay_sats, address), wait)
             except InsufficientFunds as exc:
                 raise used_up from exc
-            if has_new_tokens and receipt.earlier and self._connection.session.automine:
+            if new_tokens and receipt.earlier and self._connection.session.automine:
                 self._connection.mine()
             if not warnings:
                 self._receipts[address] = receipt
+            if new_tokens and receipt.earlier:  # the faucet was refilled
+                return new_tokens[-1], warnings
             return receipt, warnings
 
     def _has_paid_all(self, address: str) -> bool:
@@ -124,13 +127,14 @@ class Faucet:
         key = _make_sats_key(address, sats)
         return self._connection._faucet_without_block(address, sats, once=key)  # noqa: SLF001
 
-    def _pay_tokens(self, address: str, wait: Wait) -> tuple[bool, list[str]]:
-        has_new_tokens = False
+    def _pay_tokens(self, address: str, wait: Wait) -> tuple[list[Receipt], list[str]]:
+        receipts = []
         warnings = []
         for token in self.offer.tokens:
             transfer = partial(self._connection.portal.call, self._transfer, token, address)
             try:
-                has_new_tokens |= self._retry_after_blocks(transfer, wait)
+                if receipt := self._retry_after_blocks(transfer, wait):
+                    receipts.append(receipt)
             except Unavailable:  # a later request may succeed
                 raise
             except GrailError as exc:  # it may last, and must not withhold the sats
@@ -138,24 +142,24 @@ class Faucet:
                 if not isinstance(exc, InsufficientFunds):
                     logging.getLogger(__name__).warning("the faucet cannot pay %s: %s", name, exc)
                 warnings.append(f"The faucet cannot pay {name} now. Tell the site's author.")
-        return has_new_tokens, warnings
+        return receipts, warnings
 
     @tracks_payments
-    async def _transfer(self, token: App, address: str) -> bool:
-        """Return whether this call has paid."""
+    async def _transfer(self, token: App, address: str) -> Receipt | None:
+        """Return the receipt if this call has paid."""
         session = self._connection.session
         account = self.offer.account
         assert account is not None
         key = _make_token_key(address, token)
         if has_paid(session, account.script, key):  # perhaps another amount, before a restart
-            return False
+            return None
         if session.automine:
             session = copy.copy(session)  # everybody else's transactions still get their blocks
             session.node = session.node.without_automine()
         operation = _plan_transfer(session, token, self.offer.tokens[token], address)
         await _check_cancels_nothing(session, account.script, operation, key)
-        await send(AsyncWallet(session, account, shown=False), operation, once=key)
-        return True
+        receipt = await send(AsyncWallet(session, account, shown=False), operation, once=key)
+        return replace(receipt, earlier=False)
 
 
 def _plan_transfer(session: Session, token: App, units: int, address: str) -> Operation:

@@ -170,7 +170,9 @@ def use_faucet(call: ApiCall) -> Receipt:
         return await to_api_receipt(wallet, unnamed_receipt, warnings)
 
     api_receipt = visitor.portal.call(describe_receipt)
-    api_receipt.gets = {"sats": str(visitor.faucet.offer.sats)}  # the visitor has paid no fee
+    # The visitor has paid no fee.
+    tokens = {name: units for name, units in api_receipt.gets.items() if name != "sats"}
+    api_receipt.gets = tokens or {"sats": str(visitor.faucet.offer.sats)}
     if visitor.faucet.offer.tokens and not warnings:  # each token has a transaction of its own
         offer = visitor.faucet.offer.describe(call.session.labels)
         api_receipt.rows = [("total play money", offer), *api_receipt.rows]

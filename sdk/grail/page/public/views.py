@@ -24,7 +24,7 @@ from grail.page.transactions import render_transaction_page
 from grail.page.views import add_toolbar, handle_search
 from grail.page.wallets import render_address_page, render_wallet_view
 from grail.page.widgets import Tab
-from grail.web.hints import rewrite_hint_for_api
+from grail.web.hints import select_page_hint
 from grail.web.site import PageRequest, PageResponse, View, link, section, whole
 
 _PLAY_TERMS = (
@@ -140,7 +140,7 @@ def _add_visitor_toolbar(view: View) -> View:
         try:
             response = await view.make(request)
         except GrailError as exc:
-            exc.hint = rewrite_hint_for_api(exc.hint)
+            exc.hint = select_page_hint(exc.hint, is_visitor=True)
             raise
         if isinstance(response, str):
             return response

@@ -1,0 +1,111 @@
+"""The web UI's errors have the view's units, and only advice that their reader can follow."""
+
+import re
+
+import pytest
+from scenarios.page_world import Served
+from scenarios.public_world import VisitorClient, deploy_apps
+
+import grail
+from grail.errors import NodeError, Unavailable
+from grail.web.error_texts import ONLY_AUTHOR_MINES, Reader, describe_error
+from grail.web.hints import select_page_hint
+
+IN_BTC = {"Grail-Display": "BTC"}
+
+DEVELOPER_TEXT = re.compile(r"grail|devnet|Python|\.py|POST|min_out|pass |[0-9a-f]{64}|sats of")
+
+
+@pytest.fixture(scope="module")
+def net():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        deploy_apps(net)
+        alice = net.wallet("alice")
+        net.mint(net.zkbtc, "3 BTC", to=alice)
+        alice.create_pool("zkBTC", "2 BTC", "USD", "120_000 USD", name="BTCUSD")
+        yield net
+
+
+@pytest.fixture(scope="module")
+def visitor(net):
+    faucet = {"faucet_tokens": ["100000 USD", "0.1 BTC", "1 GOLD"], "faucet_wallet": "alice"}
+    page = net.public_page(play_wallets=True, faucet=1_000_000, **faucet)
+    visitor = VisitorClient(page, headers=IN_BTC).play()
+    visitor.post("faucet")
+    yield visitor
+    page.close()
+
+
+SWAP = {"give": "USD", "pools": ["BTCUSD"]}
+BORROW = {"arguments": {"collateral": "1 GOLD", "amount": "9000 USD"}}
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "code", "facts"),
+    [
+        ("swap", {**SWAP, "amount": "5 USD", "min_out": "9000"}, "limit_missed", ["0.00009 BTC"]),
+        ("swap", {**SWAP, "amount": "100000 USD"}, "unfair_price", ["100,000.00 USD", " BTC"]),
+        ("swap", {**SWAP, "amount": "5 USD", "deadline": 1}, "deadline_passed", []),
+        ("peg-out", {"amount": "1 BTC"}, "insufficient_funds", ["1.00 BTC", "0.10 BTC"]),
+        ("peg-out", {"amount": "400"}, "peg_out_too_small", ["miners' fee", " BTC"]),
+        ("pay", {"to": "my-wallet", "amount": "2000000"}, "insufficient_funds", ["Fund"]),
+        ("apps/LOANS/preview/borrow", BORROW, "rule_failed", ["collateral", "9,000.00 USD"]),
+    ],
+)
+def test_a_visitor_reads_an_error_in_btc_and_without_advice_for_developers(
+    visitor, path, body, code, facts
+):
+    error = visitor.http.post(f"api/{path}", json={"wallet": "my-wallet", **body}).json()
+    text = " | ".join(error["display"].values())
+    assert error["error_code"] == code
+    assert [fact for fact in facts if fact not in text] == []
+    assert not DEVELOPER_TEXT.search(text), text
+
+
+def test_a_quote_without_a_route_names_its_amount_in_btc(visitor):
+    error = visitor.get("quote", 400, give="zkBTC", get="USD", amount="1 units")
+    assert error["error_code"] == "no_route"
+    assert "0.00000001 BTC" in error["display"]["message"]
+
+
+def test_a_warning_of_a_low_minimum_names_no_argument(visitor):
+    receipt = visitor.send("swap", **SWAP, amount="60 USD", min_out="2000")
+    [warning] = receipt["warnings"]
+    assert "0.00002 BTC" in warning
+    assert not DEVELOPER_TEXT.search(warning)
+
+
+def test_the_author_reads_the_line_of_a_rule_and_a_program_gets_no_display(net):
+    with Served(net) as served:
+        request = {"json": {"wallet": "alice", **BORROW}}
+        error = served.http.post("apps/LOANS/preview/borrow", headers=IN_BTC, **request).json()
+        assert "tx.require" in error.pop("display")["source"]
+        assert served.http.post("apps/LOANS/preview/borrow", **request).json() == error
+
+
+def test_a_visitor_is_not_told_to_start_the_network(net):
+    stopped = Unavailable("not running", hint="grail devnet start --name x resumes it")
+    assert "grail" not in str(describe_error(stopped, Reader(is_visitor=True)))
+    assert "grail devnet start" in describe_error(stopped, Reader(is_visitor=False)).hint
+    failure = NodeError("127.0.0.1:18443 rejects the call", hint="see debug.log")
+    assert "127.0.0.1" not in str(describe_error(failure, Reader(True, net.session.labels)))
+
+
+def test_only_a_visitor_on_regtest_is_told_who_mines():
+    assert ONLY_AUTHOR_MINES in Reader(True, is_regtest=True).advise_waiting("try again")
+    assert ONLY_AUTHOR_MINES not in Reader(True).advise_waiting("try again")
+    assert ONLY_AUTHOR_MINES not in Reader(False, is_regtest=True).advise_waiting("try again")
+
+
+@pytest.mark.parametrize(
+    ("hint", "for_author", "for_visitor"),
+    [
+        ("wait; on a devnet: net.mine()", "wait; on a devnet: mine a block", "wait"),
+        ("wait; or allow slippage=70 or --slippage 70", "wait", "wait"),
+        ("use wallet.merge(), or `grail merge`", "use `grail merge`", ""),
+        ("use wallet.recover(deposit), or `grail recover`", "use Take back", "use Take back"),
+    ],
+)
+def test_a_hint_without_a_code_keeps_what_its_reader_can_follow(hint, for_author, for_visitor):
+    assert select_page_hint(hint, is_visitor=False) == for_author
+    assert select_page_hint(hint, is_visitor=True) == for_visitor
