@@ -187,7 +187,7 @@ def _describe_rejection(
 def _describe_shortfall(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
     assert isinstance(error, InsufficientFunds)
     details = {**error.details, "token": error.token}
-    if "unconfirmed" not in details:  # not the wallet's coins, but a position or the vault
+    if "unconfirmed" not in details:  # as for a position, or for the vault
         return text
     unconfirmed = int(details["unconfirmed"])
     if "needed" in details:

@@ -479,7 +479,13 @@ def test_V6_with_automine_the_faucet_mines_one_block_for_a_visitor():
         assert "USD" in warning
         assert net.height == height + 2
         first.send("pay", token="USD", amount="50", to=alice.address)
-        assert not second.post("faucet")["warnings"]
+        refill = second.post("faucet")
+        assert (refill["warnings"], refill["earlier"], refill["gets"]) == (
+            [],
+            False,
+            {"USD": "100"},
+        )
+        assert second.post("faucet")["earlier"]
         assert second.read_holdings() == {"sats": FAUCET_SATS, "USD": 100, "zkBTC": 1_000_000}
 
 
