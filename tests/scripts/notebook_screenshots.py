@@ -14,6 +14,7 @@ import re
 import shutil
 import sys
 import tempfile
+from base64 import b64decode
 from io import BytesIO
 from pathlib import Path
 
@@ -95,6 +96,14 @@ def save_published(images, receipt_html):
     readme_picture.add_description(receipt_html)
 
 
+def copy_market_plot():
+    """Save the plot that the notebook on markets holds, so `make notebooks` must run first."""
+    book = json.loads((readme_picture.ROOT / "notebooks/07_a_market.ipynb").read_bytes())
+    outputs = [output for cell in book["cells"] for output in cell.get("outputs", ())]
+    [plot] = [each["data"]["image/png"] for each in outputs if "image/png" in each.get("data", ())]
+    readme_picture.PICTURE.with_stem("market").write_bytes(b64decode(plot))
+
+
 def save_side_by_side(images, folder):
     folder.mkdir(parents=True, exist_ok=True)
     for name in images["light"]:
@@ -109,6 +118,7 @@ def save_side_by_side(images, folder):
 def main(folder):
     from playwright.sync_api import sync_playwright
 
+    copy_market_plot()
     cells = read_cells(wants_all=folder is not None)
     with (
         tempfile.TemporaryDirectory() as home,
