@@ -26,6 +26,7 @@ from grail.errors import DecodeError, Unavailable
 from grail.storage import network_file
 from grail.storage.class_list import GENERATION_FILE
 from grail.storage.private_files import private_folder, state_root, unwritable, write_private
+from grail.storage.store import SHARED_LINK, DiskStore
 from grail_devnet.backend.processes import PROCESSES_FILE as PROCESSES
 from grail_devnet.image.launch import removed
 from grail_devnet.network.state import FUNDED_DIR, MANAGER_FILE, Claim, StateFolder
@@ -34,7 +35,16 @@ MANIFEST: Final = "manifest.json"
 """The file of a state that has a fingerprint of each other file. Not every state has one: earlier
 versions wrote none, and neither does `set_aside`."""
 
-LEFT: Final = {"run", "requests", "stopped", PROCESSES, MANAGER_FILE, MANIFEST, GENERATION_FILE}
+LEFT: Final = {
+    "run",
+    "requests",
+    "stopped",
+    PROCESSES,
+    MANAGER_FILE,
+    MANIFEST,
+    GENERATION_FILE,
+    SHARED_LINK,
+}
 """Files that are not copied, because only the present network or only a saved state need them."""
 
 
@@ -90,6 +100,7 @@ def restore(name: str, network: Path, end: Callable[[], object] = lambda: None) 
     the copy cannot be written. Nothing changes then.
     """
     with _stage_folder_copy(check(name), network) as copy:
+        _keep_shared_link(network, copy)
         end()
         _replace_folder(network, copy)
 
@@ -108,6 +119,7 @@ def restore_and_start(
     source = check(name)
     StateFolder(network).check_known()
     with _stage_folder_copy(source, network) as copy:
+        _keep_shared_link(network, copy)
         stop()
         backup = _move_to_saved_states(network)
         try:
@@ -125,6 +137,12 @@ def restore_and_start(
         f"state {name} has no manifest to check, "
         f"so the network that it replaced {_format_backup_notice(backup)}"
     )
+
+
+def _keep_shared_link(network: Path, replacement: Path) -> None:
+    """Loading a state must neither end the visitors' link nor bring back a replaced one."""
+    if (link := DiskStore(network).read(SHARED_LINK)) is not None:
+        DiskStore(replacement).write(SHARED_LINK, link, lasting=True)
 
 
 def check(name: str) -> Path:

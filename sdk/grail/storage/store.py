@@ -58,6 +58,9 @@ BLOCK_TIME_FILE = "block-time"
 FAUCET = "faucet.json"
 """The file with the key to which a devnet mines its coins."""
 
+SHARED_LINK = "shared-link.json"
+"""The file with the port and the secret join code of a shared web UI."""
+
 
 class Store(Protocol):
     """Small private files by name. All methods raise `InvalidInput` if a file cannot be read."""

@@ -13,13 +13,14 @@ import re
 import secrets
 from collections.abc import Iterable, Sequence
 
-from starlette.responses import PlainTextResponse, RedirectResponse, Response
+from starlette.responses import RedirectResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from grail.display.user_input import as_given, pasted
 from grail.errors import InvalidInput
 from grail.web import api
 from grail.web.codespace import Codespace
+from grail.web.rejection_page import REJECTION_STYLE_HASH, make_rejection_page
 
 HOST_NAMES = ("localhost", "127.0.0.1")
 """The accepted host names. Passkeys work only with `localhost`."""
@@ -109,7 +110,8 @@ class AccessMiddleware:
         self._tickets = set[str]()
         attributes = " ".join(("'unsafe-hashes'", *style_hashes)) if style_hashes else "'none'"
         policy = (
-            "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
+            "default-src 'none'; script-src 'self'; connect-src 'self'; "
+            f"style-src 'self' {REJECTION_STYLE_HASH}; "
             f"style-src-attr {attributes}; form-action 'self'; base-uri 'self'; "
             f"frame-ancestors {' '.join(frame_ancestors)}"
         )
@@ -147,11 +149,10 @@ class AccessMiddleware:
             await send(message)
 
         def make_rejection(status: int, text: str) -> Response:
-            return (
-                api.make_error_response(status, text.strip())
-                if is_api
-                else PlainTextResponse(text, status)
-            )
+            if is_api:
+                return api.make_error_response(status, text.strip())
+            message, _, hint = text.strip().partition("\n")
+            return make_rejection_page(status, message, hint)
 
         handler = self._app
         if len(hosts) != 1 or not (HOST.fullmatch(hosts[0]) or hosts[0] == self._forwarded_host):

@@ -40,10 +40,13 @@ def list_lan_addresses() -> list[str]:
     return sorted(ranks, key=ranks.__getitem__)
 
 
-def listen_on_lan(address: str | None, port: int) -> tuple[socket.socket, list[str]]:
+def listen_on_lan(
+    address: str | None, port: int, *, if_taken: Unavailable | None = None
+) -> tuple[socket.socket, list[str]]:
     """Listen at one address of this machine, or at all. Also returns the addresses for links.
 
     Raises `Unavailable` if the port is taken or the address is foreign, and `InvalidInput`.
+    `if_taken` replaces the error for a taken port.
     """
     check_port_number(port)
     if not isinstance(address, str | None):
@@ -53,10 +56,13 @@ def listen_on_lan(address: str | None, port: int) -> tuple[socket.socket, list[s
     try:
         listener = open_listener(socket.AF_INET, address, port)
     except OSError as exc:
+        is_taken = exc.errno in (errno.EADDRINUSE, errno.EACCES)
+        if is_taken and if_taken is not None:
+            raise if_taken from exc
         hint = f"use one of this machine's addresses: {', '.join(own_addresses)}"
         raise Unavailable(
             f"cannot listen on port {port} of {address[:60]}: {exc.strerror}",
-            hint="choose another port" if exc.errno in (errno.EADDRINUSE, errno.EACCES) else hint,
+            hint="choose another port" if is_taken else hint,
         ) from exc
     return listener, own_addresses if address == ALL_ADDRESSES else [address.lower()]
 

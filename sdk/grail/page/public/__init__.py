@@ -10,4 +10,5 @@ whose files have only their own wallet. So no route needs to check whose wallet 
 - `play_wallets`: keys that the server signs with. `waiting`: turns and timeouts.
 - `routes`, `views`, `faucet`, `faucet_offer`: what a visitor may use. `limits`: how much of it.
 - `room`: the join code and the limits of a server that is shared on the local network.
+- `shared_link`: the port and the join code that a devnet keeps for the next start.
 """

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import hmac
-import secrets
 from collections.abc import Sequence
 from contextlib import ExitStack
 
@@ -20,21 +19,15 @@ from grail.web.api import NotFound, RateLimit
 from grail_host.serving.connections import ConnectionLimiter
 from grail_host.serving.request_timeout import HeaderTimeoutProtocol
 
-CODE_ALPHABET = "23456789abcdefghjkmnpqrstuvwxyz"
-"""It has no characters that look alike, since visitors without a camera type the link."""
-
-CODE_LENGTH = 10
-"""49 bits. At `limits.IP_REQUEST_RATE`, one address would guess for tens of thousands of years."""
-
 MAX_TRACKED_IPS = 4_096
 
 
 class Room:
     """Admits the requests of one shared server, which has these origins. Use it from one thread."""
 
-    def __init__(self, origins: Sequence[str]) -> None:
+    def __init__(self, origins: Sequence[str], code: str) -> None:
         self.origins = origins
-        self.code = "".join(secrets.choice(CODE_ALPHABET) for _ in range(CODE_LENGTH))
+        self.code = code
         self._requests = limits.Slots(limits.IP_REQUESTS)
         self._live_views = limits.Slots(limits.IP_LIVE_VIEWS)
         self._request_rates = Bounded[str, RateLimit](MAX_TRACKED_IPS)
@@ -52,8 +45,8 @@ class Room:
             raise _make_rate_error("requests")
         if not hmac.compare_digest(code.lower().encode(), self.code.encode()):
             raise NotFound(
-                "the link's join code is missing, wrong or out of date",
-                hint="scan the QR code again, or ask for the whole link",
+                "this link is out of date, or its join code is incomplete",
+                hint="ask for the new link, or scan the QR code again",
             )
         held_slots.enter_context((self._live_views if is_live_view else self._requests).hold(ip))
 
