@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
@@ -62,7 +62,17 @@ def format_tick(number: Number) -> str:
     for exponent, suffix in ((6, "M"), (9, "B"), (12, "T")):
         if 1 <= abs(scaled := Fraction(number, 10**exponent)) < 1_000:
             return format_figure(scaled) + suffix
-    return f"{Decimal(f'{float(number):.4e}').normalize():e}"
+    return _format_scientific(number)
+
+
+def _format_scientific(number: Number) -> str:
+    return f"{Decimal(f'{float(number):.4e}').normalize():e}" if number else "0"
+
+
+def _choose_tick_format(numbers: Iterable[Number]) -> Callable[[Number], str]:
+    """Return one notation for all labels of an axis."""
+    needs_exponent = any("e" in format_tick(number) for number in numbers)
+    return _format_scientific if needs_exponent else format_tick
 
 
 def render_history_chart(
@@ -116,12 +126,13 @@ def render_curve_chart(
     x_axis = Axis.from_values([x for x, _ in points])
     y_axis = Axis.from_values([y for _, y in points])
     steps = (f"{x_axis.to_percent(x):.1f} {100 - y_axis.to_percent(y):.1f}" for x, y in points)
+    format_x = _choose_tick_format(x_axis.ticks)
     mark = x_axis.to_percent(now[0]), now[1]
     return tag(
         "svg",
         tag("text", caption, y=-10),
         *_render_plot(y_axis, "M" + "L".join(steps), x_axis.to_percent(points[0][0]), mark),
-        *_render_x_labels([(x_axis.to_percent(x), format_tick(x)) for x in x_axis.ticks]),
+        *_render_x_labels([(x_axis.to_percent(x), format_x(x)) for x in x_axis.ticks]),
         class_="chart",
         role="img",
         aria_label=f"{caption}: now {format_figure(now[1])} and {format_figure(now[0])}",
@@ -141,17 +152,18 @@ def _render_x_labels(labels: Sequence[tuple[float, str]]) -> list[Html]:
 def _render_plot(axis: Axis, line: str, left: float, now: tuple[float, Number]) -> list[Html]:
     """Render the grid, the path `line` that begins at `left`, and the mark of the present value."""
     now_x, now_value = now
+    format_y = _choose_tick_format([*axis.ticks, now_value])
     stops = tag("stop", stop_opacity=0.3), tag("stop", offset=1, stop_opacity=0)
     parts = [tag("linearGradient", *stops, id="chart-fill", x2=0, y2=1)]
     for tick in axis.ticks:
         y = f"{100 - axis.to_percent(tick):.1f}%"
         parts.append(tag("line", x2="100%", y1=y, y2=y))
         if abs(axis.to_percent(tick) - axis.to_percent(now_value)) > 12:  # or the mark covers it
-            parts.append(tag("text", format_tick(tick), x="100%", y=y, dx=14, dy=4))
+            parts.append(tag("text", format_y(tick), x="100%", y=y, dx=14, dy=4))
     area = tag("path", d=f"{line}V100H{left:.1f}Z", fill="url(#chart-fill)")
     path = tag("path", d=line, class_="line")
     parts.append(tag("svg", area, path, viewBox="0 0 100 100", preserveAspectRatio="none"))
-    label = format_tick(now_value)
+    label = format_y(now_value)
     width = 7 * len(label) + 14
     y = f"{100 - axis.to_percent(now_value):.1f}%"
     mark = (

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 
 from grail.display import Cell, Table, frame
 from grail.display.chart import format_tick
+from grail.display.key_figures import format_figure
 from grail.markup import Html, card, tag
 
 PriceRange = tuple[float, float]
@@ -31,7 +32,13 @@ MARGIN = 0.15
 """The room on each side of the outermost price, as a part of the span between those prices."""
 
 LABEL_WIDTH = 16
-"""The room for a label below the axis, in percent of the chart's width."""
+"""The minimum room for a label below the axis, in percent of the chart's width."""
+
+CHARACTER_WIDTH = 2.8
+"""The room for each character of a longer label, in percent of a phone's chart."""
+
+MIN_PLAIN_PRICE = 1e-18
+"""Lower prices, such as the end of an almost open range, have an exponent."""
 
 
 class Band(NamedTuple):
@@ -64,6 +71,8 @@ def _invert_range(low: float, high: float) -> PriceRange:
 
 
 def _format_price(price: float) -> str:
+    if MIN_PLAIN_PRICE <= price < 1:  # as in the fields of a range, which the chart stands beside
+        return format_figure(Fraction(price))
     return "\N{INFINITY}" if math.isinf(price) else format_tick(Fraction(price))
 
 
@@ -104,7 +113,7 @@ class LiquidityChart(Table):
             parts.append(tag("rect", height="100%", class_="chosen", **place))
         x = f"{axis.to_percent(self.price):.1f}%"
         label = f"now {_format_price(self.price)}"
-        anchor = _choose_anchor(axis.to_percent(self.price))
+        anchor = _choose_anchor(axis.to_percent(self.price), CHARACTER_WIDTH * len(label))
         marks = tag("line", x1=x, x2=x, y2="100%"), tag("text", label, x=x, y=-6, **anchor)
         parts.append(tag("g", *marks, class_="price"))
         parts += axis.render_labels()
@@ -153,11 +162,11 @@ class LiquidityChart(Table):
         yield card.section("Bands", table, count=len(self.bands))
 
 
-def _choose_anchor(percent: float) -> dict[str, str]:
+def _choose_anchor(percent: float, width: float) -> dict[str, str]:
     """Return the alignment that keeps a label at this position inside the chart."""
-    if percent < LABEL_WIDTH / 2:
+    if percent < width / 2:
         return {"text_anchor": "start"}
-    return {"text_anchor": "end" if percent > 100 - LABEL_WIDTH / 2 else "middle"}
+    return {"text_anchor": "end" if percent > 100 - width / 2 else "middle"}
 
 
 class _PriceAxis(NamedTuple):
@@ -199,10 +208,13 @@ class _PriceAxis(NamedTuple):
             round(price, 1 - math.floor(math.log10(min(span / 2, price))))
             for price in evenly_spaced
         )
+        prices = [*self.important, *rounded]
+        longest = max(len(_format_price(price)) for price in prices)
+        width = max(LABEL_WIDTH, CHARACTER_WIDTH * longest)
         labels = dict[float, Html]()
-        for price in (*self.important, *rounded):
+        for price in prices:
             x = self.to_percent(price)
-            if all(abs(x - other) >= LABEL_WIDTH for other in labels):
-                place = {"x": f"{x:.1f}%", "y": "100%", **_choose_anchor(x)}
+            if all(abs(x - other) >= width for other in labels):
+                place = {"x": f"{x:.1f}%", "y": "100%", **_choose_anchor(x, width)}
                 labels[x] = tag("text", _format_price(price), dy=16, **place)
         return [labels[x] for x in sorted(labels)]
