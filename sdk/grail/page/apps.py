@@ -10,13 +10,14 @@ from urllib.parse import quote
 from grail.client.find_app import find_app
 from grail.client.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
 from grail.client.overview.units import ViewUnits
-from grail.client.rosters import books
-from grail.display import Html, html_table, inside, tag
+from grail.client.rosters import books as fetch_backing
+from grail.display import Html, html_table, tag
+from grail.display import inside as render_embedded
 from grail.display.key_figures import abbreviate_id
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError
 from grail.markup import NumberText
-from grail.page import app_forms, app_state
+from grail.page import app_state
 from grail.page.amounts import render_holdings
 from grail.page.api.apps import (
     classify_contract,
@@ -27,6 +28,7 @@ from grail.page.app_activity import iter_app_transactions
 from grail.page.app_view import render_app_view
 from grail.page.forms import render_card, render_docstring
 from grail.page.public.session import is_visitor
+from grail.page.thefts import find_destroying_tx, render_destroyed_app, render_zkbtc_theft_forms
 from grail.page.transaction_list import render_tx_list
 from grail.page.transactions import render_coin_table
 from grail.page.widgets import render_named_link
@@ -35,7 +37,8 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, units
 from grail.views.views import pool_view
 from grail.wallet.coins import Coin
-from grail.web.site import PageRequest, PageResponse, facts, section, whole
+from grail.web.site import PageRequest, PageResponse, facts, section
+from grail.web.site import whole as render_full_id
 
 
 async def render_apps_page(request: PageRequest) -> PageResponse:
@@ -121,39 +124,64 @@ def _render_coin_totals(session: Session, coins: Iterable[Coin], view_units: Vie
 
 
 async def render_app_page(request: PageRequest) -> PageResponse | str:
-    """One app or token: its state and forms, the holders of its token, and its transactions."""
+    """The view of one app or token, or the path of the view that includes it."""
     session = request.session
     await session.refresh()
     contract = resolve_contract(session, request.named["name"])
     kind = classify_contract(session, contract)
-    parts: list[Html] = []
-    view_units = ViewUnits.for_network(session.labels)
     if kind == "zkBTC":
-        view_units = ViewUnits(session.labels)  # in sats, as the vault that backs it
-        parts.append(
-            section("state", _render_supply(session, contract), inside(await books(session)))
-        )
-        coins = _list_guarded_coins(session, contract)
-        parts.append(render_coin_table(session, coins, "Guarded coins", "None.", view_units))
-        if not is_visitor(session):
-            parts.append(section("theft", app_forms.render_theft_form(format_app_id(contract))))
-    elif kind == "token":
-        intro = tag("p", "A token. To send some, open a wallet that holds it.")
-        ids = tag("details", tag("summary", "Token id"), facts(("id", whole(contract.token))))
-        parts.append(section("about", _render_supply(session, contract), intro, ids))
-    elif contract.vk == session.apps.first_pool.vk:
-        parts.append(section("state", inside(await pool_view(session, contract))))
-    else:
-        try:
-            app = await find_app(session, contract)
-        except GrailError as exc:
-            parts.append(section("state", tag("p", f"{exc}. {exc.hint}")))
-        else:
-            if (exchange := await find_served_exchange(app)) is not None:
-                return f"apps/{format_app_id(exchange)}"  # whose view has the desk's orders
-            return await render_app_view(request, app)
+        return await _render_zkbtc_page(request)
+    if kind == "token":
+        return _render_simple_page(request, contract, [_render_token_section(session, contract)])
+    if theft := find_destroying_tx(session, contract):
+        return _render_simple_page(request, contract, [render_destroyed_app(theft)])
+    if contract.vk == session.apps.first_pool.vk:
+        state = section("state", render_embedded(await pool_view(session, contract)))
+        return _render_simple_page(request, contract, [state])
+    try:
+        app = await find_app(session, contract)
+    except GrailError as exc:
+        problem = section("state", tag("p", f"{exc}. {exc.hint}"))
+        return _render_simple_page(request, contract, [problem])
+    if (exchange := await find_served_exchange(app)) is not None:
+        return f"apps/{format_app_id(exchange)}"  # whose view has the desk's orders
+    return await render_app_view(request, app)
+
+
+async def _render_zkbtc_page(request: PageRequest) -> PageResponse:
+    session = request.session
+    in_sats = ViewUnits(session.labels)  # as the vault that backs it
+    supply = _render_supply(session, session.zkbtc)
+    backing = render_embedded(await fetch_backing(session))
+    coins = _list_guarded_coins(session, session.zkbtc)
+    sections = [
+        section("state", supply, backing),
+        render_coin_table(session, coins, "Guarded coins", "None.", in_sats),
+    ]
+    if not is_visitor(session):
+        sections.append(section("theft", render_zkbtc_theft_forms(session)))
+    return _render_simple_page(request, session.zkbtc, sections, in_sats)
+
+
+def _render_token_section(session: Session, contract: Contract) -> Html:
+    intro = tag("p", "A token. To send some, open a wallet that holds it.")
+    token_id = facts(("id", render_full_id(contract.token)))
+    details = tag("details", tag("summary", "Token id"), token_id)
+    return section("about", _render_supply(session, contract), intro, details)
+
+
+def _render_simple_page(
+    request: PageRequest,
+    contract: Contract,
+    first_sections: Iterable[Html],
+    view_units: ViewUnits | None = None,
+) -> PageResponse:
+    """Render these sections, the holders of the contract's token, and its transactions."""
+    session = request.session
+    sections = [*first_sections]
     if holders := app_state.render_holders(session, contract):
-        parts.append(section("holders", holders, title="Holders"))
+        sections.append(section("holders", holders, title="Holders"))
     txs = iter_app_transactions(session, contract)
-    parts.append(render_tx_list(request, txs, "history", view_units))
-    return PageResponse(abbreviate_id(format_app_name(session, contract)), parts)
+    view_units = view_units or ViewUnits.for_network(session.labels)
+    sections.append(render_tx_list(request, txs, "history", view_units))
+    return PageResponse(abbreviate_id(format_app_name(session, contract)), sections)

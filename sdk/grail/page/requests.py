@@ -9,9 +9,16 @@ from collections.abc import Iterator
 from grail.display import Html, html_table, tag
 from grail.errors import InvalidInput
 from grail.payments.flow import squares
-from grail.payments.request_log import NOT_NEEDED, YES, LoggedRequest
+from grail.payments.request_log import (
+    IT_WORKED,
+    NOT_NEEDED,
+    UNANSWERED,
+    WAS_REFUSED,
+    YES,
+    LoggedRequest,
+)
 from grail.payments.session import Session
-from grail.thefts import gates
+from grail.thefts.gates import GatePath, find_gate_index
 from grail.web.site import PageRequest, PageResponse, facts, link, paged, section
 
 REQUESTS_PER_PAGE = 20
@@ -46,8 +53,18 @@ def _render_outcome(entry: LoggedRequest) -> str:
     signers = sum(answer == YES for answer in entry.signatures.values())
     if not entry.outcome:
         return f"signed by {signers}\N{NO-BREAK SPACE}of\N{NO-BREAK SPACE}{len(entry.votes)}"
-    rules = dict.fromkeys(answer.partition(":")[0] for answer in entry.refusals.values())
-    return tag("span", f"refused: {', '.join(rules)}" if rules else entry.outcome, class_="bad")
+    text = entry.outcome
+    if entry.theft == IT_WORKED:
+        text = "it worked: a quorum signed the theft"
+    elif entry.theft == UNANSWERED:
+        text = "too few answered" if YES in entry.votes.values() else "nobody answered"
+    elif rules := _list_refusing_rules(entry):
+        text = f"refused: {', '.join(rules)}"
+    return tag("span", text, class_="bad")
+
+
+def _list_refusing_rules(entry: LoggedRequest) -> list[str]:
+    return [*dict.fromkeys(answer.partition(":")[0] for answer in entry.refusals.values())]
 
 
 async def render_request_page(request: PageRequest) -> PageResponse:
@@ -60,16 +77,17 @@ async def render_request_page(request: PageRequest) -> PageResponse:
         )
     tx_rows = (
         [("transaction", link(entry.txid, "transactions", entry.txid, class_="code"))]
-        if entry.txid and not entry.outcome
+        if entry.txid and (entry.theft == IT_WORKED or not entry.outcome)
         else []
     )
     summary = facts(
         ("time", _format_time(entry.at)),
         ("outcome", _render_outcome(entry)),
         *tx_rows,
-        ("reason", entry.outcome),
+        ("votes" if entry.theft else "reason", entry.outcome),
     )
-    title_suffix = ": refused" if entry.outcome and entry.refusals else ""
+    verdict = entry.theft or (WAS_REFUSED if entry.outcome and entry.refusals else "")
+    title_suffix = f": {verdict}" if verdict else ""
     return PageResponse(
         f"{entry.what or 'Request'}{title_suffix}",
         [
@@ -81,14 +99,16 @@ async def render_request_page(request: PageRequest) -> PageResponse:
 
 
 def _render_checks(entry: LoggedRequest) -> Iterator[Html]:
-    """Yield the row of checks that a rejected request passed, up to the one that failed."""
-    failed_indexes = (
-        gates.find_gate_index(reason.partition(":")[0]) for reason in entry.refusals.values()
-    )
-    failed_index = next((index for index in failed_indexes if index is not None), None)
-    if entry.outcome and failed_index is not None:
-        explanation = facts(("failed check", gates.GATES[failed_index].asks))
-        yield section("checks", gates.render_gates(failed_index), explanation, title="Checks")
+    """Yield the checks that a rejected request or a theft passed, up to the one that failed."""
+    rules = (rule for rule in _list_refusing_rules(entry) if find_gate_index(rule) is not None)
+    has_worked = entry.theft == IT_WORKED
+    path = GatePath.from_answer(next(rules, ""), entry.broken_rules, is_signed=has_worked)
+    if entry.outcome and path.reached:
+        label = "honest operators checked" if has_worked else "failed check"
+        explanation = facts(
+            ("not checked", path.skipped_text), (label, path.failed.asks if path.failed else "")
+        )
+        yield section("checks", path.render(), explanation, title="Checks")
 
 
 def render_signers_section(session: Session, txid: str) -> Iterator[Html]:

@@ -11,7 +11,7 @@ from grail.client.overview.units import ViewUnits
 from grail.client.transactions.summaries import NamedFlows, compute_fee, describe_transaction
 from grail.display import Html, tag
 from grail.page.widgets import TxColumn, render_tx_row, render_tx_table
-from grail.payments.flow import Flow
+from grail.payments.flow import QUORUM, Flow, flow_of
 from grail.payments.session import Session
 from grail.types import Txid
 from grail.web.site import PageRequest, link, paged, section
@@ -71,6 +71,10 @@ def render_mark(session: Session, txid: Txid) -> Html:
     verdict = session.ledger.verdict(txid)
     if verdict and (verdict.signed or (verdict.checked and verdict.checked.quorum_inputs)):
         return tag("i", class_="mark operators")
+    if verdict and verdict.refusal:  # dishonest operators may have signed it
+        flow = flow_of(verdict.tx, session.ledger, session.labels)
+        if flow and QUORUM in flow.owners:
+            return tag("i", class_="mark operators")
     height = session.ledger.confirmed_at(txid)
     is_coinbase = height is not None and session.ledger.block(height)[1][0] == txid
     return tag("i", class_="mark reward" if is_coinbase else "mark wallets")

@@ -23,6 +23,10 @@ MAX_LOGGED_REQUESTS = 200
 YES = "yes"
 NOT_NEEDED = "not needed"
 
+IT_WORKED = "it worked"
+WAS_REFUSED = "refused"
+UNANSWERED = "unanswered"
+
 VERDICT_LABELS = {LATE: NOT_NEEDED, SILENT: "no answer", LIED: "a false answer"}
 
 
@@ -37,6 +41,8 @@ class LoggedRequest:
     - `at`: the time, in seconds since 1970.
     - `shares`: each signer's signature shares in hexadecimal, one for each input that the operators
       signed.
+    - `theft`: how an attempted theft ended. Its `outcome` counts the votes, even if it worked.
+    - `broken_rules`: the rules that such a theft breaks.
     """
 
     what: str
@@ -47,6 +53,8 @@ class LoggedRequest:
     refusals: Mapping[str, str]
     at: float = field(default_factory=time.time)
     shares: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    theft: str = ""
+    broken_rules: Sequence[str] = ()
 
     @classmethod
     def from_report(

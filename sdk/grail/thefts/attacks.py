@@ -25,7 +25,7 @@ from grail.protocol.requests.key_frames import commit_frame
 from grail.protocol.rounds.messages import Refusal, Vote
 from grail.quorum.transport import Transport
 from grail.thefts import transactions
-from grail.thefts.operator_poll import poll_operators, request_until_synced
+from grail.thefts.operator_poll import build_log_entry, poll_operators, request_until_synced
 from grail.wallet.account import Account
 
 
@@ -178,7 +178,9 @@ async def ask(session: Session, attack: Attack, transport: Transport, operators:
 
     The signature of each refusal is verified.
     """
-    answers = await poll_operators(session, attack.frame, transport, operators, attack.title)
+    answers = await poll_operators(session, attack.frame, transport, operators)
+    names = [session.file.name_of(key) for key in session.context().roster.keys]
+    session.request_log.append(build_log_entry(answers, attack.title, names))
     others = {
         **answers.failed,
         **{rank: f"operator {rank} did not refuse" for rank in answers.agreed},

@@ -6,8 +6,9 @@ never agree. `net.corrupt(12)` makes 12 operators dishonest.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from grail.apps.zkbtc.peg_in import SETTLE
 from grail.bitcoin.network import REGTEST
@@ -21,18 +22,19 @@ from grail.node.node import VERIFY_REJECTED
 from grail.payments.keys import files
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing
+from grail.payments.request_log import IT_WORKED, UNANSWERED, WAS_REFUSED
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.requests.frames import vote_frame
 from grail.thefts import gates, transactions
-from grail.thefts.gates import SILENT
-from grail.thefts.operator_poll import poll_operators
+from grail.thefts.gates import SILENT, GatePath
+from grail.thefts.operator_poll import build_log_entry, poll_operators
 from grail.wallet.account import Account
 from grail.wallet.names import Pool
 from grail.wallet.payee import HasScript
 
 Loot = Pool | PendingDeposit | HasScript
-"""What can be stolen: the tokens of an app, the bitcoin behind zkBTC (the vault), a deposit, or a
+"""What can be stolen: the funds of an app, the bitcoin behind zkBTC (the vault), a deposit, or a
 coin of a wallet."""
 
 NO_PROOF, HALF = "no proof", "half"
@@ -53,6 +55,7 @@ class Theft(Renderable):
     - `answers`: for each operator, the name of the rule by which it refused, or "" if it agreed
     - `why`, `got`, `expected`: details of the first refusal
     - `receipt`: receipt of the theft, if a quorum agreed and the theft took place
+    - `broken_rules`: the rules of apps and tokens that it breaks, also if nobody checked them
     """
 
     what: str
@@ -62,6 +65,7 @@ class Theft(Renderable):
     got: str = ""
     expected: str = ""
     receipt: Receipt | None = None
+    broken_rules: Sequence[str] = ()
 
     @property
     def succeeded(self) -> bool:
@@ -81,14 +85,23 @@ class Theft(Renderable):
     def _title(self) -> str:
         if BITCOIN in self.answers:
             return f"{self.what}: refused by every Bitcoin node, before any operator is asked"
-        count = len(self.answers)
-        rejections = len(self.refused_by)
         if self.succeeded:
-            approvals = sum(not rule for rule in self.answers.values())
-            return f"{self.what}: it worked. {approvals} of {count} operators agreed"
-        return (
-            f"{self.what}: refused by {rejections} of {count} operators ({self.quorum} must sign)"
-        )
+            return f"{self.what}: it worked. {self._votes}"
+        return f"{self.what}: {self._votes} ({self.quorum} must sign)"
+
+    @property
+    def _votes(self) -> str:
+        answers = [*self.answers.values()]
+        agreed = answers.count("")
+        if self.succeeded:
+            return f"{agreed} of {len(answers)} operators agreed"
+        silent = answers.count(SILENT)
+        if self.refused_by:
+            silence = f", and {silent} did not answer" if silent else ""
+            return f"refused by {len(self.refused_by)} of {len(answers)} operators{silence}"
+        if agreed:
+            return f"{silent} of {len(answers)} operators did not answer, and {agreed} agreed"
+        return "nobody answered"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         if not self.rule:
@@ -99,35 +112,31 @@ class Theft(Renderable):
         return rows
 
     @property
-    def _has_verdict(self) -> bool:
-        """Whether the answers tell which gates the theft has passed."""
-        return self.succeeded or gates.find_gate_index(self.rule) is not None
+    def _path(self) -> GatePath:
+        return GatePath.from_answer(self.rule, self.broken_rules, is_signed=self.succeeded)
 
     def _describe_picture(self) -> Sequence[Sequence[Cell]]:
-        if not self._has_verdict:
+        path = self._path
+        if not path.reached:
             return [("passed", "unknown")]
-        failed_index = gates.find_gate_index(self.rule)
-        passed_names = [gate.label for gate in gates.GATES[:failed_index]]
-        rows: list[Sequence[Cell]] = [("passed", ", ".join(passed_names) or "nothing")]
-        if failed_index is not None:
+        passed_labels = ", ".join(gate.label for gate in path.passed)
+        rows: list[Sequence[Cell]] = [("passed", passed_labels or "nothing")]
+        if path.skipped:
+            rows.append(("not checked", path.skipped_text))
+        if path.failed is not None:
             label = "honest operators checked" if self.succeeded else "failed check"
-            rows.append((label, gates.GATES[failed_index].asks))
+            rows.append((label, path.failed.asks))
         return rows
 
     def _picture(self) -> Html:
-        failed_index = gates.find_gate_index(self.rule)
-        if self._has_verdict:
-            parts = [gates.render_gates(failed_index)]
-        else:
-            parts = [tag("div", "It is unknown which checks this theft passes.")]
-        if failed_index is not None:
-            criterion = gates.GATES[failed_index].asks
-            parts.append(
-                tag(
-                    "div",
-                    f"The honest operators checked: {criterion}" if self.succeeded else criterion,
-                )
-            )
+        path = self._path
+        unknown = tag("div", "It is unknown which checks this theft passes.")
+        parts = [path.render() if path.reached else unknown]
+        if path.skipped:
+            parts.append(tag("div", f"Not checked, and it would have failed: {path.skipped_text}"))
+        if path.failed is not None:
+            prefix = "The honest operators checked: " if self.succeeded else ""
+            parts.append(tag("div", prefix + path.failed.asks))
         if BITCOIN not in self.answers:
             parts += [gates.render_vote_lamps(self.answers), tag("div", self._vote_caption)]
         return Html("".join(parts))
@@ -191,7 +200,8 @@ def _draft_app_or_vault_theft(
         context, contract, app_coins[0], funding, proof=variant != NO_PROOF
     )
     proof_text = "an invalid proof" if assembled.spell and assembled.spell.proofs else "no proof"
-    return f"tries to take all tokens of {name} with {proof_text}", assembled
+    funds = "tokens" if transactions.select_tokens(app_coins[0]) else "sats"
+    return f"tries to take all {funds} of {name} with {proof_text}", assembled
 
 
 def _draft_deposit_theft(
@@ -227,7 +237,8 @@ async def _submit_theft_to_operators(
     scope = session.scope()
     request = await session.request(assembled, thief)
     transport = session.ranked(scope.keys)
-    replies = await poll_operators(session, vote_frame(request), transport, len(scope.keys), title)
+    asked_at = time.time()
+    replies = await poll_operators(session, vote_frame(request), transport, len(scope.keys))
     names = [session.file.name_of(key) for key in scope.keys]
     answers = dict.fromkeys(sorted(names), "")
     answers |= {names[rank]: rejection.rule for rank, rejection in replies.refusals.items()}
@@ -238,11 +249,21 @@ async def _submit_theft_to_operators(
             "theft", request, assembled.fee, assembled.constraints, accounts=(thief.script,)
         )
         receipt = await session.submit(job)
-    first = next(iter(replies.refusals.values()), None)
-    if first is None:
-        return Theft(title, answers, scope.quorum, receipt=receipt)
-    reason, got, expected = map(session.labels.named, (first.message, first.got, first.expected))
-    return Theft(title, answers, scope.quorum, reason, got, expected, receipt)
+    broken_rules = transactions.list_broken_rules(assembled)
+    theft = Theft(title, answers, scope.quorum, receipt=receipt, broken_rules=broken_rules)
+    if first := next(iter(replies.refusals.values()), None):
+        why, got, expected = map(session.labels.named, (first.message, first.got, first.expected))
+        theft = replace(theft, why=why, got=got, expected=expected)
+    # The earlier time keeps a signed theft's own entry, with its signatures, the newest one.
+    entry = replace(
+        build_log_entry(replies, title, names),
+        at=asked_at,
+        txid=str(receipt.txid) if receipt else "",
+        theft=IT_WORKED if receipt else WAS_REFUSED if replies.refusals else UNANSWERED,
+        broken_rules=broken_rules,
+    )
+    session.request_log.append(entry)
+    return theft
 
 
 async def _attempt_unsigned_spend(

@@ -14,6 +14,7 @@ from grail.protocol.requests.frames import Frame, Reply
 from grail.protocol.rounds.messages import Refusal
 from grail.quorum.report import REFUSED
 from grail.quorum.transport import Transport
+from grail.thefts.gates import SILENT
 
 LAGGING_RULES = frozenset({"NotConfirmed", "ViewStale"})
 """Refusals of an operator that has not seen the newest block yet."""
@@ -41,12 +42,9 @@ class OperatorAnswers:
 
 
 async def poll_operators(
-    session: Session, frame: Frame, transport: Transport, operators: int, title: str
+    session: Session, frame: Frame, transport: Transport, operators: int
 ) -> OperatorAnswers:
-    """Send a request to the first `operators` operators, and verify their signed rejections.
-
-    The answers are stored in the session's request log, under the title `title`.
-    """
+    """Send a request to the first `operators` operators, and verify their signed rejections."""
     keys = session.context().roster.keys
     rejections = dict[int, Refusal]()
     approvers = set[int]()
@@ -65,13 +63,9 @@ async def poll_operators(
             failures[operator] = str(exc)
 
     await run_for_each_operator(len(failures), session.scope().quorum, record_answer)
-    answers = OperatorAnswers(
+    return OperatorAnswers(
         dict(sorted(rejections.items())), frozenset(approvers), dict(sorted(failures.items()))
     )
-    session.request_log.append(
-        _build_log_entry(answers, title, [session.file.name_of(key) for key in keys])
-    )
-    return answers
 
 
 async def run_for_each_operator(
@@ -97,17 +91,25 @@ async def run_for_each_operator(
             group.start_soon(run_and_count, operator)
 
 
-def _build_log_entry(answers: OperatorAnswers, title: str, names: Sequence[str]) -> LoggedRequest:
+def build_log_entry(answers: OperatorAnswers, title: str, names: Sequence[str]) -> LoggedRequest:
+    """Return a poll's entry for the request log. `names` has the operators in roster order."""
     votes = {
         **dict.fromkeys(answers.refusals, REFUSED),
         **dict.fromkeys(answers.agreed, YES),
-        **answers.failed,
+        **dict.fromkeys(answers.failed, SILENT),
     }
     refusals = {
         names[rank]: f"{rejection.rule}: {rejection.message}"
         for rank, rejection in answers.refusals.items()
     }
-    outcome = f"{len(answers.refusals)} of {len(votes)} operators refused"
+    groups = (
+        (answers.refusals, "refused"),
+        (answers.agreed, "agreed"),
+        (answers.failed, "did not answer"),
+    )
+    outcome = ", and ".join(
+        f"{len(group)} of {len(votes)} operators {verb}" for group, verb in groups if group
+    )
     return LoggedRequest(
         title, "", outcome, {names[rank]: vote for rank, vote in votes.items()}, {}, refusals
     )

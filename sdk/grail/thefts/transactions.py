@@ -12,12 +12,13 @@ from dataclasses import replace
 
 from grail.apps.zkbtc.deposit import Deposit
 from grail.apps.zkbtc.peg_in import SETTLE, draft_peg_in
+from grail.bitcoin.script import dust_limit
 from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
 from grail.errors import InvalidInput, SpellIncorrect, Unsatisfied
 from grail.protocol.charms import rules
-from grail.protocol.charms.app import TOKEN, App, Contract
+from grail.protocol.charms.app import TOKEN, App, Contract, Data
 from grail.protocol.charms.fact_list import Action
 from grail.protocol.charms.public_inputs import Inputs
 from grail.protocol.charms.rules import CheckedTx
@@ -34,21 +35,23 @@ VAULT_REMAINDER = 100_000
 def draft_app_drain(
     context: Context, contract: Contract, coin: Coin, funding: Purse, *, proof: bool = True
 ) -> Assembled:
-    """Take all tokens that an app guards.
+    """Take all tokens in an app's main UTXO, or its sats if it has no tokens.
 
     With `proof`, the transaction pretends to be an action of the app, and has an invalid proof.
     Without `proof`, or if the transaction fits no action, it has no proof.
     """
-    draft = Draft(context)
-    draft.spend_guarded(contract, coin)
-    draft.pay_guard(contract, coin.sats, {contract.nft: coin.charms[contract.nft]})
-    loot = {app: units for app, units in coin.charms.items() if app.tag == TOKEN}
-    if not loot:
+    tokens = select_tokens(coin)
+    sats = 0 if tokens else coin.sats - CARRIER
+    if not tokens and sats < dust_limit(funding.keep_at):
         raise InvalidInput(
-            "steal supports only apps that hold tokens in their main UTXO, and this one holds none",
-            hint="try it on an exchange, or on net.zkbtc",
+            f"nothing to steal: this app's main UTXO holds no tokens, and only {sats:,} sats",
+            hint="pay into the app first, or try it on an exchange or on net.zkbtc",
         )
-    draft.pay(funding.keep_at, CARRIER, loot)
+    draft = Draft(context)
+    draft.locktime = context.height - 1  # an action that reads the height needs one
+    draft.spend_guarded(contract, coin)
+    draft.pay_guard(contract, coin.sats - sats, {contract.nft: coin.charms[contract.nft]})
+    draft.pay(funding.keep_at, sats or CARRIER, tokens)
     draft.fund(replace(funding, rate=2 * funding.rate))  # the proof makes the transaction larger
     assembled = draft.assemble()
     actions = context.bundles[contract.vk].actions.values() if proof else ()
@@ -56,11 +59,17 @@ def draft_app_drain(
     return next(filter(_is_valid_without_proofs, disguises), assembled)
 
 
+def select_tokens(coin: Coin) -> dict[App, Data]:
+    """Return a coin's tokens, without the states of apps."""
+    return {app: units for app, units in coin.charms.items() if app.tag == TOKEN}
+
+
 def _disguise_as_action(assembled: Assembled, contract: Contract, action: Action) -> Assembled:
     """Make the transaction claim to execute an action. The proof consists of zeros."""
     spell = _get_spell(assembled)
-    inputs = Inputs(args=(0,) * action.args)
-    x = {contract: inputs} if action.args else {}
+    # Input 0 is the app's coin, and the thief's own coins follow.
+    inputs = Inputs(args=(0,) * action.args, signers=(1,) * action.signers)
+    x = {contract: inputs} if action.args or action.signers else {}
     proof = ContractProof(spell.contracts.index(contract), action.number, bytes(PROOF_SIZE))
     return assembled.with_spell(replace(spell, proofs=(proof,), x=x))
 
@@ -185,7 +194,7 @@ def prove_ignoring_rules(assembled: Assembled) -> Assembled:
 
     No proof can be made for a false statement, so zero bytes take the place of such a proof.
     """
-    checked_tx = _compute_facts_ignoring_rules(assembled)
+    checked_tx = _check_ignoring_rules(assembled, {PROOF_RULE})
     spell = _get_spell(assembled)
     proofs = []
     for act in assembled.acts:
@@ -201,9 +210,15 @@ def prove_ignoring_rules(assembled: Assembled) -> Assembled:
     return assembled.with_proofs(proofs)
 
 
-def _compute_facts_ignoring_rules(assembled: Assembled) -> CheckedTx:
-    """Compute what the proofs have to prove, skipping each rule that the transaction breaks."""
-    skipped_rules = {PROOF_RULE}
+def list_broken_rules(assembled: Assembled) -> list[str]:
+    """Return the names of all rules of apps and tokens that a transaction breaks."""
+    broken_rules = set[str]()
+    _check_ignoring_rules(assembled, broken_rules)
+    return sorted(broken_rules)
+
+
+def _check_ignoring_rules(assembled: Assembled, skipped_rules: set[str]) -> CheckedTx:
+    """Compute what the proofs have to prove. Each broken rule is added to `skipped_rules`."""
     while True:
         try:
             return _check_remaining_rules(assembled, skipped_rules)

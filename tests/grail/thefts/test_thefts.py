@@ -174,7 +174,7 @@ def test_rules_of_nested_blocks_are_all_off_until_their_own_block_ends(world: Wo
         assert world.mallory.steal(world.net.zkbtc).rule == "ProofInvalid"
 
 
-def test_an_app_with_only_sats_is_not_called_empty() -> None:
+def test_the_sats_of_an_app_without_tokens_can_be_stolen() -> None:
     class Jar(grail.PooledApp):
         @grail.action
         def tip(self, tx: grail.Call, sats: grail.U64):
@@ -182,6 +182,15 @@ def test_an_app_with_only_sats_is_not_called_empty() -> None:
 
     with grail.local(1, 1, proofs=False, automine=True) as net:
         alice = net.wallet("alice")
-        alice.use((jar := alice.deploy(Jar)).tip(50_000))
-        with pytest.raises(InvalidInput, match="supports only"):
-            net.wallet("bob").steal(jar)
+        bob = net.wallet("bob")
+        jar = alice.deploy(Jar)
+        with pytest.raises(InvalidInput, match="nothing to steal"):
+            bob.steal(jar)
+        alice.use(jar.tip(50_000))
+        assert bob.steal(jar).rule == "ProofInvalid"
+        before = bob.balance().sats
+        with net.without("ProofInvalid"):
+            theft = bob.steal(jar)
+            assert bob.balance().sats == before + 50_000 - theft.receipt.fee
+        assert theft.broken_rules == ["ProofInvalid"]
+        assert "✓</b> proof valid" not in theft._repr_html_()

@@ -20,7 +20,7 @@ from grail.protocol.charms.history import COINBASE
 from grail.storage.store import WALLETS
 from grail.wallet.account import Account
 from grail.wallet.names import DEPOSIT_OF
-from grail.wallet.payee import learn_owners
+from grail.wallet.payee import has_wallet, learn_owners
 
 
 class NamedFlows:
@@ -37,6 +37,8 @@ class NamedFlows:
         with suppress(GrailError):  # only a devnet has a faucet
             faucet = session.faucet()
             session.labels.owners.setdefault(faucet.script, faucet.name)
+            if has_wallet(session.store, faucet.name):  # no wallet's name has a space
+                session.labels.owners[faucet.script] = f"the devnet's {faucet.name}"
 
     def build(self, tx: Tx) -> Flow | None:
         """Return a transaction's flow, or None if the ledger lacks one of its inputs."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Container, Iterator
 from contextlib import suppress
 from itertools import islice
@@ -37,6 +38,7 @@ from grail.page.api.values import (
     to_api_events,
     to_json_value,
 )
+from grail.page.public.session import is_visitor
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.types import OutPoint
@@ -207,6 +209,19 @@ async def open_requested_app(call: ApiCall) -> AsyncDeployedApp:
         message = f"{format_app_name(session, contract)} is a token, and has no state or actions"
         raise NotFound(message, hint="choose an app or a pool")
     return await find_app(session, contract)
+
+
+async def open_app_for_call(call: ApiCall) -> AsyncDeployedApp:
+    """As `open_requested_app`, with the class if this program has it, so that a trace has lines.
+
+    Visitors see no traces, and their rejections must not show the author's source.
+    """
+    app = await open_requested_app(call)
+    plain = call.session.known_apps.classes.get(app.contract)
+    if plain is None or is_visitor(call.session):
+        return app
+    description = dataclasses.replace(app.description, python=plain)
+    return AsyncDeployedApp(call.session, description, app.contract)
 
 
 def to_api_coin(view: CoinView) -> Coin:

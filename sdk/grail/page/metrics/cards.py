@@ -136,7 +136,7 @@ def _render_token_lists(values: Sequence[MetricValue]) -> str:
             for value in values
             if value.name == name and (value.number != 0 or value.is_beyond_limit)
         ]
-        items = items or [tag("dd", "None", class_="soft")]
+        items = items or [tag("dd", "Nothing", class_="soft")]
         lists.append(tag("div", tag("dt", format_label(name)), *items, data_metric=name))
     return tag("dl", *lists, class_="token-lists") if lists else ""
 
