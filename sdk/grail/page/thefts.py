@@ -41,7 +41,9 @@ def render_zkbtc_theft_forms(session: Session) -> Html:
         )
         deposit_form = _render_form("steal-deposit", app_id, fields, output="stolen")
     # A successful theft spends the deposit, so its result must outlive the form.
-    deposit_part = join(tag("div", deposit_form), render_form_output(id="stolen"))
+    deposit_part = tag(
+        "div", tag("div", deposit_form), render_form_output(id="stolen"), class_="padded"
+    )
     return join(
         _render_fold("Simulate a theft", "the vault's bitcoin", _render_form("steal", app_id, ())),
         _render_fold("Simulate the theft of a deposit", "a deposit's zkBTC", deposit_part),

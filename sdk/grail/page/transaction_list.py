@@ -47,7 +47,7 @@ def _render_row(session: Session, tx: Tx, flow: Flow | None, units: ViewUnits) -
     action_link = link(action, "transactions", str(tx.txid))
     doubt = ""
     if flow and flow.doubt:
-        doubt = tag("div", f"tokens not shown: {flow.doubt}", class_="bad")
+        doubt = tag("div", f"tokens not shown: {session.labels.named(flow.doubt)}", class_="bad")
     signers = flow.signed if flow else ""
     fee = compute_fee(flow)
     fee_parts = [f"{fee:,} ", tag("span", "sats", class_="soft")] if fee else []

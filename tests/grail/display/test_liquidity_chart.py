@@ -60,3 +60,10 @@ def test_it_is_a_table_in_a_terminal_and_keeps_names_as_text():
     assert "&lt;b&gt;" in chart._repr_html_()
     assert chart.to_frame()["liquidity"].tolist() == [300, 400, 100]
     assert "No liquidity" in make_chart([], 100)._repr_html_()
+
+
+def test_a_flipped_chart_has_one_notation():
+    chart = make_chart([((58_903.29, 66_016.0), 5)], 61_061.0).flip()
+    labels = [text.text for text in parse_svg(chart).iter("text")]
+    assert len(labels) > 2
+    assert all(re.fullmatch(r"(now )?0\.0000\d+", label) for label in labels)

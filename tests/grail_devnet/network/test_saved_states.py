@@ -11,6 +11,7 @@ import pytest
 
 from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.storage.network_file import ENDED, FILE, NetworkFile
+from grail.storage.store import SHARED_LINK, DiskStore
 from grail_devnet.network import saved_states
 from grail_devnet.network.state import FUNDED_DIR, Claim
 
@@ -32,6 +33,17 @@ def test_a_state_takes_the_place_of_what_is_there_once_it_is_whole(network: Path
     saved_states.restore("before", network, lambda: ended.append((network / "wallet").read_text()))
     assert ended == ["now"]
     assert (network / "wallet").read_text() == "before"
+
+
+def test_V10_a_state_neither_has_nor_replaces_the_shared_link(network: Path) -> None:
+    store = DiskStore(network)
+    store.write(SHARED_LINK, b"old")
+    assert not (saved_states.save(network, "shared") / SHARED_LINK).exists()
+    store.write(SHARED_LINK, b"new")
+    saved_states.restore("shared", network)
+    assert store.read(SHARED_LINK, secret=True) == b"new"
+    saved_states.restore_and_start("shared", network, lambda: None, lambda: None)
+    assert store.read(SHARED_LINK, secret=True) == b"new"
 
 
 def test_a_disk_that_takes_no_copy_costs_nothing(
