@@ -47,7 +47,7 @@ ELSEWHERE = {
 }
 """The pages whose Python another test file runs, or finds in an app that tests run."""
 
-SLOW = {"docs/how-to/audit.md", "docs/how-to/batch-auctions.md"}
+SLOW = {"docs/how-to/audit.md"}
 
 
 @pytest.mark.parametrize(

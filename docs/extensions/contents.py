@@ -104,6 +104,7 @@ TREES = {
     },
     "docs/internals/README": {
         "": [
+            "glossary",
             "protocol",
             "invariants",
             "threats",

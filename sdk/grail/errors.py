@@ -253,7 +253,7 @@ class PasskeyInvalid(RuleBroken):
 class CeremonyInvalid(RuleBroken):
     """A key of a ceremony, or its powers of tau, cannot be used.
 
-    docs/how-to/trusted-setup.md lists the checks.
+    docs/internals/ceremony-checks.md lists the checks.
 
     `file` is the file's path. If one contribution is false, `number` is its place in the key, from
     1, and `contributor` the name that it shows. `reason` is the message without these.

@@ -1,6 +1,6 @@
 """Joins a network of independent operators by its invite.
 
-docs/how-to/run-an-operator.md lists the checks.
+docs/internals/founding-checks.md lists the checks.
 
 An invite is the hash of a charter, and some URLs. The user's own node says who the operators are,
 so the hosts at these URLs are trusted for nothing. Nothing is saved until all checks have passed.

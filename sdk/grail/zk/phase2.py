@@ -89,7 +89,7 @@ class PowersOfTau:
     def verify(self, r1cs: bytes, zkey: bytes) -> tuple[Contribution, ...]:
         """Verify a key link by link, and return its contributions (threat Z9).
 
-        Raises `CeremonyInvalid`. docs/how-to/trusted-setup.md lists the checks.
+        Raises `CeremonyInvalid`. docs/internals/ceremony-checks.md lists the checks.
         """
         key_contributions = read_contributions(zkey)
         try:

@@ -66,7 +66,7 @@ Unlike `history`, it trusts transactions that a quorum signed.
 
 In the table, `request` is a signing request (evidence.py) as bytes. Signed messages, such as a
 Vote, are bytes too. A family is a transaction in all its versions that differ only in the amount of
-the change output. docs/reference/glossary.md explains the other terms. The length of a frame is
+the change output. docs/internals/glossary.md explains the other terms. The length of a frame is
 checked before memory is allocated for it (threat A14).
 """
 

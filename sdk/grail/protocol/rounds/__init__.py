@@ -1,4 +1,4 @@
 """The rounds in which operators decide which of several transactions they sign.
 
-docs/reference/glossary.md explains the terms: ballot, decision, epoch, family, lock, scope.
+docs/internals/glossary.md explains the terms: ballot, decision, epoch, family, lock, scope.
 """
