@@ -47,7 +47,6 @@ def test_a_play_wallet_swaps_provides_and_leaves(tab, version):
         assert "too old" not in tab.read_text()
         tab.press("Use a play wallet")
         tab.wait_for_text("10,000.00", "#holds")
-        tab.collect_errors()
         address = tab.run("return document.getElementById('toolbar').dataset.address")
 
         tab.type("You pay", "600")

@@ -55,10 +55,8 @@ class WebKitTab:
         return self.send("execute/sync", script=script, args=arguments)
 
     def open(self, url):
+        """Load a page, and collect its uncaught errors from then on. The driver has no console."""
         self.send("url", url=url)
-
-    def collect_errors(self):
-        """Collect uncaught errors in `errors`, until the page is left. The driver has no console."""
         self.run(COLLECT_ERRORS)
 
     @property
