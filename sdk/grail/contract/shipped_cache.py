@@ -14,7 +14,7 @@ from grail import codec
 from grail.contract.circuits import memory
 from grail.contract.circuits.compiler import has_compiler_changed, manifest_name
 from grail.contract.circuits.key_cache import Cache
-from grail.contract.compiled import app_bytes, compression
+from grail.contract.compiled import compression, parsed_cache
 from grail.contract.compiled.description import Description
 from grail.contract.execution import app_cache
 from grail.contract.pooled_app import PooledApp
@@ -56,9 +56,7 @@ def parse_description(packed: bytes, bundle: bytes) -> Description:
     entry = _parsed.get(key)
     if entry is None:
         with _parse_lock:
-            description = _in_use.get(key) or app_bytes.parse(
-                compression.unpack(packed), Bundle.parse(bundle)
-            )
+            description = _in_use.get(key) or parsed_cache.load_or_parse(packed, bundle)
             _in_use[key] = description
         entry = description, len(packed) + app_cache.estimate_app_size(description)
     with _lock:

@@ -69,7 +69,7 @@ def test_threads_that_open_one_app_parse_it_once(monkeypatch):
         time.sleep(0.1)
         return description
 
-    monkeypatch.setattr(shipped_cache.app_bytes, "parse", parse_slowly)
+    monkeypatch.setattr(shipped_cache.parsed_cache, "load_or_parse", parse_slowly)
     with ThreadPoolExecutor(4) as threads:
         list(threads.map(lambda _: shipped_cache.parse_description(*key), range(4)))
     assert len(parsed) == 1

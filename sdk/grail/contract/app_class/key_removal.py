@@ -87,6 +87,17 @@ def record_trace(
         }
 
 
+def list_removing_maps(app: type[Pooled]) -> list[str]:
+    """Return the maps that must remove keys, by the last trace of a class."""
+    return sorted(_trace_results.get(app, ([], ()))[1])
+
+
+def restore_removing_maps(app: type[Pooled], removing: Collection[str]) -> None:
+    """Adopt what another process has traced. A simulation still traces the class itself."""
+    if list_removing_maps(app) != sorted(removing):
+        _trace_results[app] = [], frozenset(removing)
+
+
 def find_soft_deletes(code: AppCode) -> Iterator[Doubt]:
     """Yield a warning for each map in which, by the last trace, `del` only empties a value."""
     for name, line in _soft_deletes.get(code.app, {}).items():

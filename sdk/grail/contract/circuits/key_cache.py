@@ -22,7 +22,7 @@ from grail.storage.private_files import cache_root, check_private, private_folde
 _DIGEST_SIZE = 32
 
 _CACHE_FILE_NAME = re.compile(
-    r"[0-9a-f]{64}\.(about|app|files|gwp|large|method|path|pk|r1cs|reach|same)"
+    r"[0-9a-f]{64}\.(about|app|files|gwp|large|method|opened|parsed|path|pk|r1cs|reach|same)"
 )
 """The names of the files that the compiler can make again."""
 

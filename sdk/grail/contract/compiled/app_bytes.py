@@ -248,13 +248,20 @@ def _encode_byte_strings(items: Sequence[SizedBytes]) -> list[SizedBytes]:
     ]
 
 
-def _read_circuits(version: int, methods: Any, circuits: Any) -> None:
+def _list_circuit_slots(value: Any) -> list[tuple[Any, int, int]]:
+    """Return each row that has a circuit, with the indexes of its constraints and its program."""
+    methods, circuits = (value if value[0] == 1 else value[1])[5:7]
+    view_paths = (path for method in methods for path in method[5] if len(path) > 2 and not path[1])
+    return [(circuit, 5, 6) for circuit in circuits] + [(path, 14, 13) for path in view_paths]
+
+
+def _read_circuits(value: Any) -> None:
     """Replace each constraint system by its `CircuitBytes` and its number of wires, in place.
 
     All circuits are measured before the first is expanded, and only one is expanded at a time.
     """
-    view_paths = (path for method in methods for path in method[5] if len(path) > 2 and not path[1])
-    slots = [(circuit, 5, 6) for circuit in circuits] + [(path, 14, 13) for path in view_paths]
+    version = value[0]
+    slots = _list_circuit_slots(value)
     budget = compact.ExpansionBudget()
     for row, r1cs_index, program_index in slots:
         r1cs = row[r1cs_index]
@@ -305,27 +312,49 @@ def read_path(value: Any, circuit: CompiledCircuit, journal: Journal | None) -> 
 
 def parse(raw: bytes, bundle: Bundle) -> Description:
     """Read the description of this bundle's app. Raises `DecodeError`."""
+    return parse_with_value(raw, bundle)[0]
+
+
+def parse_with_value(raw: bytes, bundle: Bundle) -> tuple[Description, Any]:
+    """As `parse`. Also returns the decoded value, in which each circuit is a `CircuitBytes`."""
     if hashlib.sha256(raw).digest() != bundle.about:
         raise DecodeError(
             "hash mismatch: an app's description is not the one that its bundle names"
         )
     try:
         value = codec.decode(raw, max_bytes=compression.MAX_UNPACKED, max_items=codec.MAX_ITEMS)
-        value, trades = _split_off_trades(value)
-        well_formed.check_description(description := _decode_description(value, bundle))
-        return attach_trades(description, trades)
+        body, trades = _split_off_trades(value)
+        description = _decode_description(body, bundle, _read_circuits)
+        well_formed.check_description(description)
+        return attach_trades(description, trades), value
     except GrailError as exc:
         raise DecodeError(f"an app's description: {exc}") from exc
     except Exception as exc:  # a stranger's value can have any shape
         raise DecodeError(f"an app's description is malformed: {exc}") from exc
 
 
-def _decode_description(value: Any, bundle: Bundle) -> Description:
+def read_checked_value(
+    value: Any, bundle: Bundle, decode_circuit: Callable[[Any], CircuitBytes]
+) -> Description:
+    """Read a value of `parse_with_value` from the user's own cache, without its slow checks."""
+
+    def decode_circuits(body: Any) -> None:
+        for row, index, _ in _list_circuit_slots(body):
+            encoded, wires = row[index]
+            row[index] = decode_circuit(encoded), wires
+
+    body, trades = _split_off_trades(value)
+    return attach_trades(_decode_description(body, bundle, decode_circuits), trades)
+
+
+def _decode_description(
+    body: Any, bundle: Bundle, read_circuits: Callable[[Any], None]
+) -> Description:
     journal = None
     accesses = []
-    outer_version = value[0]
-    if outer_version in (2, 3, _FOLDED_VERSION):
-        _, value, section, accesses = value
+    value = body
+    if body[0] in (2, 3, _FOLDED_VERSION):
+        _, value, section, accesses = body
         journal = journal_bytes.read_journal(section, bundle.main_kind.fields, _read_identifier)
     version, name, coins, escrow, tokens, methods, circuits, *optional = value
     [section] = optional or [[]]
@@ -341,7 +370,7 @@ def _decode_description(value: Any, bundle: Bundle) -> Description:
         raise DecodeError(f"got version {version}, expected 1 to {_FOLDED_VERSION}")
     if len(coins) > MAX_KINDS:
         raise DecodeError(f"got {len(coins):,} classes of coins, expected at most {MAX_KINDS}")
-    _read_circuits(outer_version, methods, circuits)
+    read_circuits(body)
     compiled = {}
     for action, constraints, wires, facts, private, (raw, _), _ in circuits:
         files = KnownFiles.of(raw)

@@ -142,11 +142,11 @@ class CompiledPath:
         lines = [(claim.file, claim.line) for claim in self.execution_path.claims]
         if not new_lines.keys() >= {*lines, *self.ignored_comparisons}:
             return None
-        circuit = _with_cached_files(self.circuit, self.execution_path.raw, trace)
+        circuit = with_cached_files(self.circuit, self.execution_path.raw, trace)
         ignored = {
             new_lines[line]: is_ignored for line, is_ignored in self.ignored_comparisons.items()
         }
-        path = _replace_source_lines(self.execution_path, [new_lines[line] for line in lines])
+        path = replace_source_lines(self.execution_path, [new_lines[line] for line in lines])
         return CompiledPath(fingerprint, path, circuit, ignored, self.unused)
 
 
@@ -246,12 +246,13 @@ def compile_and_drop_trace(files: Files, trace: Retrace, *, is_short: bool) -> C
     circuit = files.compiled()
     traced = files.raw
     assert isinstance(traced, TracedBytes)
-    return _with_cached_files(circuit, traced.without_trace(is_short=is_short), trace)
+    return with_cached_files(circuit, traced.without_trace(is_short=is_short), trace)
 
 
-def _with_cached_files(
+def with_cached_files(
     circuit: CompiledCircuit, raw: CircuitBytes, trace: Retrace
 ) -> CompiledCircuit:
+    """Return the circuit with these bytes. `trace` finds the line of a rule that fails."""
     # Without `digest=`, `replace` would read the digest, and so compute it.
     return replace(circuit, digest=None, _files=_CachedFiles(raw, trace))
 
@@ -287,7 +288,8 @@ class _CachedFiles(KnownFiles):
             circuit.solve(inputs)
 
 
-def _replace_source_lines(path: ExecutionPath, lines: Iterable[SourceLine]) -> ExecutionPath:
+def replace_source_lines(path: ExecutionPath, lines: Iterable[SourceLine]) -> ExecutionPath:
+    """Return the path with one of these lines for each of its rules."""
     claims = (
         replace(claim, file=file, line=line)
         for claim, (file, line) in zip(path.claims, lines, strict=True)
@@ -410,7 +412,7 @@ def load_path(
         labels = tuple(facts), tuple(private), tuple(map(tuple, free))
         files = _CachedFiles(raw, trace)
         circuit = CompiledCircuit(name, constraints, wires, *labels, None, vk, files)
-        path = _replace_source_lines(app_bytes.read_path(encoded_path, circuit, journal), lines)
+        path = replace_source_lines(app_bytes.read_path(encoded_path, circuit, journal), lines)
         return CompiledPath(
             PathFingerprint(key, tuple(map(tuple, trial_lines))),
             replace(path, answer_type=answer_type),
