@@ -3,6 +3,7 @@
 import importlib.util
 import sys
 import warnings
+from pathlib import Path
 
 import pytest
 
@@ -231,8 +232,8 @@ def test_a_warning_that_was_given_or_ignored_before_appears_for_each_new_process
 
 def test_a_file_that_was_edited_without_a_reload_gets_its_warning(net, load, jar):
     app = load()
-    with open(app.tip.__code__.co_filename, "w", encoding="utf-8") as file:
-        file.write(APP.replace("an odd tip", "a very odd tip"))
+    file = Path(app.tip.__code__.co_filename)
+    file.write_text(APP.replace("an odd tip", "a very odd tip"), encoding="utf-8")
     with pytest.warns(UserWarning, match="was edited"):
         net.app(jar, app)
 
@@ -248,7 +249,7 @@ def test_a_deploy_and_a_verification_compile_after_an_opening(net, load, jar, wo
 
 
 @pytest.mark.parametrize("damage", ["flipped", "truncated", "swapped", "unwritable"])
-def test_an_unusable_cache_only_costs_time(net, load, jar, work, folder, damage):
+def test_an_unusable_cache_only_costs_time(net, load, jar, work, *, folder, damage):
     files = sorted(folder.iterdir())
     assert {file.suffix for file in files} == {".opened", ".parsed"}
     contents = [file.read_bytes() for file in files]
