@@ -273,6 +273,12 @@ def _describe_small_peg_out(error: GrailError, reader: Reader, text: ErrorText) 
     return ErrorText(text.title, message, f"peg out about {minimum} or more")
 
 
+def _describe_reused_key(_error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
+    message = "This form has already sent a call with other input. Nothing was paid now."
+    hint = "check that call under Pending calls or Unanswered calls before you send another"
+    return ErrorText(text.title, message, hint)
+
+
 def _describe_conflict(_error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
     message = "Other calls or new blocks came first on every attempt."
     return ErrorText("Not done", message, text.hint, text.rule)
@@ -297,6 +303,7 @@ _DESCRIBERS: Final[Mapping[str, Callable[[GrailError, Reader, ErrorText], ErrorT
     "no_route": _describe_no_route,
     "amount_needed": _describe_needed_amount,
     "peg_out_too_small": _describe_small_peg_out,
+    "key_reused": _describe_reused_key,
     "conflict": _describe_conflict,
     "chain_full": _describe_full_chain,
     "quorum_not_reached": _describe_missing_quorum,

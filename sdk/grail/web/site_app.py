@@ -204,7 +204,8 @@ class SiteApp:
         except GrailError as exc:
             if is_json:
                 return JSONResponse({"error": str(exc), "hint": exc.hint}, 400)
-            return self._make_html_response(replace(failed(exc), title="Not done"), request, 400)
+            page = replace(failed(exc), title="Not done")
+            return self._make_html_response(page, request, 400, live=False)  # its path has no view
         if isinstance(result, str):
             return RedirectResponse(self._get_relative_root(request) + result, 303)
         return JSONResponse(dict(result))

@@ -83,6 +83,19 @@ def test_the_author_reads_the_line_of_a_rule_and_a_program_gets_no_display(net):
         assert served.http.post("apps/LOANS/preview/borrow", **request).json() == error
 
 
+def test_an_invalid_name_for_a_restore_gets_its_hint_and_no_live_updates(net):
+    with Served(net) as served:
+        page = served.http.post(f"{served.url}restore", data={"wallet": "My Wallet"}).text
+    assert "a-z" in page
+    assert "page.js" not in page  # it would report a lost server
+
+
+def test_a_visitors_wallet_has_no_sats_of_zkbtc_beside_btc(visitor):
+    view = visitor.http.get("wallets/my-wallet").text
+    assert "sats of zkBTC" not in re.sub(r"<[^>]*>", "", view)
+    assert not re.search(r"<td[^>]*>BTC of zkBTC", view)
+
+
 def test_a_visitor_is_not_told_to_start_the_network(net):
     stopped = Unavailable("not running", hint="grail devnet start --name x resumes it")
     assert "grail" not in str(describe_error(stopped, Reader(is_visitor=True)))

@@ -170,6 +170,7 @@ def summarize_call(session: Session, job: Outgoing) -> str:
     title = f"{owner}'s {name} {str(job.txid)[:8]}" if owner else f"{name} {str(job.txid)[:8]}"
     if flow is None or not owner:
         return title
+    flow = flow.for_display()
     changes = flow.gets(owner, job.fee)
     recipients = sorted(
         {part.whose for part in flow.made} - {part.whose for part in flow.spent} - {NOBODY, owner}
@@ -252,7 +253,7 @@ async def retry(call: ApiCall, body: RetryRequest) -> Receipt:
         too_old_hint = TOO_OLD_PEG_IN_HINT if job and job.what == PEG_IN else TOO_OLD_HINT
         exc.hint = too_old_hint if is_outdated else RETRY_LATER_HINT
         raise
-    return await to_api_receipt(wallet, receipt)
+    return await to_api_receipt(wallet, receipt, in_btc=call.in_btc)
 
 
 async def cancel(call: ApiCall, body: CancelRequest) -> Cancellation:

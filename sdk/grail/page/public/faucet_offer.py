@@ -28,8 +28,10 @@ class FaucetOffer:
 
     def describe(self, labels: Labels) -> str:
         """List the amounts."""
-        tokens = (amount(units, labels.denomination(token)) for token, units in self.tokens.items())
-        return " and ".join((amount(self.sats), *tokens))
+        amounts = {labels.show(token): units for token, units in self.tokens.items()}
+        tokens = labels.denominations.for_display(amounts)
+        texts = (amount(units, tokens.of(name)) for name, units in amounts.items())
+        return " and ".join((amount(self.sats), *texts))
 
 
 async def read_faucet_offer(
