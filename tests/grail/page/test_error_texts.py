@@ -85,7 +85,9 @@ def test_the_author_reads_the_line_of_a_rule_and_a_program_gets_no_display(net):
 
 def test_an_invalid_name_for_a_restore_gets_its_hint_and_no_live_updates(net):
     with Served(net) as served:
-        page = served.http.post(f"{served.url}restore", data={"wallet": "My Wallet"}).text
+        headers = {"Origin": "/".join(served.url.split("/")[:3]), "Sec-Fetch-Site": "same-origin"}
+        form = {"wallet": "My Wallet"}
+        page = served.http.post(f"{served.url}restore", data=form, headers=headers).text
     assert "a-z" in page
     assert "page.js" not in page  # it would report a lost server
 
