@@ -26,6 +26,8 @@ from grail.contract.reflection.instructions import (
 FunctionNode = ast.FunctionDef | ast.Lambda
 
 _PRIVATE_IN_MARIMO = re.compile(r"_cell_[A-Za-z0-9]+(_.*)")
+_FUNCTION_NODES = ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda
+
 _AUTORELOAD_CLASS = "__autoreload_class__"
 
 
@@ -125,13 +127,22 @@ def _iter_enclosing_statements(body: list[ast.stmt], tree: FunctionNode) -> Iter
 
 @lru_cache(64)
 def _list_functions(root: ast.AST) -> list[Any]:
-    kinds = ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda
-    return [node for node in ast.walk(root) if isinstance(node, kinds)]
+    return [node for node in ast.walk(root) if isinstance(node, _FUNCTION_NODES)]
 
 
 def list_functions_at(module: ast.Module, line: int) -> list[FunctionNode]:
     """Return the functions that begin at a line, the outermost first."""
-    return [node for node in _list_functions(module) if get_first_line(node) == line]
+    nodes: list[ast.AST] = [module]
+    for node in nodes:  # the list grows meanwhile
+        nodes += (child for child in ast.iter_child_nodes(node) if _may_span(child, line))
+    functions: list[Any] = [node for node in nodes if isinstance(node, _FUNCTION_NODES)]
+    return [node for node in functions if get_first_line(node) == line]
+
+
+def _may_span(node: ast.AST, line: int) -> bool:
+    if not isinstance(node, ast.stmt):
+        return True
+    return get_first_line(node) <= line <= (node.end_lineno or line)
 
 
 def find_definition(module: ast.Module, code: CodeType) -> FunctionNode | None:
