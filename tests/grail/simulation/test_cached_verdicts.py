@@ -2,15 +2,18 @@
 
 import warnings
 from contextlib import ExitStack
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 from sample_apps.written_apps import write_app
 
 import grail
 from grail.contract.app_class.method_cache import MethodCache
-from grail.contract.checks import ignored_code, pitfalls
+from grail.contract.checks import ignored_code, limit_forecast, limits, pitfalls, size_bounds
+from grail.contract.checks.budget import OutOfBudget
+from grail.contract.circuits import compact
 from grail.contract.circuits.key_cache import Cache
+from grail.contract.execution import branches
 from grail.contract.pipeline import pooled_compiler
 from grail.simulation import compiling
 
@@ -32,6 +35,10 @@ def count_events(extra=0):
 def is_small(n):
     assert n > 0
     return n < 100
+
+class Side(enum.Enum):
+    BUY = 1
+    SELL = 2
 
 class Base:
     EXTRA = 0
@@ -55,6 +62,16 @@ def fill(self, tx, keys: Keys):
 
 def _flag(self, n):
     return n > 3
+
+side: Side = Side.BUY
+
+@action
+def bump(self, tx, step: U64):
+    assert self.side == Side.BUY
+    self.total += step + 1
+
+def half(self, n: U64):
+    return n // 2
 """
 BODY = """
 assert is_small(n)
@@ -79,6 +96,14 @@ EDITS = {
     "refund": ("REFUND = 1", "REFUND = 0"),
     "departure": ("return n > 3", "return ~(n in (1, 2))"),
     "ignored answer": ("assert is_small(n)", "is_small(n)"),
+    "dead rule in an action that writes": (
+        "for key in keys:",
+        "for key in keys:\n        assert key is not None",
+    ),
+    "dead rule in an action that computes": ("self.side == Side.BUY", "self.side != 'SELL'"),
+    "field's type": ("side: Side = Side.BUY", "side: U64 = 1"),
+    "mistake in an action that computes": ("step + 1", "int(step * 0.5)"),
+    "mistake in a view": ("n // 2", "int(n * 0.5)"),
 }
 
 
@@ -95,7 +120,7 @@ def write(old="", new=""):
 def deploy(app):
     """Deploy as a new process does. Returns its warnings or error, and the slow checks that have run."""
     slow_checks = [
-        (pooled_compiler, "_attempt_forecast"),
+        (pooled_compiler, "Survey"),
         (ignored_code, "find_departures"),
         (pitfalls, "find_exact_refunds"),
     ]
@@ -122,10 +147,93 @@ def test_an_unchanged_class_is_checked_once_wherever_its_lines_are():
 def test_an_edit_warns_with_a_warm_cache_as_with_none_and_on_every_run(name):
     assert deploy(write())[0] == []
     app = write(*EDITS[name])
-    with patch.object(Cache, "load", return_value=None), patch.object(Cache, "store"):
-        expected, _ = deploy(app)
+    expected = deploy_cold(app)
     assert expected
     assert [deploy(app)[0] for _ in range(2)] == [expected] * 2
+
+
+def deploy_cold(app):
+    with patch.object(Cache, "load", return_value=None), patch.object(Cache, "store"):
+        return deploy(app)[0]
+
+
+def list_traced_methods(app):
+    with patch.object(branches, "find_execution_paths", wraps=branches.find_execution_paths) as spy:
+        assert deploy(app)[0] == []
+    return {call.args[1] for call in spy.call_args_list}
+
+
+ALL_METHODS = {"deploy", "state", "put", "fill", "bump", "half"}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("step + 1", "step + 2", {"bump"}),
+        ("key + 1", "key + 2", {"fill"}),
+        ("n > 3", "n > 4", {"put"}),
+        ("COUNT = 2", "COUNT = 3", {"put"}),
+        ("step: U64", "step: I64", ALL_METHODS),
+        ("capacity=7", "capacity=70", ALL_METHODS),
+        ("Length(1, 2)", "Length(1, 3)", ALL_METHODS),
+    ],
+)
+def test_an_edit_traces_only_the_methods_that_it_can_change(monkeypatch, old, new, expected):
+    monkeypatch.setattr(compiling, "check_without_keys", Mock(side_effect=OutOfBudget))
+    assert list_traced_methods(write()) == ALL_METHODS
+    assert list_traced_methods(write(old, new)) == expected
+
+
+def write_pair(body):
+    """Return a class whose action `other` has four paths, beside the action `put`."""
+    other = "@action\ndef other(self, tx, n: U64):\n    self.sizes[n] = 1\n    " + PAYMENTS
+    return write_app(body, members=f"sizes: Map[U64, U64] = Map(capacity=7)\n{other}")[0]
+
+
+PAYMENTS = "for i in range(2): n > i and tx.pay_out(SATS, 999, to=tx.sender)"
+
+
+@pytest.mark.parametrize("total", ["paths", "size"])
+def test_a_total_counts_the_actions_that_an_edit_has_not_changed(monkeypatch, total):
+    edit = f"self.sizes[n] = 1\n{PAYMENTS}"
+    if total == "paths":
+        for module in (limits, limit_forecast):
+            monkeypatch.setattr(module, "MAX_ACTIONS", 6)
+    else:
+        paths = pooled_compiler.trace_trials(write_pair(edit)).action_paths["other"]
+        monkeypatch.setattr(
+            compact, "MAX_EXPANDED", size_bounds.bound_size(paths).r1cs_bytes * 3 // 2
+        )
+    assert deploy(write_pair("self.total = n"))[0] == []
+    app = write_pair(edit)
+    [warning] = deploy_cold(app)
+    assert deploy(app)[0] == [warning]
+
+
+@pytest.mark.parametrize(("budget", "is_found"), [(45_000, False), (90_000, True)])
+def test_a_cached_action_uses_up_the_budget_as_its_trace_did(monkeypatch, budget, is_found):
+    """Each action takes about 30,000, and the one with the mistake comes second."""
+    monkeypatch.setattr(compiling, "FORECAST_BUDGET", budget)
+    costly = "self.sizes[n] = sum((n + i) // 7 for i in range(COUNT))"
+
+    def write_costly(rule):
+        other = f"@action\ndef other(self, tx, n: U64):\n    {costly}"
+        members = f"sizes: Map[U64, U64] = Map(capacity=7)\n{other}"
+        return write_app(f"{costly}\n{rule}", "COUNT = 100", members)[0]
+
+    deploy(write_costly(""))
+    app = write_costly("assert n is not None")
+    assert [bool(deploy_cold(app)), bool(deploy(app)[0])] == [is_found] * 2
+
+
+@pytest.mark.parametrize("name", [name for name in EDITS if name.startswith(("dead", "mistake"))])
+def test_a_large_class_is_rejected_as_on_a_chain(name):
+    app = write(*EDITS[name])
+    with pytest.raises(grail.errors.InvalidInput) as on_chain:
+        pooled_compiler.describe_for_deploy(app)
+    with pytest.raises(grail.errors.InvalidInput) as simulated:
+        grail.simulate().wallet("alice").deploy(app)
+    assert str(on_chain.value) in str(simulated.value)
 
 
 def test_a_constant_that_changes_after_the_definition_counts():

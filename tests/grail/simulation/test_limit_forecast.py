@@ -95,14 +95,18 @@ def test_a_method_that_fits_only_with_forks_gets_no_warning(alice, traces):
     pooled_compiler.check_without_keys(app)
 
 
-def test_an_action_that_only_computes_is_not_traced(alice, traces):
-    alice.deploy(define_app("n: U64", "self.total = grail.isqrt(n)"))
-    assert traces("go") == 0
+def test_an_action_that_only_computes_is_traced_only_briefly(alice, monkeypatch):
+    monkeypatch.setattr(compiling, "FORECAST_BUDGET", 80_000)
+    slow = "for i in range(100): self.total = grail.isqrt(n + i)"
+    mistake = "self.total = int(n * 0.5)"
+    alice.deploy(define_app("n: U64", slow, mistake))
+    with pytest.raises(InvalidInput):
+        alice.deploy(define_app("n: U64", mistake, slow))
 
 
 def test_a_class_whose_trials_fit_the_budget_gets_no_forecast(alice, monkeypatch):
     monkeypatch.setattr(compiling, "BUDGET", 20_000)
-    with patch.object(compiling, "forecast_limits") as forecast:
+    with patch.object(compiling, "forecast_limits", return_value=False) as forecast:
         alice.deploy(define_app("n: U64", "self.a[n] = self.b[n] = 1", capacity=10**7))
     forecast.assert_not_called()
 

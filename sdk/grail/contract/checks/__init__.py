@@ -36,6 +36,7 @@ Limits and errors:
 
 - `limits`: the protocol's limits. `size_limits`, `size_bounds`: the size of circuits.
 - `budget`, `limit_forecast`, `removal_forecast`: keep the check at a simulated deploy quick.
+- `survey`, `method_versions`: whether a large class needs more, and what an edit must repeat.
 - `all_mistakes`: reports all of a class's errors at once.
 - `python_version`: warns of a Python that is newer than the compiler's tests.
 """

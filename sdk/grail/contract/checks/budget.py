@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass
 from types import FrameType
 from typing import Any
 
@@ -28,18 +29,25 @@ class OutOfBudget(BaseException):
     """Ends a check. It is not an `Exception`, which the compiler would take for the app's error."""
 
 
+@dataclass
+class Work:
+    """The work of a block so far."""
+
+    done: int = 0
+
+
 @contextmanager
-def limit_work(app: type[Pooled], budget: int, *, counts_steps: bool = True) -> Iterator[None]:
+def limit_work(app: type[Pooled], budget: int, *, counts_steps: bool = True) -> Iterator[Work]:
     """Raise `OutOfBudget` once a block has traced too much, or the app's loops run too long.
 
     Counting the steps of loops needs a trace function, which doubles the time of the SDK's code.
     """
-    budget_left = budget
+    total = Work()
     work_by_circuit: dict[Circuit, int] = {}
 
     def charge_work(work: int) -> None:
-        nonlocal budget_left
-        if (budget_left := budget_left - work) < 0:
+        total.done += work
+        if total.done > budget:
             raise OutOfBudget
 
     def count_statements(circuit: Circuit) -> None:
@@ -73,7 +81,7 @@ def limit_work(app: type[Pooled], budget: int, *, counts_steps: bool = True) -> 
     token = size_check.set(count_statements)
     try:
         with debuggers.use_trace_function(trace_frame) if files_with_loops else nullcontext():
-            yield
+            yield total
     finally:
         size_check.reset(token)
 

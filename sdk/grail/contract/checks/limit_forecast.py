@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.layout import Layout
@@ -38,6 +39,21 @@ def _iter_names(tree: ast.AST) -> Iterator[str]:
                 yield name
 
 
+class Usage(NamedTuple):
+    """What an action adds to its app's totals, for one length of its lists."""
+
+    path_count: int
+    has_entries: bool
+    size: size_bounds.CircuitSize
+
+    @classmethod
+    def from_paths(cls, paths: TracedPaths) -> Usage:
+        """Measure the trials of an action."""
+        calls = list_successful_calls(paths)
+        has_entries = any(call.recorder.entries for call in calls)
+        return cls(len(calls), has_entries, size_bounds.bound_size(paths))
+
+
 class LimitForecast:
     """One forecast. It changes the plans of its layout, which must serve no compilation."""
 
@@ -47,22 +63,25 @@ class LimitForecast:
         self._maps = maps
         self._actions = {DEPLOY: layout.app.start, **actions_of(layout.app)}
         self._length_counts = {name: self._count_lengths(name) for name in self._actions}
-        self._paths: dict[str, TracedPaths] = {name: [] for name in self._actions}
+        self._usages: dict[str, list[Usage]] = {name: [] for name in self._actions}
         self._untraced = {name: list(range(count)) for name, count in self._length_counts.items()}
         """For each action, the values of `Layout.length_rank` that are left."""
 
     def run(self) -> None:
         """Raise `InvalidInput` or `TooLarge` for the first limit that the class exceeds."""
-        # The budget may run out, so the likeliest causes come first.
-        suspects = filter(self._may_approach_limit, self._actions)
-        for name in sorted(suspects, key=self._length_counts.__getitem__, reverse=True):
-            while self._untraced[name] and not list_successful_calls(self._paths[name]):
-                self._trace_next_length(name)  # a rule may reject the longest lists
+        self._trace_likely_causes()
         if self._may_exceed_totals():
             for name, ranks in self._untraced.items():
                 while ranks:
                     self._trace_next_length(name)
             self._check_totals(is_short=self._has_journal())
+
+    def _trace_likely_causes(self) -> None:
+        # The budget may run out, so the likeliest causes come first.
+        suspects = filter(self._may_approach_limit, self._actions)
+        for name in sorted(suspects, key=self._length_counts.__getitem__, reverse=True):
+            while self._untraced[name] and not self._count_paths(name):
+                self._trace_next_length(name)  # a rule may reject the longest lists
 
     def _may_approach_limit(self, action: str) -> bool:
         """Return False for an action that only computes. Those are slow to trace, and they fit."""
@@ -79,12 +98,15 @@ class LimitForecast:
         return max((len(hint.lengths) for hint in hints if isinstance(hint, ListType)), default=1)
 
     def _trace_next_length(self, action: str) -> None:
-        self._show_step(f"check the limits of {self._layout.app.__name__}: trace {action}")
         self._layout.length_rank = self._untraced[action].pop(0)
-        self._paths[action] += self._trace_method(action)
+        self._usages[action].append(self._measure_usage(action))
         self._check_totals(is_short=True)  # an action that is not traced yet may emit events
 
-    def _trace_method(self, name: str) -> TracedPaths:
+    def _measure_usage(self, action: str) -> Usage:
+        self._show_step(f"check the limits of {self._layout.app.__name__}: trace {action}")
+        return Usage.from_paths(self._trace(action))
+
+    def _trace(self, name: str) -> TracedPaths:
         """Trace a method merged. If that fails, search as the compiler does, and raise as it."""
         layout = self._layout
         paths: TracedPaths = []
@@ -127,26 +149,32 @@ class LimitForecast:
 
     def _check_totals(self, *, is_short: bool) -> None:
         app = self._layout.app
-        size_bounds.check_trial_sizes(app, self._actions, self._paths, is_short=is_short)
+        sizes = {
+            name: size_bounds.add_sizes(usage.size for usage in usages)
+            for name, usages in self._usages.items()
+        }
+        size_bounds.check_sizes(app, self._actions, sizes, is_short=is_short)
         if not any(self._untraced.values()):  # the error states the number of paths
-            runs = {name: list_successful_calls(paths) for name, paths in self._paths.items()}
             try:
-                limits.check_execution_paths(app, self._actions, runs)
+                limits.check_path_count(app, {name: self._count_paths(name) for name in sizes})
             except InvalidInput as error:
                 # The compiler's attempt has counted one length only. This type makes it retry.
                 raise TooLarge(*error.args, hint=error.hint) from None
 
+    def _count_paths(self, action: str) -> int:
+        return sum(usage.path_count for usage in self._usages[action])
+
     def _may_exceed_totals(self) -> bool:
         """Return whether the class would exceed a limit if all lists were the longest."""
-        assumed_paths: TracedPaths = []
-        for name, paths in self._paths.items():
-            assumed_paths += paths * (1 + len(self._untraced[name]))
-        size = size_bounds.bound_size(assumed_paths)
+        assumed: list[Usage] = []
+        for name, usages in self._usages.items():
+            assumed += usages * (1 + len(self._untraced[name]))
+        size = size_bounds.add_sizes(usage.size for usage in assumed)
         excess = size_bounds.describe_excess(size, is_short=self._has_journal())
-        skipped_count = sum(not paths for paths in self._paths.values())
-        path_count = len(list_successful_calls(assumed_paths)) + skipped_count
+        skipped_count = sum(not usages for usages in self._usages.values())
+        path_count = sum(usage.path_count for usage in assumed) + skipped_count
         return bool(excess) or path_count > MAX_ACTIONS
 
     def _has_journal(self) -> bool:
-        calls = (call for paths in self._paths.values() for call in list_successful_calls(paths))
-        return bool(self._maps) or any(call.recorder.entries for call in calls)
+        usages = (usage for usages in self._usages.values() for usage in usages)
+        return bool(self._maps) or any(usage.has_entries for usage in usages)

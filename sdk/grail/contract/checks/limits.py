@@ -135,12 +135,17 @@ def check_execution_paths(
                         f"expected at most {limit}",
                         hint="split the work into several calls",
                     )
-    path_count = sum(map(len, runs.values()))
+    check_path_count(app, {name: len(calls) for name, calls in runs.items()})
+
+
+def check_path_count(app: type[Pooled], counts: Mapping[str, int]) -> None:
+    """Raise `InvalidInput` if an app's actions have too many execution paths together."""
+    path_count = sum(counts.values())
     if path_count > MAX_ACTIONS:
-        largest_action = max(runs, key=lambda name: len(runs[name]))
+        largest_action = max(counts, key=counts.__getitem__)
         raise OverLimit(
             f"{app.__name__} has {path_count} execution paths in its actions, expected at most "
-            f"{MAX_ACTIONS}: {largest_action} has {len(runs[largest_action])}",
+            f"{MAX_ACTIONS}: {largest_action} has {counts[largest_action]}",
             hint="split the app in two, or allow fewer lengths of lists. An `if` adds a path only "
             "for what forks, such as tx.open (docs/reference/limits.md)",
         )

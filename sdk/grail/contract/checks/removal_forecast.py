@@ -50,7 +50,8 @@ def forecast_removal(layout: Layout, methods: Mapping[str, str]) -> None:
     ):
         for name in sorted(methods, key=lambda name: methods[name] not in deleting):
             if untraced[name] & find_undecided_maps():
-                runs += _trace_method(layout, name)
+                paths = trace_merged_or_forked(layout, name)
+                runs += [call.recorder for call in branches.list_successful_calls(paths)]
             del untraced[name]
     undecided = find_undecided_maps()
     key_removal.record_trace(app, runs, undecided)
@@ -70,11 +71,11 @@ def _find_named_maps(code: AppCode, method: str, maps: set[str]) -> set[str]:
     return maps & {name for each in functions for name in summarize_bytecode(each.__code__).names}
 
 
-def _trace_method(layout: Layout, name: str) -> list[Recorder]:
+def trace_merged_or_forked(layout: Layout, name: str) -> branches.TracedPaths:
+    """Trace a method merged, which is quickest. If that fails, search as the compiler does."""
     branches.enable_merging(layout, name)
     try:
-        paths = branches.find_execution_paths(layout, name, trial=True)
+        return branches.find_execution_paths(layout, name, trial=True)
     except InvalidInput:  # forking may succeed where merging fails
         del plans_by_layout[layout][name]
-        paths = branches.find_execution_paths(layout, name, trial=True)
-    return [call.recorder for call in branches.list_successful_calls(paths)]
+        return branches.find_execution_paths(layout, name, trial=True)

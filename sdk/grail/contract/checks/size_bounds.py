@@ -81,14 +81,23 @@ def check_trial_sizes(
     app: type[Pooled],
     actions: Mapping[str, Callable[..., object]],
     paths: Mapping[str, TracedPaths],
-    *,
-    is_short: bool = True,
 ) -> None:
-    """Raise `TooLarge` with the costliest actions, if these trial runs already exceed a limit.
+    """Raise `TooLarge` with the costliest actions, if these trial runs already exceed a limit."""
+    sizes = {name: bound_size(action_paths) for name, action_paths in paths.items()}
+    check_sizes(app, actions, sizes, is_short=True)
+
+
+def check_sizes(
+    app: type[Pooled],
+    actions: Mapping[str, Callable[..., object]],
+    sizes: Mapping[str, CircuitSize],
+    *,
+    is_short: bool,
+) -> None:
+    """As `check_trial_sizes`, for the `bound_size` of each action.
 
     `is_short` says that the app's description may have its circuits in the short form.
     """
-    sizes = {name: bound_size(action_paths) for name, action_paths in paths.items()}
     if excess := describe_excess(add_sizes(sizes.values()), is_short=is_short):
         megabytes = Counter({name: size.r1cs_bytes // 10**6 for name, size in sizes.items()})
         costs = [

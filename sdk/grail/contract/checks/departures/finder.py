@@ -36,29 +36,28 @@ def find_departures(code: AppCode) -> Iterator[Doubt]:
     yield from warnings.values()
 
 
-def find_exact_refunds(code: AppCode) -> Iterator[tuple[str, Operation, Operation]]:
-    """Yield each action whose only payments of a token cancel, with both. A trace finds more."""
+def list_actions_paying_both_ways(code: AppCode) -> list[str]:
+    """Return the actions whose source has both `pay_in` and `pay_out`."""
     app: Any = code.app
-    trees = _parse_functions(code)
-    for name in actions_of(app):
-        if not _uses_attributes(code, name, {"pay_in", "pay_out"}):
-            continue
-        for path in list_source_paths(code, trees, name):
-            payments_by_token: dict[int, list[Operation]] = {}
-            for op in path.operations:
-                token = op.get_argument(0, "token")
-                if token and op.is_call("tx.pay_in", "tx.pay_out", "tx.leave", "tx.buy_shares"):
-                    payments_by_token.setdefault(token.key, []).append(op)
-            for payments in payments_by_token.values():
-                payments.sort(key=lambda op: op.name)
-                if [op.name for op in payments] != ["tx.pay_in", "tx.pay_out"]:
-                    continue
-                pay_in, pay_out = payments
-                has_same_arguments = [a.key for a in pay_in.inputs] == [
-                    a.key for a in pay_out.inputs
-                ]
-                if has_same_arguments and pay_in.get_argument(2, "to") is None:
-                    yield name, pay_in, pay_out
+    return [name for name in actions_of(app) if _uses_attributes(code, name, {"pay_in", "pay_out"})]
+
+
+def find_exact_refunds(code: AppCode, action: str) -> Iterator[tuple[Operation, Operation]]:
+    """Yield an action's only two payments of a token, if they cancel. A trace finds more."""
+    for path in list_source_paths(code, _parse_functions(code), action):
+        payments_by_token: dict[int, list[Operation]] = {}
+        for op in path.operations:
+            token = op.get_argument(0, "token")
+            if token and op.is_call("tx.pay_in", "tx.pay_out", "tx.leave", "tx.buy_shares"):
+                payments_by_token.setdefault(token.key, []).append(op)
+        for payments in payments_by_token.values():
+            payments.sort(key=lambda op: op.name)
+            if [op.name for op in payments] != ["tx.pay_in", "tx.pay_out"]:
+                continue
+            pay_in, pay_out = payments
+            has_same_arguments = [a.key for a in pay_in.inputs] == [a.key for a in pay_out.inputs]
+            if has_same_arguments and pay_in.get_argument(2, "to") is None:
+                yield pay_in, pay_out
 
 
 def _parse_functions(code: AppCode) -> Trees:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import sys
 import typing
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
@@ -60,6 +60,11 @@ class ClassSummary(NamedTuple):
 def summarize_class(app: type) -> ClassSummary:
     """Summarise a class as it is now, with the classes of the apps that it calls or deploys."""
     return _ClassWalk([app]).summarize([("", app)], app.__qualname__)
+
+
+def summarize_without_bodies(app: type, functions: Collection[FunctionType]) -> ClassSummary:
+    """As `summarize_class`, but take only the annotations of these functions."""
+    return _PartialWalk(app, functions).summarize([("", app)], app.__qualname__)
 
 
 def summarize_copy(
@@ -214,6 +219,19 @@ class _ClassWalk(_Walk):
             (name, self._hash_value(name, _resolve_annotation(hint, scope)))
             for name, hint in get_own_annotations(annotated).items()
         ]
+
+
+class _PartialWalk(_ClassWalk):
+    """Leaves out the code of some functions, and all that only this code reaches."""
+
+    def __init__(self, app: type, skipped: Collection[FunctionType]) -> None:
+        super().__init__([app])
+        self._skipped = skipped
+
+    def _describe_function(self, function: FunctionType) -> object:
+        if function in self._skipped:
+            return is_action(function), self._describe_types(function, function.__globals__)
+        return super()._describe_function(function)
 
 
 class _CopyWalk(_Walk):

@@ -9,7 +9,8 @@ from __future__ import annotations
 import ast
 import warnings
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import lru_cache
 from types import CodeType, FunctionType
 from typing import Any
@@ -50,30 +51,46 @@ NOTHING = Observations([])
 
 def observe_methods(layout: Layout, trace_methods: Callable[[], object]) -> Observations:
     """Trace all methods with probes. If that fails, nothing counts as observed."""
-    codes = traced_code.replacements_by_layout.get(layout, {})
-    probed_codes = {}
-    for function in layout.code.functions:
-        code = codes.get(function, function.__code__)
-        if probed_code := _compile_with_probes(code, code.co_filename, text_of(code)):
-            probed_codes[function] = probed_code
-    if not probed_codes:
+    functions = layout.code.functions
+    if not _add_probes(layout, functions):
         return NOTHING
-    traced_code.replacements_by_layout[layout] = {**codes, **probed_codes}
-    layout.observed = []
     try:
         with (
+            probe_functions(layout, functions) as log,
             use_temporary_plans(layout),
             preserve_random_state(),
             debuggers.suspend_breakpoints(),
             warnings.catch_warnings(action="ignore"),
         ):
             trace_methods()
-        return Observations(layout.observed)
     except GrailError:  # a part of the paths would make tests look constant
         return NOTHING
+    return Observations(log)
+
+
+@contextmanager
+def probe_functions(
+    layout: Layout, functions: Iterable[FunctionType]
+) -> Iterator[list[tuple[object, object]]]:
+    """Let a block's traces run these functions with probes. Yields the log for `Observations`."""
+    codes = traced_code.replacements_by_layout.get(layout, {})
+    traced_code.replacements_by_layout[layout] = {**codes, **_add_probes(layout, functions)}
+    layout.observed = []
+    try:
+        yield layout.observed
     finally:
         layout.observed = None
         traced_code.replacements_by_layout[layout] = codes
+
+
+def _add_probes(layout: Layout, functions: Iterable[FunctionType]) -> dict[FunctionType, CodeType]:
+    codes = traced_code.replacements_by_layout.get(layout, {})
+    probed_codes = {}
+    for function in functions:
+        code = codes.get(function, function.__code__)
+        if probed_code := _compile_with_probes(code, code.co_filename, text_of(code)):
+            probed_codes[function] = probed_code
+    return probed_codes
 
 
 def _get_log() -> list[tuple[object, object]]:
