@@ -119,7 +119,8 @@ class Visitor:
         self.tab.keyboard.type(text)
 
     def send(self, verb, button, output):
-        with self.tab.expect_response(f"**/liquidity/{verb}", timeout=STEP_MILLISECONDS) as sent:
+        path = re.compile(f"/api/apps/.*/liquidity/{verb}$")
+        with self.tab.expect_response(path, timeout=STEP_MILLISECONDS) as sent:
             self.press(button)
         assert sent.value.ok, sent.value.text()
         self.receipts[verb] = sent.value.json()
@@ -147,11 +148,10 @@ class Visitor:
             self.type("Max price", "66000")
         self.type("BTC to add", "0.1")
         expect(self.tab.get_by_label("USD to add")).to_have_value(re.compile(r"^[56],\d{3}\.\d\d$"))
-        self.press("Preview", "#liquidity-add")
-        expect(self.tab.locator("#liquidity-add [data-confirm]")).to_be_visible()
+        expect(self.tab.get_by_role("button", name="Add liquidity")).to_be_enabled()
         self.check_screen("1-preview")
         self.await_trade()  # which must not reject the previewed deposit
-        self.send("add", "Send", "#liquidity-add output")
+        self.send("add", "Add liquidity", "#liquidity-add output")
 
     def earn_fees(self):
         position = self.tab.locator("#liquidity-positions li")
@@ -162,14 +162,15 @@ class Visitor:
         if self.version == "v3":
             expect(position.get_by_role("button", name="Collect")).to_be_enabled()
             self.check_screen("2-position")
-            self.send("collect", "Collect", "#collect-result")
+            self.press("Collect")
+            self.send("collect", "Send", "#position-result")
 
     def leave(self):
         self.press("Remove from")
-        expect(self.tab.locator("#liquidity-remove [data-confirm]")).to_be_visible()
+        expect(self.tab.get_by_role("button", name="Remove 100 %")).to_be_enabled()
         self.check_screen("3-removal")
         self.await_trade()
-        self.send("remove", "Send", "#liquidity-remove output")
+        self.send("remove", "Remove 100 %", "#position-result")
         expect(self.tab.locator("#liquidity-positions")).to_have_text("No positions yet.")
         self.check_screen("4-left")
 

@@ -53,11 +53,18 @@ async def preview_peg_out(
     wallet: Payer, units: int | str, pay_to: bytes, fee_rate: int | None
 ) -> PegOutPreview:
     """Return what a peg-out would do now. Raises the errors of its drafts."""
+    return PegOutPreview.from_drafts(*await draft_peg_outs(wallet, units, pay_to, fee_rate))
+
+
+async def draft_peg_outs(
+    wallet: Payer, units: int | str, pay_to: bytes, fee_rate: int | None
+) -> tuple[int, list[Assembled]]:
+    """Return the units that a peg-out would burn now, and its transactions."""
     session = wallet.session
     await session.refresh()
     burn = (await resolve_amount(wallet, units, session.zkbtc.token, b"")).measure()
     funding = session.purse(wallet.account.script, fee_rate=fee_rate)
-    return PegOutPreview.from_drafts(burn, _draft_all(session, funding, burn, pay_to))
+    return burn, _draft_all(session, funding, burn, pay_to)
 
 
 def _draft_all(session: Session, funding: Purse, burn: int, pay_to: bytes) -> list[Assembled]:

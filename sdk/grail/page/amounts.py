@@ -15,7 +15,7 @@ from grail.display.key_figures import (
 from grail.page.forms import render_amount_field, render_labelled_field
 
 NO_LIMIT = "no limit"
-"""A field's text for the largest 64-bit integer. `web/forms.js` sends that number."""
+"""A field's text for the largest 64-bit integer. `web/typed_fields.py` reads it."""
 
 _BALANCE = tag("span", class_="balance")
 _BALANCE_MAX = Html(" " + tag("button", "Max", type="button", class_="max"))

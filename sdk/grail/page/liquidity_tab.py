@@ -5,16 +5,18 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass
+from typing import Any
 
 from grail.contract.language.liquidity_actions import LiquidityActions
 from grail.display import Html, tag
 from grail.display.key_figures import Unit
 from grail.page.amounts import render_unit_field
 from grail.page.forms import (
+    render_display_field,
     render_form,
     render_form_output,
     render_hidden_field,
-    render_slippage_input,
+    render_slippage_field,
 )
 from grail.page.widgets import Tab
 
@@ -45,11 +47,11 @@ class LiquidityTab:
             self._render_add_form() if self.declared.add else "",
             tag("h2", "Your positions"),
             tag("div", id="liquidity-positions"),
-            render_form_output(id="collect-result"),
             tag("div", self._render_remove_form(), id="removing", class_="unneeded"),
+            render_form_output(id="position-result"),
             id="liquidity",
             data_path=self._path,
-            data_tokens_shown=units,
+            data_in_btc_text=json.dumps(self.in_btc),
             data_folded=json.dumps([*folded_fields]),
             # The script owns the tab. An update replaces it only if its units have changed.
             data_own="",
@@ -68,7 +70,8 @@ class LiquidityTab:
             _render_range() if self.declared.positions else Html(""),
             *amounts,
             render_hidden_field("wish", "{}", data_fields=""),
-            tag("div", id="liquidity-notices", role="status"),
+            label="Enter an amount",
+            data_is_quoted="",
         )
 
     def _render_remove_form(self) -> Html:
@@ -83,22 +86,26 @@ class LiquidityTab:
             tag("div", tag("b", id="removed-position"), _render_cancel("removing"), class_="split"),
             tag("div", *presets, tag("label", percent, " %"), id="removed-parts"),
             render_hidden_field("wish", "{}", data_fields=""),
+            label="Enter a percentage",
+            output="position-result",
         )
 
-    def _render_form(self, verb: str, *fields: Html) -> Html:
-        slippage = tag("span", "Slippage limit"), render_slippage_input(), "%"
+    def _render_form(
+        self, verb: str, *fields: Html, label: str, output: str = "", **attributes: Any
+    ) -> Html:
         return render_form(
             f"liquidity-{verb}",
             f"{self._path}/{verb}",
-            "Preview",
+            label,
             *fields,
-            tag("label", *slippage, class_="slippage"),
-            render_hidden_field("display", json.dumps({"in_btc": self.in_btc}), data_fields=""),
-            preview=f"{self._path}/quote-{verb}",
+            render_slippage_field(),
+            render_display_field(in_btc=self.in_btc),
+            card="live",
             sends_wallet=True,
             has_amounts=True,
-            data_terms="",
+            output=output,
             novalidate="",
+            **attributes,
         )
 
 

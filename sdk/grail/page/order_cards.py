@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass, replace
 from decimal import Decimal
 
@@ -21,7 +20,12 @@ from grail.page.api.orders import FINISHED_ORDERS, collect_orders
 from grail.page.api.values import format_app_id
 from grail.page.app_state import render_responsive_table
 from grail.page.block_times import describe_duration
-from grail.page.forms import render_form, render_form_output, render_hidden_field
+from grail.page.forms import (
+    render_display_field,
+    render_form,
+    render_form_output,
+    render_hidden_field,
+)
 from grail.page.swap_card import FLIP_BUTTON
 from grail.page.widgets import Tab
 from grail.wallet.payee import wallet_names
@@ -48,7 +52,9 @@ class OrderCards:
     def render_limit_tab(self) -> Tab:
         """Render the form for limit orders in both directions."""
         base, quote = pair = self.exchange.units[:2]
-        minimum = tag("output", id="limit-minimum", aria_label="For at least", data_own="")
+        minimum = tag(
+            "output", id="limit-minimum", aria_label="For at least", data_own="", data_filled=""
+        )
         amounts = tag(
             "div",
             render_hidden_field("give", quote.id, data_own=""),
@@ -65,9 +71,11 @@ class OrderCards:
             self._render_price_field(base, quote),
             amounts,
             _render_terms(),
-            tag("div", id="limit-notices", role="status", data_own=""),
+            render_display_field(in_btc=self.units.in_btc),
+            card="live",
             sends_wallet=True,
             has_amounts=True,
+            data_is_quoted="",
         )
         return Tab("limit", "Limit", form)
 
@@ -137,9 +145,8 @@ class OrderCards:
             f"{self._path}/cancel",
             "Cancel",
             render_hidden_field("order", order.handle),
-            render_hidden_field(
-                "display", json.dumps({"in_btc": self.units.in_btc}), data_fields=""
-            ),
+            render_display_field(in_btc=self.units.in_btc),
+            card="asked",
             sends_wallet=True,
             output="order-result",
             accessible_name=f"Cancel the sale of {amount(order.amount_in, order.direction.sold)}",

@@ -1,12 +1,9 @@
 // Fields for amounts: their units, balances and Max. grail/page/amounts.py makes them.
-// An amount is a string or a BigInt, because a Number would round it.
+// Only the server reads numbers: see grail/web/typed_fields.py.
 "use strict";
 
-// Thousands with one kind of separator. In 1 000,500 and 0,500 the comma is a decimal one.
-const GROUPED = /^-?[1-9]\d{0,2}([,'_ \u00a0\u202f])\d{3}(\1\d{3})*$/;
-
-function digits(text) {
-  return GROUPED.test(text.trim()) ? text.replace(/[^\d-]/g, "") : text.trim();
+function asTyped(field, meaning = {}) {
+  return { $typed: field.value.trim(), ...meaning };
 }
 
 // The e of 5e-05 is no unit.
@@ -18,17 +15,13 @@ function isMaxWord(text) {
   return text.trim().toLowerCase() === "max";
 }
 
-// Formats smallest units exactly, as Denomination.format_number does.
+// Formats a balance exactly, as Denomination.format_number does.
 function formatUnits(units, decimals) {
   const scale = 10n ** BigInt(decimals);
   const integer = (BigInt(units) / scale).toLocaleString("en-US");
   if (!decimals) return integer;
   const fraction = (BigInt(units) % scale).toString().padStart(decimals, "0");
   return `${integer}.${fraction.slice(0, 2)}${fraction.slice(2).replace(/0+$/, "")}`;
-}
-
-function formatAmount(units, unit) {
-  return `${formatUnits(units, unit.decimals)} ${unit.label}`;
 }
 
 // The id of the token that a select shows. A token's name can pass to a newer token.
@@ -44,10 +37,6 @@ function unitOf(inner) {
   if (!control) return units[0];
   const choice = chosenToken(control) ?? (control.value.trim() || ("optional" in control.dataset && "sats"));
   return units.find((unit) => unit.id === choice) ?? units.find((unit) => unit.name === choice);
-}
-
-function isInBtc(unit) {
-  return unit?.name === "zkBTC" && unit.decimals > 0;
 }
 
 // What a bare number counted in each field, when the field was last shown.
@@ -70,14 +59,8 @@ function clearChangedFields() {
 // A bare number gets the field's unit; a typed unit wins.
 function readAmount(field) {
   const unit = unitOf(field);
-  // With decimals, 1,500 is ambiguous. The server rejects it, and offers both readings.
-  const text = unit?.decimals ? field.value.trim() : digits(field.value);
-  if (unit && !unit.name && !unit.suffix && !hasTypedUnit(text) && text !== "0") {
-    const hint = "beside the field, choose a token, or “plain number” for a count, a height or smallest units";
-    throw { message: `${field.ariaLabel}: the app does not declare the unit of ${text}.`, hint };
-  }
-  if (unit?.suffix === "sats of zkBTC" && /[.,]/.test(text)) return text; // the error then suggests BTC
-  return unit?.suffix && !hasTypedUnit(text) ? `${text} ${unit.suffix}` : text;
+  if (unit && !unit.name && !unit.suffix) return asTyped(field, { unit: null, label: field.ariaLabel });
+  return asTyped(field, { unit: unit?.suffix ?? "", decimals: unit?.decimals ?? 0 });
 }
 
 // Long numbers get a line of their own, and a smaller font, so that all digits stay visible.
@@ -100,7 +83,7 @@ function showUnits() {
     const lacksFee = unit?.name === "sats" && !("takesMax" in box.dataset);
     box.querySelector(".max")?.toggleAttribute("disabled", !balance || lacksFee);
     const field = box.querySelector("input, output");
-    field.ariaDescription = unit?.label ?? null;
+    field.setAttribute("aria-description", unit?.label ?? "");
     box.classList.toggle("typed-unit", hasTypedUnit(field.value) && !isMaxWord(field.value));
     fitDigits(field);
     meanings.set(field, meaningOf(unit));
@@ -109,22 +92,13 @@ function showUnits() {
 }
 
 document.addEventListener("updated", clearChangedFields); // before wallet.js shows the new units
-document.addEventListener("input", ({ target }) => {
-  // Without a preview, a number that was typed for one token must not be sent in another.
-  for (const box of target.form?.querySelectorAll("[data-post]:not([data-preview], [data-answer=answer]) .amount") ?? []) {
-    if (box.dataset.unitFrom === target.name) box.querySelector("input").value = "";
-  }
-  showUnits();
-});
+document.addEventListener("input", showUnits);
 document.addEventListener("click", (event) => {
   if (!event.target.matches(".max")) return;
   const field = event.target.closest(".amount, .integer-field").querySelector("input");
   // A number would be out of date after the next payment or change of the fee rate.
   if (field.closest("[data-takes-max]")) field.value = "max";
-  else if (!chooseMax(field)) {
-    const unit = unitOf(field);
-    field.value = formatUnits(balanceOf(unit.id), unit.decimals);
-  }
+  else chooseMax(field);
   field.dispatchEvent(new Event("input", { bubbles: true }));
   field.focus();
 });

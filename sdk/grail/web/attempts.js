@@ -6,7 +6,7 @@
 // text        its form's path and fields; a form with the same text repeats the attempt
 // publicText  the same without an action's arguments; it replaces `text` when the view ends
 // wallet      the wallet that pays; none for the faucet
-// preview     the id of the preview that the user saw; the swap card has `offer` instead
+// preview     the terms of the card that the user saw; a live form also has that `card`
 // wasSent     whether the server may have seen it
 // unanswered  whether it may have paid without the user's knowledge
 "use strict";
@@ -141,8 +141,7 @@ async function fetchOutcome({ key, wallet, label }) {
 }
 
 function renderSeparateButton(form) {
-  const type = form.dataset.post ? "submit" : "button";
-  return element("button", { "data-separate": "", type, form: form.getAttribute("id") }, "Make it a second call");
+  return element("button", { "data-separate": "", form: form.getAttribute("id") }, "Make it a second call");
 }
 
 // Stands in for a preview, which would show the effects of a second call, or lack the coins that the
@@ -154,7 +153,7 @@ async function offerRepeat(form, attempt) {
   return [
     headline("You have already sent this form"),
     element("p", {}, `With the same input, this repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),
-    element("button", { class: "main", "data-confirm": "" }, "Send again"),
+    element("button", { class: "main", "data-confirm": "", form: form.getAttribute("id") }, "Send again"),
     renderSeparateButton(form),
   ];
 }

@@ -1,5 +1,5 @@
 // The tab Liquidity: the pool's price and chart, linked amounts, and the wallet's positions.
-// grail/page/liquidity_tab.py makes the tab, and forms.js previews and sends its forms.
+// grail/page/liquidity_tab.py makes the tab, and cards.js shows its forms' cards.
 //
 // Each form has a hidden field `wish` with the JSON of what the user has chosen. The tab's state is
 // in its element, which an update may replace:
@@ -16,6 +16,9 @@ const INFINITY = "∞";
 let liquidityReport = null;
 let liquidityTimer = null;
 
+// The range before the last flip, and after it. Flipping back restores the typed digits.
+let lastFlip = null;
+
 function liquidityTab() {
   return document.getElementById("liquidity");
 }
@@ -26,10 +29,6 @@ function liquidityPart(id) {
 
 function hidePart(id, isHidden) {
   liquidityPart(id).classList.toggle("unneeded", isHidden);
-}
-
-function poolUnits() {
-  return JSON.parse(liquidityTab().dataset.tokensShown);
 }
 
 function amountFields() {
@@ -49,7 +48,7 @@ function coalesce(work) {
     if (isRunning) return;
     isRunning = true;
     try {
-      while (isStale && liquidityTab()?.checkVisibility()) {
+      while (isStale && liquidityTab()?.getClientRects().length) {
         isStale = false;
         await work(liquidityTab());
       }
@@ -63,22 +62,6 @@ function withoutEmpty(fields) {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value));
 }
 
-// ---- texts
-
-function formatPrice(price) {
-  if (price >= 1_000) return price.toLocaleString("en-US", { minimumFractionDigits: 2, maximumFractionDigits: 2 });
-  return price.toLocaleString("en-US", { maximumSignificantDigits: 6 });
-}
-
-function formatRange([low, high], unit) {
-  if (low === null && high === null) return "Full range";
-  return `${low === null ? 0 : formatPrice(low)} to ${high === null ? INFINITY : formatPrice(high)} ${unit}`;
-}
-
-function renderPair(amounts) {
-  return element("span", {}, ...poolUnits().map((unit) => element("div", {}, formatAmount(amounts[unit.name], unit))));
-}
-
 function namePosition(id) {
   return id ? `position ${id}` : "your shares";
 }
@@ -88,11 +71,11 @@ function namePosition(id) {
 // The API's `prices`. It is undefined until both fields are filled in: a range has no default.
 function readRange() {
   const { priceUnit, enlarged } = liquidityTab().dataset;
-  const [low, high] = priceFields().map((field) => field.value.trim());
-  if (!low || !high || !priceUnit || enlarged) return undefined;
-  const prices = [low === "0" ? null : low, high === INFINITY ? null : high];
-  if (prices.every((price) => price === null)) return "full";
-  return prices.map((price) => price && (hasTypedUnit(price) ? price : `${price} ${priceUnit}`));
+  const [low, high] = priceFields();
+  if (!low?.value.trim() || !high.value.trim() || !priceUnit || enlarged) return undefined;
+  const read = (field, openEnd) => (field.value.trim() === openEnd ? null : asTyped(field, { unit: priceUnit }));
+  const prices = [read(low, "0"), read(high, INFINITY)];
+  return prices.every((price) => price === null) ? "full" : prices;
 }
 
 // An empty pool has no price that would link the amounts, so it needs both.
@@ -107,69 +90,43 @@ function readAddedAmounts() {
   return Object.fromEntries(typed.map((field) => [unitOf(field).id, readAmount(field)]));
 }
 
-function writeWishes() {
-  const { priceUnit, enlarged, removed } = liquidityTab().dataset;
-  const write = (id, wish) => {
-    const field = liquidityPart(id)?.elements.wish;
-    if (field) field.value = JSON.stringify(withoutEmpty({ ...wish, price_unit: priceUnit }));
-  };
-  write("liquidity-add", { amounts: readAddedAmounts(), prices: readRange(), position: enlarged });
-  write("liquidity-remove", { part: `${liquidityPart("removed-percent").value.replace("%", "").trim()}%`, position: removed });
+function describeMissingForDeposit({ amounts, prices, position }) {
+  if (amounts !== "max" && Object.keys(amounts).length < (areAmountsLinked() ? 1 : 2)) return areAmountsLinked() ? "Enter an amount" : "Enter both amounts";
+  return priceFields().length && !prices && !position ? "Enter both prices, or press Full range" : "";
 }
 
-// Call it after each change of a choice that fires no event "input".
-function changeChoice(form) {
-  if (form) withdrawOffer(form);
+// A form whose wish has changed loses its card.
+function writeWishes() {
+  const { priceUnit, enlarged, removed } = liquidityTab().dataset;
+  const write = (form, wish, missing) => {
+    const text = JSON.stringify(withoutEmpty({ ...wish, price_unit: priceUnit }));
+    if (!form || (form.elements.wish.value === text && form.dataset.missing === missing)) return;
+    form.elements.wish.value = text;
+    form.dataset.missing = missing;
+    reloadCard(form);
+  };
+  const deposit = { amounts: readAddedAmounts(), prices: readRange(), position: enlarged };
+  write(liquidityPart("liquidity-add"), deposit, describeMissingForDeposit(deposit));
+  const percent = liquidityPart("removed-percent").value.replace("%", "").trim();
+  write(liquidityPart("liquidity-remove"), { part: `${percent}%`, position: removed }, percent ? "" : "Enter a percentage");
+}
+
+// Call it after each change of a choice.
+function changeChoice() {
   writeWishes();
   showUnits();
   clearTimeout(liquidityTimer);
-  liquidityTimer = setTimeout(() => [updateDepositQuote, updateLiquidityChart].forEach((update) => update()), TYPING_PAUSE_MS);
+  liquidityTimer = setTimeout(updateLiquidityChart, TYPING_PAUSE_MS);
 }
 
-// ---- the live quote
-
-function describeShortfalls(quote) {
-  return poolUnits().map((unit) => {
-    const balance = balanceOf(unit.id);
-    const isShort = balance !== null && balance < -BigInt(quote.gets[unit.name]);
-    return isShort && element("p", { class: "bad" }, `${chosenWallet()} has only ${formatAmount(balance, unit)}.`);
-  });
-}
-
-function showDepositQuote(tab, quote) {
+// The amount that the user has not typed is that of the card, and empty without one.
+function showFollowingAmounts(card) {
   amountFields().forEach((field, side) => {
-    if (!areAmountsLinked() || String(side) === tab.dataset.lead) return;
-    const unit = unitOf(field);
-    if (quote) field.value = formatUnits(-BigInt(quote.gets[unit.name]), unit.decimals);
-    else if (!isMaxWord(field.value)) field.value = "";
+    if (!areAmountsLinked() || String(side) === liquidityTab().dataset.lead) return;
+    if (!isMaxWord(field.value) || liquidityTab().dataset.lead !== "max") field.value = card?.numbers[unitOf(field).name] ?? "";
   });
   showUnits();
 }
-
-const updateDepositQuote = coalesce(async (tab) => {
-  const form = liquidityPart("liquidity-add");
-  // While a preview is shown or sent, the fields keep its numbers.
-  if (!form || form.ariaBusy || form.querySelector("[data-confirm]")) return;
-  const { wish, display } = form.elements;
-  const [text, wallet] = [wish.value, chosenWallet()];
-  const { amounts = {}, prices, position } = JSON.parse(text);
-  const hasAmounts = Object.keys(amounts).length >= (areAmountsLinked() ? 1 : 2);
-  const lacksRange = priceFields().length > 0 && !prices && !position;
-  let quote = null;
-  let notices = [hasAmounts && lacksRange && element("p", { class: "soft" }, "Enter both prices, or press Full range.")];
-  if (hasAmounts && !lacksRange) {
-    const body = withoutEmpty({ ...JSON.parse(text), ...JSON.parse(display.value), wallet, require_units: true });
-    try {
-      quote = await callOnce(form.dataset.preview, body);
-      notices = [...describeShortfalls(quote), ...warnings(quote)];
-    } catch (error) {
-      notices = renderQuoteError(error);
-    }
-  }
-  if (!tab.isConnected || wish.value !== text || chosenWallet() !== wallet) return;
-  showDepositQuote(tab, quote);
-  show(liquidityPart("liquidity-notices"), "", notices);
-});
 
 // ---- the chart
 
@@ -186,34 +143,27 @@ const updateLiquidityChart = coalesce(async (tab) => {
 
 // ---- the positions
 
-function renderCollectForm({ id, fees }) {
+function renderCollectForm({ id, has_fees: hasFees }) {
   const { path } = liquidityTab().dataset;
   const wish = { position: id, ...JSON.parse(liquidityPart("liquidity-remove").elements.display.value) };
-  const hasFees = Object.values(fees).some((units) => BigInt(units) > 0);
   return element(
     "form",
-    { id: `collect-${id}`, "data-post": `${path}/collect`, "data-answer": "receipt", "data-output": "collect-result", "data-wallet": "chosen" },
+    { id: `collect-${id}`, "data-post": `${path}/collect`, "data-answer": "receipt", "data-card": "asked", "data-output": "position-result", "data-wallet": "chosen" },
     element("input", { type: "hidden", name: "wish", value: JSON.stringify(wish), "data-fields": "" }),
     element("button", { "aria-label": `Collect the fees of position ${id}`, ...(!hasFees && { disabled: "" }) }, "Collect"),
   );
 }
 
-function renderPosition(position, { price_unit: unit, can_add: canAdd, can_increase: canIncrease }) {
-  const { id, prices, amounts, fees, share } = position;
+function renderPosition(position, { can_add: canAdd, can_increase: canIncrease }) {
+  const { id, prices, fees } = position;
   const state = prices && element("span", { class: `badge ${position.in_range ? "good" : "waiting"}` }, position.in_range ? "In range" : "Out of range");
   const renderButton = (text, verb, label) => element("button", { type: "button", [`data-${verb}`]: id ?? "", "aria-label": `${label} ${namePosition(id)}` }, text);
-  const rows = [
-    ["Range", prices && formatRange(prices, unit)],
-    ["Share of the pool", share !== null && `${(100 * share).toLocaleString("en-US", { maximumSignificantDigits: 4 })} %`],
-    [fees ? "Amounts" : "Amounts, with fees", amounts ? renderPair(amounts) : position.problem],
-    ["Unpaid fees", fees && renderPair(fees)],
-  ];
   const buttons = [(id ? canIncrease : canAdd) && renderButton("Add", "enlarge", "Add to"), fees && renderCollectForm(position), renderButton("Remove", "withdraw", "Remove from")];
   return element(
     "li",
     { id: `position-${id ?? "shares"}` },
     element("div", { class: "split" }, headline(id ? `Position ${id}` : "Shares"), state),
-    facts(rows),
+    facts(position.rows),
     element("div", { class: "buttons" }, ...buttons),
   );
 }
@@ -221,27 +171,30 @@ function renderPosition(position, { price_unit: unit, can_add: canAdd, can_incre
 function showLiquidityReport(tab, report, wallet) {
   liquidityReport = report;
   tab.dataset.priceUnit = report.price_unit;
-  liquidityPart("liquidity-price").textContent = report.price === null ? "None yet: your two amounts set it" : `${formatPrice(report.price)} ${report.price_unit}`;
+  liquidityPart("liquidity-price").textContent = report.price_text;
   for (const label of tab.querySelectorAll(".price-unit")) label.textContent = report.price_unit;
   hidePart("removed-parts", !report.removes_parts);
+  const isClosed = (id) => !report.positions.some((position) => (position.id ?? "") === id);
+  if (isClosed(tab.dataset.removed)) hidePart("removing", true);
+  if (tab.dataset.enlarged && isClosed(tab.dataset.enlarged)) chooseEnlarged("");
   writeWishes();
   const rows = report.positions.map((position) => renderPosition(position, report));
   return rows.length ? element("ol", {}, ...rows) : element("p", { class: "empty" }, wallet ? "No positions yet." : "No wallet is chosen yet.");
 }
 
 const updatePositions = coalesce(async (tab) => {
-  const { path, priceUnit } = tab.dataset;
+  const { path, priceUnit, inBtcText } = tab.dataset;
   const wallet = chosenWallet();
-  const report = await callOnce(`${path}?${new URLSearchParams(withoutEmpty({ wallet, price_unit: priceUnit }))}`).catch((error) => error);
+  const report = await callOnce(`${path}?${new URLSearchParams(withoutEmpty({ wallet, price_unit: priceUnit, in_btc: inBtcText }))}`).catch((error) => error);
   if (!tab.isConnected || chosenWallet() !== wallet || tab.dataset.priceUnit !== priceUnit) return;
   const list = report.error ? element("div", { class: "padded" }, ...renderQuoteError(report)) : showLiquidityReport(tab, report, wallet);
   keepingFocus(() => patchChildren(liquidityPart("liquidity-positions"), element("div", {}, list)));
+  withdrawOrphanedCards();
 });
 
 async function updateLiquidityTab() {
   await updatePositions(); // first, since it fixes the direction of the prices
   updateLiquidityChart();
-  updateDepositQuote();
 }
 
 // ---- the controls
@@ -253,50 +206,55 @@ function chooseEnlarged(id) {
     hidePart("enlarging", !id);
     hidePart("new-range", Boolean(id));
   }
-  changeChoice(liquidityPart("liquidity-add"));
+  changeChoice();
 }
 
-function previewRemoval(percent) {
-  const form = liquidityPart("liquidity-remove");
-  if (form.ariaBusy) return;
+function chooseRemovedPart(percent) {
   liquidityPart("removed-percent").value = percent;
-  changeChoice(form);
-  form.requestSubmit();
+  changeChoice();
 }
 
 function openRemoval(id) {
   const form = liquidityPart("liquidity-remove");
-  if (form.ariaBusy) return;
+  form.scrollIntoView({ block: "center" });
+  if (form.ariaBusy) return; // it shows the removal that is being sent
   liquidityTab().dataset.removed = id;
   liquidityPart("removed-position").textContent = `Remove from ${namePosition(id)}`;
   hidePart("removing", false);
   show(outputOf(form), "", []);
-  previewRemoval("100");
+  chooseRemovedPart("100");
+  reloadCard(form);
   form.querySelector(".main").focus();
   form.scrollIntoView({ block: "center" });
 }
 
 // A typed number must not keep its digits and change its meaning.
-function invertPrice(text) {
-  if (text === "0" || text === INFINITY) return text === "0" ? INFINITY : "0";
-  return /^\d+(\.\d+)?$/.test(text) && Number(text) ? (1 / text).toLocaleString("en-US", { maximumSignificantDigits: 7, useGrouping: false }) : "";
-}
-
-function flipPrices() {
+async function flipPrices() {
   const tab = liquidityTab();
-  if (!liquidityReport || tab.dataset.priceUnit !== liquidityReport.price_unit) return;
+  const unit = tab.dataset.priceUnit;
+  if (unit !== liquidityReport?.price_unit) return;
+  const readTexts = () => JSON.stringify(priceFields().map((field) => field.value));
+  const texts = readTexts();
+  let flipped = texts;
+  if (lastFlip?.after === texts) flipped = lastFlip.before;
+  else if (priceFields().some((field) => field.value.trim())) {
+    const typed = priceFields().map((field) => asTyped(field, { is_price: true }));
+    const answer = await callOnce("invert-prices", { prices: typed }).catch((error) => error);
+    if (readTexts() !== texts || tab.dataset.priceUnit !== unit) return; // the user has typed on
+    if (answer.error) return showResult(outputOf(liquidityPart("liquidity-add")), "failed", problem(answer));
+    flipped = JSON.stringify(answer.prices.reverse());
+  }
+  lastFlip = { before: texts, after: flipped };
+  priceFields().forEach((field, end) => (field.value = JSON.parse(flipped)[end]));
   tab.dataset.priceUnit = liquidityReport.flipped_unit;
-  const inverted = priceFields().map((field) => invertPrice(field.value.trim())).reverse();
-  priceFields().forEach((field, end) => (field.value = inverted[end]));
   for (const label of tab.querySelectorAll(".price-unit")) label.textContent = tab.dataset.priceUnit;
-  withdraw(tab);
   writeWishes();
   updateLiquidityTab();
 }
 
 function chooseFullRange() {
   priceFields().forEach((field, end) => (field.value = end ? INFINITY : "0"));
-  changeChoice(liquidityPart("liquidity-add"));
+  changeChoice();
 }
 
 const LIQUIDITY_BUTTONS = {
@@ -313,19 +271,19 @@ document.addEventListener("click", ({ target }) => {
     chooseEnlarged(enlarge);
     amountFields()[0].focus();
   } else if (removed !== undefined) openRemoval(removed);
-  else if (preset) previewRemoval(preset);
+  else if (preset) chooseRemovedPart(preset);
   else LIQUIDITY_BUTTONS[target.id]?.();
 });
 
 document.addEventListener("input", ({ target }) => {
   if (!target.closest("#liquidity")) return;
   const side = amountFields().indexOf(target);
-  if (side >= 0) {
-    liquidityTab().dataset.lead = isMaxWord(target.value) ? "max" : side;
-    showDepositQuote(liquidityTab(), null); // the other amount belongs to the old one
-  }
-  changeChoice(target.form);
-});
+  if (side >= 0) liquidityTab().dataset.lead = isMaxWord(target.value) ? "max" : side;
+  changeChoice();
+}, true); // it captures, so that the lead is known before the old card clears the other amount
+
+document.addEventListener("card", ({ target, detail }) => target.id === "liquidity-add" && showFollowingAmounts(detail));
+document.addEventListener("paid", ({ detail }) => detail.form.id === "liquidity-remove" && hidePart("removing", true));
 
 // A form is reset when its call has paid. The event comes before its fields are emptied.
 document.addEventListener("reset", ({ target }) => {

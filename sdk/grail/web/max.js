@@ -14,9 +14,6 @@ const searches = new WeakMap();
 // The field of each form that is at its Max, with the `inputs`, `text` and `isAll` that it was set for.
 const maxChoices = new WeakMap();
 
-// The payment of "max" that each form has last shown, as JSON.
-const shownPayments = new WeakMap();
-
 const searchQueue = { timer: null, isRunning: false, isStale: false };
 
 // All that a field's Max depends on, apart from the chain. It is null while the form is incomplete.
@@ -57,11 +54,13 @@ function fillMax(field, max) {
   maxChoices.set(field.form, { field, inputs: searchInputs(field), text: field.value, isAll: max.is_all });
 }
 
-// Returns false if the field has no searched Max. Its button then stands for the wallet's balance.
+// Until a search has ended, the field shows the wallet's balance. An action without a search sends that number.
 function chooseMax(field) {
-  const max = field.dataset.max && currentSearch(field)?.max;
-  if (max) fillMax(field, max);
-  return Boolean(max);
+  const max = currentSearch(field)?.max;
+  if (max) return fillMax(field, max);
+  const balance = { amount: balanceOf(unitOf(field).id), is_all: false };
+  if (field.dataset.max) fillMax(field, balance);
+  else field.value = formatMax(field, balance);
 }
 
 // A preview has a newer number than the field's own search.
@@ -93,17 +92,6 @@ function showMax(field) {
   if (searchInputs(field) !== null || balance === null) button.disabled = !isOffered;
 }
 
-// The Pay form has no preview. For "max", it first shows what is paid and what stays.
-// The form sends the word, so after a confirmation it shows them again if they have changed.
-async function describeMaxPayment(form, { wallet, to, token, amount }, isConfirmed) {
-  if (form.dataset.post !== "pay" || !isMaxWord(amount)) return [];
-  const payment = await callOnce("max/pay", { wallet, to, token });
-  const text = JSON.stringify(payment);
-  if (isConfirmed && shownPayments.get(form) === text) return [];
-  shownPayments.set(form, text);
-  return [facts([["to", to], ["all that you can pay now", payment.text]]), ...warnings(payment)];
-}
-
 async function searchMax(field) {
   const { form } = field;
   const inputs = searchInputs(field);
@@ -131,8 +119,7 @@ async function runSearches() {
   const { isStale } = searchQueue;
   searchQueue.isStale = false;
   for (const field of document.querySelectorAll("input[data-max]")) {
-    const isVisible = field.checkVisibility?.() ?? field.offsetParent !== null; // Safari has it from 17.4
-    if (!isVisible || document.hidden) {
+    if (!field.getClientRects().length || document.hidden) {
       if (isStale) searches.delete(field);
     } else if (searchInputs(field) !== null && (isStale || !currentSearch(field))) await searchMax(field);
   }

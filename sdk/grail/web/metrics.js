@@ -19,7 +19,7 @@ let shownPrices = readPrices();
 document.addEventListener("updated", () => {
   if (readPrices() === shownPrices) return;
   shownPrices = readPrices();
-  for (const output of document.querySelectorAll("[data-preview] output.offer:not(:has([data-separate]))")) {
+  for (const output of document.querySelectorAll("[data-card=asked] output.offer:not(:has([data-separate]))")) {
     withdraw(output, PRICE_CHANGED);
   }
 });

@@ -1,9 +1,6 @@
 // Shows the name of a visitor's wallet as "you", and the paths of fields as labels.
 "use strict";
 
-const NO_LIMIT = "no limit";
-const LARGEST_INTEGER = String(2n ** 64n - 1n);
-
 // ---- the visitor
 
 // WALLET_NAME in grail/page/public/session.py, with a possessive or a verb that follows it.

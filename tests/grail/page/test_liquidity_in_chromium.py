@@ -41,12 +41,11 @@ def open_tab(tab, url):
 
 def preview_deposit(panel):
     form = panel.locator("#liquidity-add")
-    form.get_by_role("button", name="Preview").click()
-    expect(form.locator("[data-confirm]")).to_be_visible()
+    expect(form.get_by_role("button", name="Add liquidity")).to_be_enabled()
     return form
 
 
-@pytest.mark.parametrize(("version", "clicks"), [("v2", 7), ("v3", 10)])
+@pytest.mark.parametrize(("version", "clicks"), [("v2", 6), ("v3", 10)])
 def test_a_play_wallet_on_a_phone_adds_earns_and_leaves(net, new_tab, version, clicks):
     reserves = dict(play_provider.deploy_pool(net, version).state.holds)
     trader = play_provider.Trader(net)
@@ -68,7 +67,7 @@ def test_a_range_is_flipped_enlarged_and_removed_in_parts(net, tab):
         expect(panel).to_contain_text("No positions yet.")
 
         panel.get_by_label("USD to add").fill("1200")
-        expect(panel.locator("#liquidity-notices")).to_contain_text("Full range")
+        expect(panel.locator("#liquidity-add > .main")).to_contain_text("Full range")
         panel.get_by_role("button", name="Full range").click()
         expect(panel.get_by_label("BTC to add")).to_have_value(re.compile(r"^0\.0(2|1999)"))
         panel.get_by_label("Min price").fill("50000")
@@ -79,8 +78,8 @@ def test_a_range_is_flipped_enlarged_and_removed_in_parts(net, tab):
         expect(panel.get_by_label("Min price")).to_have_value("0.000016")
         expect(chart).to_have_accessible_name(re.compile("BTC per USD"))
         form = preview_deposit(panel)
-        expect(form.locator("output")).to_contain_text("BTC per USD")
-        form.get_by_role("button", name="Send as tom").click()
+        expect(form.locator(".live-card")).to_contain_text("BTC per USD")
+        form.get_by_role("button", name="Add liquidity as tom").click()
         expect(form.locator("output")).to_contain_text("Done")
         [position] = tom.liquidity(pool)
         assert position.prices == pytest.approx((50_000, 62_500), rel=0.004)
@@ -92,17 +91,17 @@ def test_a_range_is_flipped_enlarged_and_removed_in_parts(net, tab):
         expect(panel.get_by_label("USD to add")).to_have_value(re.compile(r"^98,(800|799)\."))
         preview_deposit(panel)
         play_provider.Visitor(tab, "v3", None).check_screen("max")
-        form.get_by_role("button", name="Send as tom").click()
+        form.get_by_role("button", name="Add liquidity as tom").click()
         expect(form.locator("output")).to_contain_text("Done")
         [enlarged] = tom.liquidity(pool)
         assert tom.balance("USD") < 10
 
         panel.get_by_role("button", name="Remove from position 2").click()
         removal = panel.locator("#liquidity-remove")
-        expect(removal.locator("[data-confirm]")).to_be_visible()
-        removal.get_by_role("button", name="25 %").click()
-        removal.get_by_role("button", name="Send as tom").click()
-        expect(removal.locator("output")).to_contain_text("Done")
+        expect(removal.get_by_role("button", name="Remove 100 %")).to_be_enabled()
+        removal.get_by_role("button", name="25 %", exact=True).click()
+        removal.get_by_role("button", name="Remove 25 % as tom").click()
+        expect(panel.locator("#position-result")).to_contain_text("Done")
         assert tom.liquidity(pool)[0].size == enlarged.size - enlarged.size // 4
 
 
@@ -115,16 +114,15 @@ def test_a_moved_price_needs_a_new_confirmation_and_a_lost_answer_pays_once(net,
         form = preview_deposit(panel)
         shares = alice.liquidity(pool)[0].size
         net.wallet("tom").swap(pool, "USD", "60_000 USD")
-        form.get_by_role("button", name="Send as alice").click()
-        expect(form.locator("output")).to_contain_text("worse than the one you saw")
+        form.get_by_role("button", name="Accept the new quote").click()
         assert alice.liquidity(pool)[0].size == shares
 
         def lose_answer(route):
             route.fetch()
             route.abort()
 
-        tab.route("**/liquidity/add", lose_answer, times=1)
-        form.get_by_role("button", name="Send as alice").click()
+        tab.route("**/api/apps/**/liquidity/add", lose_answer, times=1)
+        form.get_by_role("button", name="Add liquidity as alice").click()
         expect(form.locator("output")).to_contain_text("This may have been done")
         added = alice.liquidity(pool)[0].size
         form.get_by_role("button", name="Send again").click()
@@ -156,7 +154,7 @@ def test_a_visitor_quotes_before_connecting_and_then_signs_a_deposit(net, tab):
 
     panel = open_tab(tab, page.url)
     panel.get_by_label("USD to add").fill("6000")
-    preview_deposit(panel).get_by_role("button", name="Send", exact=True).click()
+    preview_deposit(panel).get_by_role("button", name="Add liquidity", exact=True).click()
     expect(tab.locator("#signing dl")).to_contain_text("6,000.00 USD")
     tab.get_by_role("button", name="Sign with").click()
     expect(panel.locator("#liquidity-add output")).to_contain_text("Done")

@@ -1,5 +1,7 @@
 """Max and All in the web UI and its API."""
 
+import re
+
 import pytest
 from browsers.tabs import expect, open_form
 from fakes.unreliable_nodes import Nodes
@@ -222,15 +224,14 @@ def test_max_in_pay_shows_what_stays_before_it_sends(served, tab):
         form.get_by_label("Token").select_option(label=token)
         form.get_by_role("button", name="Max").click()
         form.locator("[name=to]").fill("alice")
-        form.get_by_role("button", name="Pay").click()
 
     tab.goto(served.url + "wallets/bob")
     form = open_form(tab, "pay")
     ask("sats")
-    expect(form.locator("output .bad")).to_contain_text("77.77 USD")
+    expect(form.locator("#pay-notices")).to_contain_text("77.77 USD")
     for token in ("USD", "sats"):
         ask(token)
-        form.get_by_role("button", name="Send all").click()
+        form.get_by_role("button", name=re.compile(f"^Pay .* {token}")).click()
         expect(form.locator("output.done")).to_be_visible()
     assert not served.net.wallet("bob").coins()
 
@@ -243,13 +244,14 @@ def test_send_all_asks_again_if_more_has_arrived(served, tab):
     form.get_by_label("Token").select_option(label="USD")
     form.get_by_role("button", name="Max").click()
     form.locator("[name=to]").fill("alice")
-    form.get_by_role("button", name="Pay").click()
-    expect(form.locator("output.offer")).to_contain_text("77.77 USD")
+    button = form.get_by_role("button", name="Pay 77.77 USD")
+    expect(button).to_be_enabled()
+    tab.evaluate("stream.close()")  # as in a hidden tab
     served.net.wallet("alice").transfer("USD", "900 USD", bob)
-    form.get_by_role("button", name="Send all").click()
-    expect(form.locator("output.offer")).to_contain_text("977.77 USD")
+    button.click()
+    expect(form.locator("output.failed")).to_contain_text("977.77 USD")
     assert bob.balance("USD") == 97_777
-    form.get_by_role("button", name="Send all").click()
+    form.get_by_role("button", name="Pay 977.77 USD").click()
     expect(form.locator("output.done")).to_be_visible()
     assert bob.balance("USD") == 0
 

@@ -5,7 +5,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from browsers.tabs import expect, open_form, quote_swap
+from browsers.tabs import expect, find_row, open_form, quote_swap
 from browsers.wallet_stand_ins import VisitorKey, Xverse
 
 import grail
@@ -52,13 +52,13 @@ def test_the_author_places_follows_and_cancels_limit_orders(net, tab):
         form.get_by_label("Flip").click()
         form.get_by_label("You sell").fill("0.01")
         price.fill("7000")
-        form.get_by_role("button", name="Place order").click()
-        expect(form.locator("output.failed")).to_contain_text("would be filled at once")
+        expect(form.locator("#limit-notices")).to_contain_text("would be filled at once")
+        expect(form.locator("> .main")).to_be_disabled()
         net.mint(net.zkbtc, "5 BTC", alice)
         form.get_by_label("You sell").fill("5.0")
         price.fill("47000")
         form.get_by_role("button", name="Place order").click()
-        expect(form.get_by_role("button", name="Send anyway")).to_be_visible()
+        expect(form.get_by_role("button", name="Accept this loss")).to_be_visible()
         expect(form).to_contain_text("You would lose 19.9")
         expect(form).not_to_contain_text("min_out")
         check_screen(tab, "1-warning")
@@ -66,11 +66,11 @@ def test_the_author_places_follows_and_cancels_limit_orders(net, tab):
         price.fill("70,000.00")
         form.get_by_role("button", name="Place order").click()
         expect(tab.locator("#tab-orders")).to_contain_text("(2)")
-        swap = alice.swap("POOL", "zkBTC", "0.2 BTC")
+        alice.swap("POOL", "zkBTC", "0.2 BTC")
         expect(orders).to_contain_text("Filled")
-        expect(tab.locator("#swap")).to_contain_text(f"{swap.fee:,} sats")  # not the fill's fee
         check_screen(tab, "2-filled")
         orders.get_by_role("button", name="Cancel").click()
+        orders.get_by_role("button", name="Send").click()
         expect(orders).to_contain_text("Cancelled")
         history = grail.OrderDesk(net, "POOL").history(alice)
         assert [(order.least, order.state) for order in history] == [
@@ -111,7 +111,7 @@ def test_an_overtaken_swap_becomes_an_order_with_its_limit(net, new_tab, other_t
         net.faucet(address, 100_000)
         alice.transfer("USD", "200 USD", address)
         form = quote_swap(phone, "60", "USD")
-        minimum = form.locator("#quote-minimum").inner_text()
+        minimum = find_row(form, "at least").inner_text()
         form.get_by_role("button", name="Swap 60").click()
         sign = phone.get_by_role("button", name="Sign with")
         sign.wait_for()
@@ -120,6 +120,7 @@ def test_an_overtaken_swap_becomes_an_order_with_its_limit(net, new_tab, other_t
         phone.locator("#signing p.bad, #swap-order").wait_for()
         check_screen(phone, f"3-overtaken-{state}")
         phone.get_by_role("button", name="Send as an order").click()
+        phone.locator("#swap-order [data-confirm]").click()
         expect(phone.locator("#signing dt")).to_contain_text(["minimum out", "expires", "tip"])
         check_screen(phone, "4-prompt")
         sign.click()
@@ -133,5 +134,6 @@ def test_an_overtaken_swap_becomes_an_order_with_its_limit(net, new_tab, other_t
         check_screen(phone, f"5-{state}")
         if state == "Open":
             orders.get_by_role("button", name="Cancel").click()
+            orders.get_by_role("button", name="Send").click()
             sign.click()
             expect(orders).to_contain_text("Cancelled")

@@ -127,7 +127,7 @@ def test_after_a_retry_of_an_unanswered_swap_an_equal_swap_is_a_new_one(served, 
     assert served.units("alice", "TOK") == 8_000
 
 
-def test_a_form_without_a_preview_asks_before_a_second_payment(served, tab, monkeypatch):
+def test_a_deposit_asks_before_a_second_payment(served, tab, monkeypatch):
     publish = served.net.session.publish
 
     async def lose_answer(tx):
@@ -141,8 +141,8 @@ def test_a_form_without_a_preview_asks_before_a_second_payment(served, tab, monk
     tabs.open_form(tab, "deposit").get_by_label("Amount").fill("100000")
     tab.locator("form#deposit > button").click()
     result = tab.locator("#pegged")
-    expect(result).to_contain_text("100,000 sats")
+    expect(tab.locator("#deposit-notices")).to_contain_text("100,000 sats")
     assert len(served.get("wallets/alice")["deposits"]) == 1
-    result.get_by_role("button", name="Send anyway").click()
+    tab.get_by_role("button", name="Send anyway").click()
     expect(result).to_contain_text("Done")
     assert len(served.get("wallets/alice")["deposits"]) == 2

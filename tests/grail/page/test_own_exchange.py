@@ -235,7 +235,7 @@ def test_a_form_keeps_its_choices_and_offers_the_new_result_after_a_missed_limit
     press(form, "Preview")
     form.get_by_label("Slippage").fill("1,5")
     press(form, "Preview")
-    expect(form).to_contain_text("10,314 TOK, or the action is refused")
+    expect(form).to_contain_text("at most10,314 TOK")
     alice.use(amm.sell("TOK", 50_000))
     press(form, "Send as alice")
     expect(form).to_contain_text("worse than the one you saw")
@@ -247,7 +247,7 @@ def test_a_form_keeps_its_choices_and_offers_the_new_result_after_a_missed_limit
     for amount in ("1,000", "2,000"):
         form.get_by_label("You pay").fill(amount)
         press(form, f"Swap {amount} TOK as alice")
-        expect(tab.locator("#last-swap:has(a)")).to_contain_text(f"{amount} TOK →")
+        expect(tab.locator("#last-swap:has(a)")).to_contain_text(f"paid {amount} TOK")
 
 
 @pytest.mark.ext
@@ -259,7 +259,7 @@ def test_L12_the_swap_box_offers_no_more_than_its_quote_showed(served, new_tab):
     tab.goto(served.url + "apps/TWO")
     form = quote_swap(tab, "1,000", "TOK")
     expect(form.get_by_label("You receive")).to_have_text("1,000")
-    with tab.expect_response("**/swap") as sent:
+    with tab.expect_response("**/api/swap") as sent:
         press(form, "Swap 500 TOK as alice")
     assert sent.value.status == 409
 

@@ -6,7 +6,7 @@ import re
 from typing import Annotated
 
 import pytest
-from browsers.tabs import expect, open_form, quote_swap
+from browsers.tabs import expect, find_row, open_form, quote_swap
 from scenarios.page_world import Served
 
 import grail
@@ -150,7 +150,7 @@ def test_the_keyboard_swaps_a_bare_number_with_the_limit_on_the_card(served, tab
         tab.keyboard.press("Tab")
     tab.keyboard.type("100")
     expect(card.locator(".main")).to_have_text("Swap 100.00 USD as alice")
-    minimum = served.net.parse_units(tab.inner_text("#quote-minimum"))
+    minimum = served.net.parse_units(find_row(card, "at least").inner_text())
     with tab.expect_request("**/api/swap") as sent:
         tab.keyboard.type("\n\n")
     assert sent.value.post_data_json["min_out"] == f"{minimum} units"
@@ -184,8 +184,8 @@ def test_a_loss_above_a_tenth_needs_a_second_confirmation(served, tab, card):
 @pytest.mark.ext
 def test_a_late_quote_is_dropped_and_a_worse_price_needs_consent(served, tab, card):
     held = []
-    tab.route("**/api/quote?amount=1+USD*", lambda route: held.append(route))
-    with tab.expect_request("**/api/quote?*"):
+    tab.route("**/api/card/swap", lambda route: held.append(route), times=1)
+    with tab.expect_request("**/api/card/swap"):
         card.get_by_label("You pay").fill("1")
     quote_swap(tab, "200", "USD")
     with tab.expect_event("requestfinished", lambda request: request == held[0].request):
@@ -194,10 +194,10 @@ def test_a_late_quote_is_dropped_and_a_worse_price_needs_consent(served, tab, ca
     tab.evaluate("fetch('api/network').then((response) => response.text())")
     assert card.locator(".main").inner_text() == "Swap 200.00 USD as alice"
 
-    gets, minimum = tab.inner_text("#quote-gets"), tab.inner_text("#quote-minimum")
+    gets, minimum = tab.inner_text("#quote-gets"), find_row(card, "at least").inner_text()
     served.net.wallet("alice").swap("POOL", "USD", "100 USD")
     expect(tab.locator("#quote-gets")).not_to_have_text(gets)
-    assert tab.inner_text("#quote-minimum") == minimum
+    assert find_row(card, "at least").inner_text() == minimum
 
     served.net.wallet("alice").swap("POOL", "USD", "2000 USD")
     before = served.units("alice", "USD")
@@ -211,11 +211,13 @@ def test_a_late_quote_is_dropped_and_a_worse_price_needs_consent(served, tab, ca
 def test_max_is_exact_a_comma_is_ambiguous_and_a_typed_unit_wins(served, tab, card):
     field = card.get_by_label("You pay")
     card.get_by_role("button", name="Max").click()
-    assert served.net.parse_units(f"{field.input_value()} USD") == served.units("alice", "USD")
+    expect(field).to_have_value("max")
+    paid = find_row(card, "alice pays").inner_text()
+    assert served.net.parse_units(paid) == served.units("alice", "USD")
     field.fill("1,500")
-    expect(card).to_contain_text("1_500 USD")
+    expect(card).to_contain_text("1,5000")
     card.get_by_role("button", name="Flip").click()
-    expect(field).to_have_value("")
+    expect(field).to_have_value("1,500")
     field.fill("5000 sats")
     expect(card.locator(".main")).to_have_text("Swap 0.00005 BTC as alice")
     field.fill("1.5")
@@ -238,8 +240,9 @@ def test_max_is_exact_a_comma_is_ambiguous_and_a_typed_unit_wins(served, tab, ca
     tab.goto(served.url + "wallets/alice")
     form = open_form(tab, "pay")
     form.get_by_label("Amount").fill("50000")
+    form.locator("[name=to]").fill("alice")
     form.get_by_label("Token").select_option(label="USD")
-    expect(form.get_by_label("Amount")).to_have_value("")
+    expect(form.get_by_label("Amount")).to_have_value("50000")
 
 
 @pytest.mark.nightly

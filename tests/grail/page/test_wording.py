@@ -4,7 +4,7 @@ import re
 from typing import Annotated, NamedTuple
 
 import pytest
-from browsers.tabs import expect, open_form, quote_swap
+from browsers.tabs import expect, find_row, open_form, quote_swap
 from scenarios.page_world import Served
 
 import grail
@@ -174,7 +174,7 @@ def test_a_visitor_lands_on_the_only_app_and_reads_you_and_the_fee(served, new_t
         expect(phone.locator("#holds")).to_contain_text("100.00")
         expect(quote_swap(phone, "500", "USD").locator(".main")).to_contain_text("you have only")
         card = quote_swap(phone, "20", "USD")
-        expect(card.locator("#quote-miners")).to_have_text(re.compile(r"≈ [\d,]+ sats \(.+ USD\)"))
+        expect(find_row(card, "miners' fee")).to_have_text(re.compile(r"[\d,]+ sats \(.+ USD\)"))
         card.get_by_role("button", name="Swap 20.00 USD", exact=True).click()
         expect(phone.locator("#panel-activity tbody tr").first).to_contain_text("you")
         expect(phone.locator("main")).not_to_contain_text("my-wallet")

@@ -46,8 +46,13 @@ def quote_swap(tab, amount, token):
     form = open_form(tab, "swap")
     form.get_by_label("Token to pay").select_option(token)
     form.get_by_label("You pay").fill(amount)
-    expect(form.locator("#quote-minimum")).not_to_be_empty()
+    expect(find_row(form, "at least")).not_to_be_empty()
     return form
+
+
+def find_row(inside, label):
+    """Return the text beside a label of a card or a receipt."""
+    return inside.locator(f'dt:text-is("{label}") + dd').first
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ from grail.apps.pool.stated_limits import check_minimum_scale, warn_of_low_minim
 from grail.client.call_options import read_slippage
 from grail.client.liquidity.losses import compute_kept, compute_worth
 from grail.client.liquidity.provider import Provider
-from grail.client.liquidity.terms import ADD, LiquidityTerms, Request
+from grail.client.liquidity.terms import ADD, MAX_SHRINKAGE, LiquidityTerms, Request
 from grail.client.trade_limits import stale
 from grail.display import amount
 from grail.display.amounts import Denomination
@@ -20,9 +20,6 @@ from grail.display.basis_points import PER_WHOLE
 from grail.display.user_input import SLIPPAGE, as_given, at_least, is_max_word
 from grail.errors import InvalidInput
 from grail.wallet.amount_parser import convert_amount
-
-MAX_SHRINKAGE = Fraction(1, 10)
-"""The part of its quoted worth by which a deposit may shrink, unless the slippage is larger."""
 
 NEW_QUOTE_HINT = "make a new quote, or allow a worse result with slippage="
 

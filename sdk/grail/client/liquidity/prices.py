@@ -6,6 +6,7 @@ import math
 from dataclasses import dataclass, replace
 
 from grail.display.amounts import Denomination, PriceScale
+from grail.display.key_figures import disambiguate_figure
 
 CURRENCIES = "USD", "EUR", "GBP", "CHF", "JPY", "DAI"
 """People quote other tokens in a token whose name contains one of these."""
@@ -55,17 +56,19 @@ class PriceDirection:
         low, high = sorted(map(self.convert, rates))
         return low, high
 
-    def format_price(self, rate: float) -> str:
+    def format_price(self, rate: float, *, is_typable: bool = False) -> str:
         """Convert a price, and format it with its unit."""
-        return f"{format_significant(self.convert(rate))} {self.unit}"
+        format_number = format_typable if is_typable else format_significant
+        return f"{format_number(self.convert(rate))} {self.unit}"
 
-    def format_range(self, rates: Range) -> str:
+    def format_range(self, rates: Range, *, is_typable: bool = False) -> str:
         """Convert a range, and format it with its unit."""
         low, high = self.convert_range(rates)
+        format_number = format_typable if is_typable else format_significant
         if high == math.inf:
-            return f"above {format_significant(low)} {self.unit}" if low else "full range"
-        start = f"{format_significant(low)} to" if low else "below"
-        return f"{start} {format_significant(high)} {self.unit}"
+            return f"above {format_number(low)} {self.unit}" if low else "full range"
+        start = f"{format_number(low)} to" if low else "below"
+        return f"{start} {format_number(high)} {self.unit}"
 
 
 def format_significant(number: float, digits: int = 7) -> str:
@@ -73,6 +76,11 @@ def format_significant(number: float, digits: int = 7) -> str:
     decimals = max(digits - 1 - math.floor(math.log10(number)), 0)
     text = f"{number:,.{decimals}f}"
     return text.rstrip("0").rstrip(".") if decimals else text
+
+
+def format_typable(number: float) -> str:
+    """As `format_significant`, but never with a comma that a field would take for ambiguous."""
+    return disambiguate_figure(format_significant(number), number)
 
 
 def _is_currency(token: Denomination) -> bool:

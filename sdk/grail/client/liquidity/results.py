@@ -5,12 +5,21 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from fractions import Fraction
 from typing import Any, Self
 
 from grail.client.liquidity.prices import PriceDirection, Range, format_significant
-from grail.client.liquidity.terms import ADD, COLLECT, REMOVE, LiquidityTerms, limit_payments
+from grail.client.liquidity.terms import (
+    ADD,
+    COLLECT,
+    MAX_SHRINKAGE,
+    REMOVE,
+    LiquidityTerms,
+    limit_payments,
+)
 from grail.display import Cell, Renderable, Table, amount
 from grail.display.amounts import Denomination
+from grail.display.basis_points import PER_WHOLE
 from grail.display.frames import frame_of
 from grail.display.key_figures import abbreviate_id
 from grail.display.trade_figures import render_amount, render_trade
@@ -259,6 +268,39 @@ class LiquidityQuote(_InPool):
         price = "pool price", self._format_price()
         return [*flows, price, *self._format_place().items(), *self._format_notes()]
 
+    def format_card_rows(self, slippage: int) -> list[tuple[str, str]]:
+        """Return the rows for a card that shows the amounts and their limits itself."""
+        place = self._format_place()
+        if self._rate is not None:
+            place["pool price"] = self._direction.format_price(self._rate, is_typable=True)
+        if self._rates is not None:
+            place["range"] = self._direction.format_range(self._rates, is_typable=True)
+        rows = [*place.items()]
+        if self.what == ADD and self._rates is not None:
+            part = 1 - max(MAX_SHRINKAGE, Fraction(slippage, PER_WHOLE))
+            rows.append(("if the price moves", f"at least {float(100 * part):g} % goes in"))
+        rows += self._format_notes()
+        return [row for row in rows if row[0] not in ("shares", "you pay at most")]
+
+    def compute_worst_gets(self, slippage: int) -> dict[str, int]:
+        """Return `gets` at the limit of a slippage in basis points."""
+        if self.what == ADD:
+            limits = limit_payments(self.terms, slippage)
+            rows = zip(self.gets.items(), self.terms.gets, limits, strict=True)
+            return {name: units - cost - limit for (name, units), cost, limit in rows}
+        tolerance = slippage / PER_WHOLE
+        parts = [1 - Fraction(slippage, PER_WHOLE)] * 2
+        if self._rates is not None and self._rate is not None:
+            # The mix of a range shifts far more than the price does.
+            now = _compute_range_amounts(self._rates, self._rate)
+            first, _ = _compute_range_amounts(self._rates, self._rate * (1 + tolerance))
+            _, second = _compute_range_amounts(self._rates, self._rate * (1 - tolerance))
+            for side, worst in enumerate((first, second)):
+                if now[side]:
+                    parts[side] = min(parts[side], Fraction(worst / now[side]))
+        pairs = zip(self.gets.items(), parts, strict=True)
+        return {name: math.floor(units * part) for (name, units), part in pairs}
+
     def _format_notes(self) -> list[tuple[str, str]]:
         pairs = zip(self.gets.items(), self.terms.gets, strict=True)
         fees = {name: units - cost for (name, units), cost in pairs}
@@ -294,6 +336,13 @@ class LiquidityQuote(_InPool):
         yield self._render_place()
         if rows := self._format_notes():
             yield card.pad(card.pairs(rows))
+
+
+def _compute_range_amounts(rates: Range, rate: float) -> tuple[float, float]:
+    """Return the tokens of one unit of a range's liquidity (Uniswap v3 whitepaper, 6.29, 6.30)."""
+    low, high = map(math.sqrt, rates)
+    root = min(max(math.sqrt(rate), low), high)
+    return 1 / root - 1 / high if root else math.inf, root - low
 
 
 def _format_share(share: float | None) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
+from fractions import Fraction
 from typing import Any
 
 import msgspec
@@ -21,6 +22,9 @@ MAX_ENCODED_LENGTH = 4_000
 """Maximum number of characters in encoded terms. Real ones have about 500."""
 
 MAX_NUMBER = 2**128
+
+MAX_SHRINKAGE = Fraction(1, 10)
+"""The part of its quoted worth by which a deposit may shrink, unless the slippage is larger."""
 
 Pair = tuple[int, int]
 """Units of the pool's first and second token."""

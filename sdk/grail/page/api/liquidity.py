@@ -2,25 +2,37 @@
 
 from __future__ import annotations
 
+import math
+from collections.abc import Iterator
 from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.on_chain import find_exchange
+from grail.client.liquidity import results
 from grail.client.liquidity.chart import build_liquidity_chart
 from grail.client.liquidity.on_chain import read_provider
-from grail.client.liquidity.prices import PriceDirection
+from grail.client.liquidity.prices import (
+    FULL_RANGE,
+    PriceDirection,
+    format_significant,
+    format_typable,
+)
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.steps import run_yielding
+from grail.display.number_formats import read_typed_number
 from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.page.api.balance_rows import make_reader
 from grail.page.api.values import (
     PAIR,
     Amount,
     AmountInput,
     Decimals,
+    InBtc,
     Input,
+    Rows,
     WalletName,
     open_local_wallet,
     parse_decimal,
@@ -28,6 +40,10 @@ from grail.page.api.values import (
     to_json_value,
 )
 from grail.web.api import ApiCall
+from grail.web.error_texts import Reader
+
+OPEN_ENDS = {0: "0", math.inf: "∞"}
+"""The ends of a range, as its fields show them."""
 
 PriceUnit = Annotated[
     str, Meta(description='The unit of the prices in the response, such as "USD per BTC".')
@@ -49,6 +65,7 @@ class LiquidityQuery(Input):
 
     wallet: WalletName = ""
     price_unit: PriceUnit = ""
+    in_btc: InBtc = False
 
 
 class LiquidityPosition(Struct):
@@ -56,6 +73,7 @@ class LiquidityPosition(Struct):
 
     `amounts` is what leaving would pay now; if it is null, `problem` says why. `fees` comes on top,
     and is null if the pool does not pay them apart. `share` is a part of all shares, from 0 to 1.
+    `rows` describes the position for people.
     """
 
     id: Amount | None
@@ -66,6 +84,8 @@ class LiquidityPosition(Struct):
     prices: PriceRange
     in_range: bool | None
     problem: str
+    rows: Rows = []
+    has_fees: bool = False
 
 
 class Liquidity(Struct):
@@ -84,6 +104,19 @@ class Liquidity(Struct):
     removes_parts: bool
     positions: list[LiquidityPosition]
     decimals: Decimals
+    price_text: str
+
+
+class Prices(Input):
+    """Prices as numbers without a unit."""
+
+    prices: Annotated[list[PriceText], Meta(max_length=2)]
+
+
+class InvertedPrices(Struct):
+    """The reciprocals, rounded. A text that is not a positive number stays as it is."""
+
+    prices: list[str]
 
 
 class ChartRequest(Input):
@@ -147,12 +180,18 @@ async def get_liquidity(call: ApiCall, query: LiquidityQuery) -> Liquidity:
     provider = read_provider(app)
     direction = choose_direction(provider, query.price_unit)
     rate = provider.price
+    reader = make_reader(call, in_btc=query.in_btc)
+    price_text = "None yet: your two amounts set it"
+    if rate is not None:
+        price_text = f"{format_typable(direction.convert(rate))} {direction.unit}"
     positions = []
     if query.wallet:
         for position in await open_local_wallet(call.session, query.wallet).liquidity(app):
             shown = position if position.price_unit == direction.unit else position.flip()
-            fields = to_api_fields(shown.as_dict(), *LiquidityPosition.__struct_fields__)
-            positions.append(LiquidityPosition(**fields))
+            fields = to_api_fields(shown.as_dict(), *LiquidityPosition.__struct_fields__[:-2])
+            rows = [*_iter_position_rows(shown, reader)]
+            has_fees = any((shown.fees or {}).values())
+            positions.append(LiquidityPosition(**fields, rows=rows, has_fees=has_fees))
     return Liquidity(
         price=None if rate is None else direction.convert(rate),
         price_unit=direction.unit,
@@ -163,7 +202,40 @@ async def get_liquidity(call: ApiCall, query: LiquidityQuery) -> Liquidity:
         removes_parts=provider.removes_parts,
         positions=positions,
         decimals=dict(app.labels.denominations.select(provider.market.names).decimals),
+        price_text=price_text,
     )
+
+
+def _iter_position_rows(
+    position: results.LiquidityPosition, reader: Reader
+) -> Iterator[tuple[str, str]]:
+    def format_pair(amounts: dict[str, int]) -> str:
+        return "\n".join(reader.format_amount(n, name) for name, n in amounts.items())
+
+    if position.prices == FULL_RANGE:
+        yield "Range", "Full range"
+    elif position.prices is not None:
+        low, high = (OPEN_ENDS.get(end) or format_typable(end) for end in position.prices)
+        yield "Range", f"{low} to {high} {position.price_unit}"
+    if position.share:
+        yield "Share of the pool", f"{format_significant(100 * position.share, 4)} %"
+    label = "Amounts, with fees" if position.fees is None else "Amounts"
+    yield label, position.problem if position.amounts is None else format_pair(position.amounts)
+    if position.fees is not None:
+        yield "Unpaid fees", format_pair(position.fees)
+
+
+async def invert_prices(_: ApiCall, body: Prices) -> InvertedPrices:
+    """The same prices in the other direction. 0 and ∞ are each other's."""
+    return InvertedPrices([*map(_invert_price, body.prices)])
+
+
+def _invert_price(text: str) -> str:
+    if text in OPEN_ENDS.values():
+        return next(end for end in OPEN_ENDS.values() if end != text)
+    number = read_typed_number(text)
+    price = float(number.digits) if number else 0
+    return format_typable(1 / price) if price > 0 else text
 
 
 async def get_liquidity_chart(call: ApiCall, body: ChartRequest) -> LiquidityByPrice:

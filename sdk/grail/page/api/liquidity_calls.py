@@ -19,6 +19,7 @@ from grail.client.wallet import AsyncWallet
 from grail.display import amount
 from grail.display.user_input import MAX
 from grail.errors import InvalidInput
+from grail.page.api.balance_rows import make_reader
 from grail.page.api.liquidity import (
     PositionId,
     PriceRange,
@@ -45,6 +46,7 @@ from grail.page.api.values import (
     TokenName,
     WalletName,
     open_local_wallet,
+    open_payer,
     parse_amount_field,
     read_slippage,
     to_api_receipt,
@@ -177,23 +179,28 @@ def _read_slippage(wish: _LiquidityWish) -> int | None:
     return read_slippage(None, wish.slippage_percent)
 
 
-def _to_api_quote(
+def _adapt_quote(
     call: ApiCall, app: AsyncDeployedApp, quote: results.LiquidityQuote, wish: _LiquidityWish
-) -> LiquidityQuote:
+) -> results.LiquidityQuote:
+    """Return a quote in the units that its wish names, and report its warning."""
     _read_slippage(wish)  # a preview reports a mistyped limit, before the user sends it
     if wish.price_unit:
         unit = choose_direction(read_provider(app), wish.price_unit).unit
         quote = quote if quote.price_unit == unit else quote.flip()
     if wish.in_btc:
-        tokens = app.labels.denominations.with_btc()
-        quote = replace(quote, _tokens=tuple(map(tokens.of, quote.gets)))
+        reader = make_reader(call, in_btc=True)
+        quote = replace(quote, _tokens=tuple(map(reader.get_unit, quote.gets)))
     if quote.warning:
         call.warnings.append(quote.warning)
+    return quote
+
+
+def _to_api_quote(call: ApiCall, quote: results.LiquidityQuote) -> LiquidityQuote:
     names = LiquidityQuote.__struct_fields__[:-3]
     return LiquidityQuote(
         **to_api_fields(quote.as_dict(), *names),
         rows=[(str(label), str(text)) for label, text in quote._rows()],  # noqa: SLF001
-        decimals=dict(app.labels.denominations.select(quote.gets).decimals),
+        decimals=dict(call.session.labels.denominations.select(quote.gets).decimals),
         warnings=[],  # `add_call_report` adds them
     )
 
@@ -208,6 +215,11 @@ async def _to_api_receipt(
 
 async def quote_add_liquidity(call: ApiCall, body: DepositWish) -> LiquidityQuote:
     """What a deposit would pay and get now. Nothing is sent."""
+    return _to_api_quote(call, await make_deposit_quote(call, body))
+
+
+async def make_deposit_quote(call: ApiCall, body: DepositWish) -> results.LiquidityQuote:
+    """Quote a deposit. Raises `InvalidInput` and `Refused`."""
     app = await open_requested_pool(call)
     amounts = _read_amounts(app, body)
     position = read_position_id(body.position)
@@ -222,22 +234,27 @@ async def quote_add_liquidity(call: ApiCall, body: DepositWish) -> LiquidityQuot
         else:
             request = Request(ADD, amounts, body.prices)
             quote = await run_yielding(quote_request(read_provider(app), request))
-    return _to_api_quote(call, app, quote, body)
+    return _adapt_quote(call, app, quote, body)
 
 
 async def quote_remove_liquidity(call: ApiCall, body: RemovalWish) -> LiquidityQuote:
     """What a removal would pay now, with the position's fees. Nothing is sent."""
+    return _to_api_quote(call, await make_removal_quote(call, body))
+
+
+async def make_removal_quote(call: ApiCall, body: RemovalWish) -> results.LiquidityQuote:
+    """Quote a removal. Raises `InvalidInput` and `Refused`."""
     wallet = open_local_wallet(call.session, body.wallet)
     app = await open_requested_pool(call)
     position = read_position_id(body.position)
     with explain_rejections(app), discard_deferred_callbacks():
         quote = await wallet.quote_remove_liquidity(app, _read_part(body), position=position)
-    return _to_api_quote(call, app, quote, body)
+    return _adapt_quote(call, app, quote, body)
 
 
 async def add_liquidity(call: ApiCall, body: LiquidityDeposit) -> Receipt:
     """Add liquidity to a pool, for shares or for a range of prices."""
-    wallet = open_local_wallet(call.session, body.wallet)
+    wallet = open_payer(call, body.wallet, body.balance_limits)
     app = await open_requested_pool(call)
     with explain_rejections(app), discard_deferred_callbacks():
         receipt = await wallet.add_liquidity(
@@ -258,7 +275,7 @@ async def add_liquidity(call: ApiCall, body: LiquidityDeposit) -> Receipt:
 
 async def remove_liquidity(call: ApiCall, body: LiquidityRemoval) -> Receipt:
     """Remove a part of a position, and receive its tokens and its fees."""
-    wallet = open_local_wallet(call.session, body.wallet)
+    wallet = open_payer(call, body.wallet, body.balance_limits)
     app = await open_requested_pool(call)
     with explain_rejections(app), discard_deferred_callbacks():
         receipt = await wallet.remove_liquidity(
@@ -275,7 +292,7 @@ async def remove_liquidity(call: ApiCall, body: LiquidityRemoval) -> Receipt:
 
 async def collect_fees(call: ApiCall, body: FeeCollection) -> Receipt:
     """Receive the unpaid fees of a range, and leave its liquidity in the pool."""
-    wallet = open_local_wallet(call.session, body.wallet)
+    wallet = open_payer(call, body.wallet, body.balance_limits)
     app = await open_requested_pool(call)
     with explain_rejections(app), discard_deferred_callbacks():
         receipt = await wallet.collect_fees(

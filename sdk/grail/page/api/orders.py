@@ -30,6 +30,7 @@ from grail.page.api.values import (
     Amount,
     AmountInput,
     AmountOrMax,
+    BalanceLimits,
     InBtc,
     Input,
     Payee,
@@ -41,6 +42,7 @@ from grail.page.api.values import (
     WalletName,
     format_app_name,
     open_local_wallet,
+    open_payer,
     parse_amount_field,
     resolve_contract,
     to_api_receipt,
@@ -85,6 +87,7 @@ class NewOrder(OrderWish, kw_only=True):
 
     wallet: WalletName
     fee_rate: int | None = None
+    balance_limits: BalanceLimits = None
 
 
 class OrderPreview(Struct):
@@ -181,10 +184,18 @@ async def _write_order(desk: AsyncOrderDesk, wish: OrderWish) -> OrderTerms:
 
 async def preview_order(call: ApiCall, body: OrderToPreview) -> OrderPreview:
     """The limit and the warnings that an order would have. Nothing is sent."""
+    terms, amount_out, loss = await quote_order(call, body)
+    call.warnings.extend(filter(None, [loss]))
+    units = terms.request.amount_in
+    return OrderPreview(str(units), str(terms.least), str(amount_out), terms.expires)
+
+
+async def quote_order(call: ApiCall, body: OrderToPreview) -> tuple[OrderTerms, int, str]:
+    """Return an order, what the exchange would pay for it now, and a warning of a large loss."""
     desk = await _open_requested_desk(call)
     terms = await _write_order(desk, body)
     if terms.request.is_max:
-        if body.wallet is None:
+        if not body.wallet:
             raise InvalidInput('got the amount "max", expected a wallet too', hint='send "wallet"')
         wallet = open_local_wallet(call.session, body.wallet)
         balance = WholeBalance(wallet, terms.direction.token, b"", CoinPolicy.UNCONFIRMED)
@@ -194,9 +205,8 @@ async def preview_order(call: ApiCall, body: OrderToPreview) -> OrderPreview:
     units = terms.request.amount_in
     market = desk.reader.build_market()
     amount_out = quote_whole_order(market, terms.direction.side, units)
-    if loss := find_order_loss(terms, market):  # the web UI asks before it sends such an order
-        call.warnings.append(loss.describe())
-    return OrderPreview(str(units), str(terms.least), str(amount_out), terms.expires)
+    loss = find_order_loss(terms, market)
+    return terms, amount_out, loss.describe() if loss else ""
 
 
 @contextmanager
@@ -212,12 +222,12 @@ def _name_prompt(desk: AsyncDeployedApp, action: str) -> Iterator[None]:
 
 async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
     """Place an order, which a keeper fills later. The receipt's `escrow` is the order's id."""
-    wallet = open_local_wallet(call.session, body.wallet)
+    wallet = open_payer(call, body.wallet, body.balance_limits)
     desk = await _open_requested_desk(call)
     terms = await _write_order(desk, body)
     with _name_prompt(desk.app, "place an order"):
         receipt = await wallet.place(terms, once=call.once, fee_rate=body.fee_rate)
-    api_receipt = await to_api_receipt(wallet, receipt)
+    api_receipt = await to_api_receipt(wallet, receipt, in_btc=body.in_btc)
     with suppress(GrailError):  # it has paid, so it must get its receipt
         # A repeat has the first call's limit, and not that of `terms`.
         if (order := (await desk.status(receipt)).order) is not None:
@@ -254,7 +264,7 @@ def _to_api_order(order: PlacedOrder) -> DeskOrder:
 
 async def cancel_order(call: ApiCall, body: OfOrder) -> Receipt:
     """Get an order's tokens and tip back. After its delay, this needs no operators."""
-    wallet = open_local_wallet(call.session, body.wallet)
+    wallet = open_payer(call, body.wallet, body.balance_limits)
     desk = await _open_requested_desk(call)
     order_desk, _ = (await read_desk_orders(desk.reader)).read_order(body.order)
     with _name_prompt(order_desk, "cancel an order"):

@@ -37,6 +37,10 @@ _READING = {
     "apps/{app}/liquidity/chart",
     "apps/{app}/liquidity/quote-add",
     "apps/{app}/orders/preview",
+    "invert-prices",
+    "card/swap",
+    "card/apps/{app}/liquidity/add",
+    "card/apps/{app}/orders/place",
 }
 """The paths that need no wallet."""
 
@@ -75,6 +79,8 @@ _PROVING = {
     "apps/{app}/orders/cancel",
 }
 """The paths that build a transaction, and may make a proof."""
+
+_CARDS = {f"card/{path}" for path in _PROVING} - _READING
 
 
 class NotConnected(InvalidInput):
@@ -185,7 +191,7 @@ def _select_endpoints(paths: set[str]) -> list[Endpoint]:
 
 PUBLIC_ROUTES: Sequence[Endpoint] = (
     *_select_endpoints(_READING),
-    *map(_require_wallet, _select_endpoints(_WITH_WALLET)),
+    *map(_require_wallet, _select_endpoints(_WITH_WALLET | _CARDS)),
     *map(_require_wallet, map(_limit_proofs, _select_endpoints(_PROVING))),
     Endpoint("POST", "faucet", use_faucet),
     Endpoint("GET", "waiting", list_waiting),

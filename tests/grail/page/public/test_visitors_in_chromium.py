@@ -76,7 +76,7 @@ def test_two_visitors_trade_and_borrow_at_once(new_tab):
         leather.declines = False
         sign_both(desktop, phone)
         for tab, gold in ((desktop, "1.0457"), (phone, "1.0435")):
-            expect(tab.locator("#last-swap")).to_contain_text(f"2,100.00 USD → {gold} GOLD")
+            expect(tab.locator("#last-swap")).to_contain_text(f"2,100.00 USD and got {gold} GOLD")
             save_screenshot(tab, f"swapped-{gold}")
 
         for tab in tabs:

@@ -1,0 +1,314 @@
+"""The endpoints `card/...`: a paying route's offer, completed by a dry run of that route.
+
+A card's amounts come from the transaction that its route has drafted. Its `terms` have the worst
+change of each balance, against which the wallet checks the transaction that it sends.
+"""
+
+from __future__ import annotations
+
+import inspect
+import secrets
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, fields, replace
+from typing import Annotated, Any, get_type_hints
+
+import msgspec
+from msgspec import UNSET, Meta, Struct, UnsetType
+
+from grail.display import amount
+from grail.draft.assembled import Assembled
+from grail.draft.draft import CARRIER
+from grail.errors import GrailError, TooManyTokens
+from grail.page.api.balance_rows import (
+    Row,
+    format_sats_change,
+    iter_amount_rows,
+    iter_sats_rows,
+    make_reader,
+)
+from grail.page.api.cards import offers
+from grail.page.api.cards.offers import Offer
+from grail.page.api.pending import list_cancelled
+from grail.page.api.values import Change, DryRun, Rows, open_local_wallet
+from grail.payments.balance_change import SATS, BalanceChange, Drafted
+from grail.web.api import ApiCall, Endpoint, Max
+from grail.web.error_texts import Reader
+
+OFFERS: Mapping[str, Callable[[ApiCall, Any], Awaitable[Offer]]] = {
+    "pay": offers.offer_payment,
+    "deposit": offers.offer_deposit,
+    "peg-in": offers.offer_peg_in,
+    "recover": offers.offer_recovery,
+    "peg-out": offers.offer_peg_out,
+    "swap": offers.offer_swap,
+    "apps/{app}/use/{action}": offers.offer_action,
+    "apps/{app}/place": offers.offer_escrow,
+    "apps/{app}/take-back": offers.offer_escrow_return,
+    "apps/{app}/liquidity/add": offers.offer_liquidity_deposit,
+    "apps/{app}/liquidity/remove": offers.offer_liquidity_removal,
+    "apps/{app}/liquidity/collect": offers.offer_fee_collection,
+    "apps/{app}/orders/place": offers.offer_order,
+    "apps/{app}/orders/cancel": offers.offer_order_cancellation,
+}
+"""The offer of each route that spends from a user's wallet."""
+
+FEE_MARGIN_DIVISOR = 4
+"""The fee may grow by a quarter before the call is sent, as when a swap crosses further ranges."""
+
+HIGH_SLIPPAGE = 500
+"""Above these basis points, the user must confirm the slippage."""
+
+_LIMIT_FIELDS = "min_out", "terms", "balance_limits"
+"""The fields of a request that follow the market."""
+
+_SPLIT_WARNING = (
+    "Your coins hold too many different tokens for this call. The wallet first separates them, in "
+    "further transactions whose fees this card cannot show."
+)
+
+Terms = dict[str, Any]
+
+
+class Card(Struct, kw_only=True):
+    """What a paying route would do now, as texts, and the `terms` that hold it to them.
+
+    POST `terms` to the route, with an action's `arguments` added. They are null if the call cannot
+    be sent, and `button` then says why. `balance_changes` is what the wallet expects by token, with
+    its spendable `sats`. `rows` ends with the miners' fee, and `sats_rows` follow it. `numbers` has
+    the amounts without their units, for fields. If there is a `consent`, ask the user with it
+    first. `has_worsened` says that the `accepted` terms can no longer be met.
+    """
+
+    terms: Terms | None = None
+    button: str
+    rows: Rows
+    sats_rows: Rows = []
+    balance_changes: dict[str, Change] = {}
+    numbers: dict[str, str] = {}
+    summary: str = ""
+    consent: str = ""
+    has_worsened: bool = False
+    has_slippage: bool = False
+    has_high_slippage: bool = False
+    warnings: list[str] = []
+    notes: list[str] = []
+    notices: list[str] = []
+    limit_warnings: list[str] = []
+    bad_rows: list[str] = []
+    metric_rows: Rows = []
+    change_rows: Rows = []
+    cancels: list[str] = []
+    order_blocks: int | UnsetType = UNSET
+    max: Max | UnsetType = UNSET
+
+
+@dataclass(frozen=True)
+class _Deal:
+    """A request with the transactions that it would send, and the worst change of each balance."""
+
+    request: Any
+    drafts: Sequence[Assembled]
+    change: BalanceChange
+    limits: Mapping[str, int]
+
+
+def make_card_endpoint(route: Endpoint) -> Endpoint:
+    """Return the endpoint that makes the cards of a paying route."""
+    make_offer = OFFERS[route.path]
+    wish_type = get_type_hints(make_offer)["body"]
+    accepted_type = Annotated[
+        Terms | None,
+        Meta(description="The `terms` on display. They are kept while they can be met."),
+    ]
+    name = make_offer.__name__.removeprefix("offer_")
+    input_type = msgspec.defstruct(
+        f"{name.title().replace('_', '')}CardRequest",
+        [("accepted", accepted_type, None)],
+        bases=(wish_type,),
+        kw_only=True,
+    )
+
+    async def handle(call: ApiCall, body: Any) -> Card:
+        wish = wish_type(**{name: getattr(body, name) for name in wish_type.__struct_fields__})
+        return await _make_card(call, route, await make_offer(call, wish), body)
+
+    handle.__name__ = f"get_{name}_card"
+    handle.__doc__ = f"{inspect.getdoc(make_offer)} Nothing is sent."
+    handle.__annotations__ = {"call": ApiCall, "body": input_type, "return": Card}
+    return Endpoint("POST", f"card/{route.path}", handle)
+
+
+async def _make_card(call: ApiCall, route: Endpoint, offer: Offer, body: Any) -> Card:
+    reader = make_reader(call, in_btc=body.in_btc)
+    payer = "" if reader.is_visitor else body.wallet or ""
+    card = _describe_offer(offer, payer, reader)
+    if offer.request is None:
+        return card
+    if shortfall := _describe_shortfall(call, offer, payer, reader):
+        card.button = shortfall
+        return card
+    try:
+        deal = await _make_deal(call, route, offer)
+    except TooManyTokens:
+        card.warnings.append(_SPLIT_WARNING)
+        card.terms = _to_terms(offer.request)
+        return card
+    if body.accepted is not None and _is_worse(deal, body.accepted):
+        kept_deal = await _keep_accepted(call, route, deal, body.accepted)
+        card.has_worsened = kept_deal is None
+        deal = kept_deal or deal
+    _describe_deal(card, offer, deal, payer, reader)
+    spent = {spend.coin.outpoint for draft in deal.drafts for spend in draft.spends}
+    script = open_local_wallet(call.session, body.wallet).script
+    card.cancels = list_cancelled(call.session, script, spent)
+    return card
+
+
+# ---- the transaction and its limits
+
+
+async def _draft(call: ApiCall, route: Endpoint, request: Any) -> Sequence[Assembled]:
+    members = {member.name: getattr(call, member.name) for member in fields(call)}
+    # With a new key, the route takes the call for no earlier one.
+    dry_run = replace(DryRun(**members), once=f"card-{secrets.token_hex(16)}")
+    try:
+        await route.handle(dry_run, request)
+    except Drafted as drafted:
+        return drafted.drafts
+    raise AssertionError(f"{route.path} has ended without a draft")
+
+
+def _measure(call: ApiCall, request: Any, drafts: Sequence[Assembled]) -> BalanceChange:
+    script = open_local_wallet(call.session, request.wallet).script
+    return BalanceChange.from_drafts(drafts, script, call.session.labels)
+
+
+async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
+    drafts = offer.drafts or await _draft(call, route, offer.request)
+    change = _measure(call, offer.request, drafts)
+    limits = _compute_limits(change, offer)
+    if len(drafts) > 1:  # the wallet checks each transaction alone, and only the fee as a sum
+        fee_limit = change.fee + change.fee // FEE_MARGIN_DIVISOR
+        part_limits = {name: str(min(units, 0)) for name, units in limits.items()}
+        request = msgspec.structs.replace(
+            offer.request, balance_limits=part_limits, fee_limit=fee_limit
+        )
+        return _Deal(request, drafts, change, limits)
+    texts = {name: str(units) for name, units in limits.items()}
+    request = msgspec.structs.replace(offer.request, balance_limits=texts)
+    return _Deal(request, drafts, change, limits)
+
+
+def _compute_limits(change: BalanceChange, offer: Offer) -> dict[str, int]:
+    limits = {name: units for name, units in offer.limits.items() if name != SATS}
+    limits = {**change.tokens, **limits}
+    margin = change.fee // FEE_MARGIN_DIVISOR if change.sats else 0
+    if SATS in offer.limits:
+        margin += offer.gets[SATS] - offer.limits[SATS]
+    # An amount that may vary can leave a remainder, or another token, which needs an output.
+    if any(units <= 0 and units != change.tokens.get(name) for name, units in limits.items()):
+        margin += CARRIER
+    return {**limits, SATS: change.sats - margin}
+
+
+def _to_terms(request: Any) -> Terms:
+    """Return a request as JSON. Browsers store terms, and an action's arguments may be secret."""
+    values = msgspec.structs.asdict(request)
+    values.pop("arguments", None)
+    return {name: value for name, value in values.items() if value not in (None, UNSET)}
+
+
+def _is_worse(deal: _Deal, accepted: Terms) -> bool:
+    with suppress(msgspec.ValidationError):
+        limits = msgspec.convert(accepted.get("balance_limits"), dict[str, int], strict=False)
+        fresh = {name: int(units) for name, units in deal.request.balance_limits.items()}
+        return any(fresh.get(name, 0) < limits.get(name, 0) for name in {*fresh, *limits})
+    return False
+
+
+async def _keep_accepted(
+    call: ApiCall, route: Endpoint, fresh: _Deal, accepted: Terms
+) -> _Deal | None:
+    """Return the deal of the terms that the user has read, if they can still be met.
+
+    Otherwise the limits would sink with each update, and one could arrive just before a click.
+    """
+
+    def without_limits(request: Any) -> Terms:
+        terms = _to_terms(request)
+        return {name: terms[name] for name in terms if name not in _LIMIT_FIELDS}
+
+    with suppress(GrailError, msgspec.ValidationError):
+        request = msgspec.convert(accepted, type(fresh.request))
+        if len(fresh.drafts) == 1 and without_limits(request) == without_limits(fresh.request):
+            drafts = await _draft(call, route, request)
+            limits = {name: int(units) for name, units in request.balance_limits.items()}
+            return _Deal(request, drafts, _measure(call, request, drafts), limits)
+    return None
+
+
+# ---- texts
+
+
+def _describe_offer(offer: Offer, payer: str, reader: Reader) -> Card:
+    """Return a card without a transaction."""
+    rows = [*iter_amount_rows(payer, offer.gets, offer.limits, reader), *offer.rows]
+    card = Card(button=offer.verb, rows=rows, **offer.details)
+    card.numbers = _format_numbers({**offer.gets, **offer.numbers}, reader)
+    card.has_slippage = offer.slippage is not None
+    if offer.slippage is not None and offer.slippage > HIGH_SLIPPAGE:
+        percent = f"{offer.slippage / 100:g} %"
+        card.has_high_slippage = True
+        card.warnings = [
+            f"With a slippage limit of {percent}, others can trade first and take that much."
+        ]
+        card.consent = card.consent or f"Accept up to {percent} of slippage and send"
+    return card
+
+
+def _describe_shortfall(call: ApiCall, offer: Offer, payer: str, reader: Reader) -> str:
+    holdings = open_local_wallet(call.session, offer.request.wallet).get_known_balance()
+    for name, units in offer.gets.items():
+        if units < 0 and (balance := holdings[name]) < -units:
+            subject = f"{payer} has" if payer else "you have"
+            return f"{subject} only {reader.format_amount(balance, name)}"
+    return ""
+
+
+def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Reader) -> None:
+    """Replace a card's quoted amounts with those of its transaction."""
+    change = deal.change
+    gets = {name: change.tokens.get(name, 0) for name in deal.limits if name != SATS}
+    gets[SATS] = change.transferred_sats
+    limits = {**deal.limits, SATS: gets[SATS]}
+    if SATS in offer.limits:
+        limits[SATS] -= offer.gets[SATS] - offer.limits[SATS]
+    card.terms = _to_terms(deal.request)
+    card.rows = [
+        *iter_amount_rows(payer, gets, limits, reader),
+        *offer.rows,
+        _format_fee_row(change.fee, offer, reader),
+    ]
+    sats_rows = [*iter_sats_rows(change)]
+    if deal.limits[SATS] != change.sats:
+        sats_rows.append(("at worst", format_sats_change(deal.limits[SATS])))
+    card.sats_rows = sats_rows
+    card.balance_changes = {name: str(units) for name, units in change.balances.items()}
+    card.numbers = _format_numbers({**offer.gets, **gets, **offer.numbers}, reader)
+    paid = [reader.format_amount(-n, name) for name, n in gets.items() if n < 0]
+    least = [reader.format_amount(n, name) for name, n in limits.items() if n > 0]
+    card.summary = " → at least ".join([*paid[:1], *least[:1]])
+    card.button = " ".join([offer.verb, *paid[: offer.names_payment]])
+
+
+def _format_numbers(units_by_name: Mapping[str, int], reader: Reader) -> dict[str, str]:
+    return {name: reader.get_unit(name).format_number(abs(n)) for name, n in units_by_name.items()}
+
+
+def _format_fee_row(fee: int, offer: Offer, reader: Reader) -> Row:
+    text = amount(fee)
+    if offer.sat_value is not None:
+        name, units_per_sat = offer.sat_value
+        text += f" ({reader.format_amount(round(fee * units_per_sat), name)})"
+    return "miners' fee", text

@@ -1,0 +1,312 @@
+"""Each paying route's own part of a card: its quote, its limits and its request."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from fractions import Fraction
+from typing import Annotated, Any
+
+from msgspec import UNSET, Meta, structs
+
+from grail.client.liquidity.prices import format_significant
+from grail.client.liquidity.results import LiquidityQuote
+from grail.client.max_amount.whole_balance import WholeBalance
+from grail.client.peg_outs import draft_peg_outs
+from grail.display import amount
+from grail.display.basis_points import PER_WHOLE
+from grail.display.key_figures import disambiguate_figure
+from grail.display.user_input import SLIPPAGE, is_max_word
+from grail.draft.assembled import Assembled
+from grail.errors import InvalidInput
+from grail.page.api import actions, liquidity_calls, orders, swaps, wallets
+from grail.page.api.balance_rows import Row, make_reader
+from grail.page.api.values import (
+    AmountOrMax,
+    Paying,
+    RequireUnits,
+    SlippagePercent,
+    TokenName,
+    WalletName,
+    open_local_wallet,
+    read_slippage,
+)
+from grail.web.api import ApiCall
+from grail.web.error_texts import Reader
+
+HIGH_IMPACT_PERCENT = 3
+
+RATE_DIGITS = 5
+
+
+@dataclass
+class Offer:
+    """What a route offers, before its transaction is drafted. Tokens go by their names.
+
+    - `request`: the body for the route. It is None for a visitor without a wallet.
+    - `verb`: begins the button's text. With `names_payment`, the payment follows.
+    - `gets`: the quoted amounts, for a card whose transaction cannot be drafted.
+    - `limits`: the worst amounts that `request` accepts. Any other amount is fixed by the draft.
+    - `drafts`: the transactions, if a dry run would show only the first of several.
+    - `sat_value`: the name of a token, and the units of it that one sat is worth.
+    - `details`: further fields of the card.
+    """
+
+    request: Any
+    verb: str
+    names_payment: bool = False
+    gets: Mapping[str, int] = field(default_factory=dict)
+    limits: Mapping[str, int] = field(default_factory=dict)
+    rows: Sequence[Row] = ()
+    slippage: int | None = None
+    numbers: Mapping[str, int] = field(default_factory=dict)
+    drafts: Sequence[Assembled] = ()
+    sat_value: tuple[str, Fraction] | None = None
+    details: dict[str, Any] = field(default_factory=dict)
+
+
+# ---- payments and the peg
+
+
+async def offer_payment(_: ApiCall, body: wallets.Payment) -> Offer:
+    """The card of a payment."""
+    return Offer(body, "Pay", names_payment=True, rows=[("to", body.to)])
+
+
+async def offer_deposit(_: ApiCall, body: wallets.NewDeposit) -> Offer:
+    """The card of a deposit, the first step of a peg-in."""
+    note = "The peg-in pays its own fee and a token output from this deposit."
+    return Offer(body, "Deposit", names_payment=True, details={"notes": [note]})
+
+
+async def offer_peg_in(_: ApiCall, body: wallets.OfDeposit) -> Offer:
+    """The card of a peg-in."""
+    return Offer(
+        body, "Send", details={"notes": ["The deposit pays the fee and the token output."]}
+    )
+
+
+async def offer_recovery(_: ApiCall, body: wallets.OfDeposit) -> Offer:
+    """The card for taking back a deposit."""
+    return Offer(body, "Send")
+
+
+async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
+    """The card of a peg-out, with the sums for all its transactions."""
+    wallet = open_local_wallet(call.session, body.wallet)
+    payee = wallet.script if body.to is None else call.session.payee(body.to)
+    units = wallets.read_peg_out_amount(wallet, body)
+    _, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate)
+    if len(drafts) == 1:
+        return Offer(body, "Peg out", names_payment=True)
+    rows = [("transactions", f"{len(drafts):,}")]
+    return Offer(body, "Peg out", names_payment=True, rows=rows, drafts=drafts)
+
+
+# ---- swaps and orders
+
+
+class SwapWish(Paying, kw_only=True):
+    """A swap of `amount` of the token `give` for the token `get`. Only "max" needs a `wallet`."""
+
+    wallet: WalletName = ""
+    give: TokenName
+    get: TokenName
+    amount: AmountOrMax
+    pool: Annotated[str, Meta(description="The pool to use. By default, the best route.")] = ""
+    slippage_percent: SlippagePercent = None
+    require_units: RequireUnits = False
+
+
+async def _measure_balance(call: ApiCall, wish: SwapWish) -> str:
+    if not wish.wallet:
+        raise InvalidInput('"max" needs a wallet', hint="connect or choose one")
+    await call.session.refresh()
+    wallet = open_local_wallet(call.session, wish.wallet)
+    balance = WholeBalance(wallet, call.session.labels.token(wish.give), b"")
+    units = balance.measure()
+    call.warnings.extend(filter(None, [balance.describe_remainder()]))
+    return f"{units} units"
+
+
+async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
+    """The card of a swap."""
+    size = await _measure_balance(call, body) if is_max_word(body.amount) else body.amount
+    slippage = read_slippage(None, body.slippage_percent)
+    options: dict[str, Any] = {"require_units": body.require_units, "in_btc": body.in_btc}
+    wish = swaps.Wish(body.give, body.get, size, pool=body.pool, slippage=slippage, **options)
+    quote = await swaps.quote(call, wish)
+    reader = make_reader(call, in_btc=body.in_btc)
+    gets = {quote.give: -int(quote.amount_in), quote.get: int(quote.amount_out)}
+    request = swaps.Swap(
+        body.wallet,
+        body.give,
+        quote.pool_ids,
+        amount=quote.amount_in,
+        min_out=f"{quote.min_out} units",
+        tokens=quote.token_ids,
+        fee_rate=body.fee_rate,
+        in_btc=body.in_btc,
+    )
+    rows = [
+        *([] if body.pool else [("route", " → ".join(quote.pools))]),
+        ("rate", _format_rate(gets, reader)),
+        ("price impact", f"{quote.price_impact_percent} %"),
+        ("swap fee", ", then ".join(quote.pool_fees)),
+    ]
+    offer = Offer(request if body.wallet else None, "Swap", names_payment=True, gets=gets)
+    offer.rows, offer.slippage = rows, slippage
+    offer.limits = {quote.get: int(quote.min_out)}
+    call.warnings.extend(filter(None, [quote.warning]))
+    if quote.has_high_cost:
+        offer.details["consent"] = f"Accept a loss of {quote.cost_percent} % and swap"
+    if float(quote.price_impact_percent) >= HIGH_IMPACT_PERCENT:
+        offer.details["bad_rows"] = ["price impact"]
+    elif gets.get("zkBTC"):
+        [other] = gets.keys() - {"zkBTC"}
+        offer.sat_value = other, abs(Fraction(gets[other], gets["zkBTC"]))
+    if quote.order_blocks is not UNSET:
+        offer.details["order_blocks"] = quote.order_blocks
+    return offer
+
+
+def _format_rate(gets: Mapping[str, int], reader: Reader) -> str:
+    """Return a rounded price of the more valuable token."""
+    wholes = {
+        name: Fraction(abs(units), reader.get_unit(name).scale) for name, units in gets.items()
+    }
+    base, other = sorted(wholes, key=wholes.__getitem__)
+    if not wholes[base]:
+        return ""
+    rate = wholes[other] / wholes[base]
+    number = disambiguate_figure(format_significant(float(rate), RATE_DIGITS), rate)
+    base_label, other_label = (reader.get_unit(name).symbol for name in (base, other))
+    return f"1 {base_label.replace('sats of', 'sat of')} = {number} {other_label}"
+
+
+async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
+    """The card of an order."""
+    terms, amount_out, loss = await orders.quote_order(call, body)
+    units, sold, bought = terms.request.amount_in, terms.direction.sold, terms.direction.bought
+    reader = make_reader(call, in_btc=body.in_btc)
+    fields = structs.asdict(body) | {"amount": f"{units} units"}
+    if body.price is None:
+        fields |= {"min_out": f"{terms.least} units", "slippage": None}
+    outlook = "can be filled at the current price"
+    if amount_out < terms.least:
+        outlook = "waits for a better price"
+    note = (
+        f"After its fee, the exchange pays {reader.format_amount(amount_out, bought.name)} "
+        f"now, so this order {outlook}. The keeper's tip is {amount(terms.request.tip)}."
+    )
+    call.warnings.extend(filter(None, [loss]))
+    return Offer(
+        orders.NewOrder(**fields) if body.wallet else None,
+        "Place order",
+        gets={sold.name: -units},
+        rows=[
+            ("when filled, at least", reader.format_amount(terms.least, bought.name)),
+        ],
+        numbers={bought.name: terms.least},
+        details={"notes": [note], "consent": "Accept this loss and send" if loss else ""},
+    )
+
+
+async def offer_order_cancellation(_: ApiCall, body: orders.OfOrder) -> Offer:
+    """The card for cancelling an order."""
+    return Offer(body, "Send", details={"notes": ["This cancels the order, and returns its tip."]})
+
+
+# ---- liquidity
+
+
+def _offer_liquidity(call: ApiCall, quote: LiquidityQuote, request: Any, slippage: int) -> Offer:
+    limits = quote.compute_worst_gets(slippage)
+    if quote.prices is None:
+        shares = call.session.labels.show(quote.pool.token)
+        if quote.max_in is not None:
+            limits[shares] = math.floor(quote.size * (1 - Fraction(slippage, PER_WHOLE)))
+    offer = Offer(request, "Add liquidity", gets=quote.gets, limits=limits, slippage=slippage)
+    offer.rows = quote.format_card_rows(slippage)
+    if quote.loss_warning:
+        offer.details["consent"] = "Accept this loss and send"
+    return offer
+
+
+def _read_liquidity_slippage(
+    body: liquidity_calls.DepositWish | liquidity_calls.RemovalWish,
+) -> int:
+    return read_slippage(body.slippage, body.slippage_percent, SLIPPAGE)
+
+
+async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWish) -> Offer:
+    """The card for adding liquidity."""
+    quote = await liquidity_calls.make_deposit_quote(call, body)
+    slippage = _read_liquidity_slippage(body)
+    request = liquidity_calls.LiquidityDeposit(
+        wallet=body.wallet,
+        terms=quote.terms.encode(),
+        slippage=slippage,
+        fee_rate=body.fee_rate,
+        in_btc=body.in_btc,
+    )
+    return _offer_liquidity(call, quote, request if body.wallet else None, slippage)
+
+
+async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWish) -> Offer:
+    """The card for removing liquidity."""
+    quote = await liquidity_calls.make_removal_quote(call, body)
+    slippage = _read_liquidity_slippage(body)
+    request = liquidity_calls.LiquidityRemoval(
+        wallet=body.wallet,
+        terms=quote.terms.encode(),
+        slippage=slippage,
+        fee_rate=body.fee_rate,
+        in_btc=body.in_btc,
+    )
+    offer = _offer_liquidity(call, quote, request, slippage)
+    part = (body.part or "").replace("%", " %")
+    offer.verb = f"Remove {part}"
+    offer.rows = [("part to remove", part), *offer.rows]
+    return offer
+
+
+async def offer_fee_collection(_: ApiCall, body: liquidity_calls.FeeCollection) -> Offer:
+    """The card for collecting a position's fees."""
+    return Offer(body, "Send")
+
+
+# ---- other apps
+
+
+async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
+    """The card of an action."""
+    preview, rows = await actions.preview_with_effect_rows(call, body)
+    details = {
+        "notices": preview.notices,
+        "metric_rows": preview.metric_rows,
+        "change_rows": preview.change_rows,
+        "limit_warnings": preview.limit_warnings,
+        "consent": "Accept this loss and send" if preview.loss_warning else "",
+        "max": preview.max,
+    }
+    return Offer(
+        actions.Use(**structs.asdict(body), preview=preview.id),
+        "Send",
+        gets={name: int(units) for name, units in preview.gets.items()},
+        limits={name: int(units) for name, units in preview.limits.items()},
+        rows=rows,
+        slippage=read_slippage(body.slippage, body.slippage_percent) if preview.limits else None,
+        details=details,
+    )
+
+
+async def offer_escrow(_: ApiCall, body: actions.Escrow) -> Offer:
+    """The card for placing an escrow."""
+    return Offer(body, "Place", names_payment=True)
+
+
+async def offer_escrow_return(_: ApiCall, body: actions.OfEscrow) -> Offer:
+    """The card for taking back an escrow."""
+    return Offer(body, "Send")

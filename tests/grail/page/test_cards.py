@@ -1,0 +1,225 @@
+"""A card is a contract: a paying form does what its card shows. SCREENSHOTS may name a folder."""
+
+import os
+import re
+from pathlib import Path
+
+import play_provider
+import pytest
+from browsers.tabs import expect, open_form
+from scenarios.page_world import Served
+
+import grail
+from grail.page.api.cards.endpoints import OFFERS
+from grail.page.api.routes import ROUTES
+
+BALANCES = "zkBTC", "USD", "POOL", "sats"
+
+
+@pytest.fixture(scope="module")
+def network():
+    with grail.local(1, 1, proofs=False, automine=True) as net:
+        yield net
+
+
+@pytest.fixture
+def net(network):
+    with network.undo():
+        yield network
+
+
+def read_balances(served, wallet):
+    report = served.get(f"wallets/{wallet}")
+    units = {token["name"]: int(token["amount"]) for token in report["tokens"]}
+    return {name: units.get(name, 0) for name in BALANCES} | {"sats": int(report["sats"])}
+
+
+def check_contract(card, receipt, before, after):
+    """The balances have moved as the receipt says, and within the card's limits."""
+    limits = card["terms"]["balance_limits"]
+    for name in BALANCES:
+        change = after[name] - before[name]
+        assert change == int(receipt["balance_changes"].get(name, 0)), name
+        assert change >= int(limits.get(name, 0)), name
+
+
+def test_every_route_that_spends_from_a_wallet_has_a_card():
+    paying = {route.path for route in ROUTES if getattr(route, "pays", False)}
+    assert paying - {"faucet"} == OFFERS.keys()
+
+
+def test_a_card_sends_nothing_and_its_terms_pay_exactly_what_it_shows(net):
+    play_provider.deploy_pool(net, "v2")
+    wishes = {
+        "pay": {"to": "alice", "token": "USD", "amount": "12.5 USD"},
+        "deposit": {"sats": "50000"},
+        "peg-out": {"sats": "60000"},
+        "swap": {"give": "USD", "get": "zkBTC", "amount": "100 USD"},
+        "apps/POOL/liquidity/add": {"amounts": {"zkBTC": "0.05 BTC"}},
+        "apps/POOL/liquidity/remove": {"part": "50%"},
+    }
+    with Served(net) as served:
+        for path, wish in wishes.items():
+            before, height = read_balances(served, "tom"), net.height
+            card = served.post(f"card/{path}", wallet="tom", **wish)
+            assert (read_balances(served, "tom"), net.height) == (before, height)
+            assert served.get("wallets/tom/pending") == []
+            receipt = served.post(path, **card["terms"])
+            check_contract(card, receipt, before, read_balances(served, "tom"))
+            assert receipt["balance_changes"] == card["balance_changes"], path
+            assert card["rows"][-1][1].startswith(f"{int(receipt['fee']):,} sats"), path
+
+
+def test_a_call_beyond_its_cards_limits_is_not_sent(net):
+    play_provider.deploy_pool(net, "v2")
+    with Served(net) as served:
+        card = served.post("card/pay", wallet="tom", to="alice", token="USD", amount="max")
+        net.wallet("alice").transfer("USD", "1 USD", "tom")
+        before = read_balances(served, "tom")
+        assert served.post("pay", 409, **card["terms"])["error_code"] == "limit_missed"
+        card = served.post("card/pay", wallet="tom", to="alice", amount="5000")
+        dearer = card["terms"] | {"fee_rate": 50}
+        assert served.post("pay", 409, **dearer)["error_code"] == "limit_missed"
+        assert read_balances(served, "tom") == before
+
+
+def test_an_update_keeps_the_accepted_limits_until_they_cannot_be_met(net):
+    play_provider.deploy_pool(net, "v2")
+    wish = {"wallet": "tom", "give": "USD", "get": "zkBTC", "amount": "100 USD"}
+    with Served(net) as served:
+        first = served.post("card/swap", **wish)
+        net.wallet("alice").swap("POOL", "USD", "1000 USD")
+        kept = served.post("card/swap", **wish, accepted=first["terms"])
+        assert (kept["terms"], kept["has_worsened"]) == (first["terms"], False)
+        assert int(kept["balance_changes"]["zkBTC"]) < int(first["balance_changes"]["zkBTC"])
+        net.wallet("alice").swap("POOL", "USD", "20000 USD")
+        assert served.post("card/swap", **wish, accepted=first["terms"])["has_worsened"]
+
+        assert served.post("card/swap", **wish, slippage_percent="50")["consent"]
+        assert served.post("card/swap", **wish | {"amount": "200000 USD"})["terms"] is None
+
+
+class Phone:
+    """Tom's tab, on which each card's answer waits until the test has seen that Send does too."""
+
+    def __init__(self, served, tab):
+        self.served, self.tab = served, tab
+        self.trader = served.net.wallet("alice")
+        self.is_slow = False
+        self.held, self.cards, self.sent = [], [], []
+        tab.route("**/api/card/**", self._answer)
+
+    def _answer(self, route):
+        if self.is_slow:
+            self.held.append(route)
+            return
+        response = route.fetch()
+        self.cards.append(response.json())
+        route.fulfill(response=response)
+
+    def open(self, path):
+        self.tab.goto(self.served.url + path)
+        self.tab.locator("#wallet").select_option("tom")
+
+    def send(self, path, last_step, button):
+        """Take the step that asks for a card, let a trade come first, and press `button`."""
+        tab = self.tab
+        self.is_slow = True
+        with tab.expect_request(f"**/api/card/**{path}"):
+            last_step()
+        expect(button.and_(tab.locator(":not([aria-disabled=true])"))).to_have_count(0)
+        self.is_slow = False
+        while self.held:
+            self._answer(self.held.pop(0))
+        expect(button).to_be_enabled()
+        if folder := os.environ.get("SCREENSHOTS"):
+            tab.screenshot(path=Path(folder, f"card-{len(self.sent)}.png"), full_page=True)
+        assert tab.evaluate("document.documentElement.scrollWidth <= innerWidth"), path
+
+        self.is_slow = True  # the card on display knows nothing of this trade
+        self.trader.swap("POOL", "USD", "300 USD")
+        shown = tab.locator("main").inner_text()
+        before = read_balances(self.served, "tom")
+        with tab.expect_response(re.compile(f"/api/(?!card/).*{path}$")) as answer:
+            button.click()
+        assert answer.value.ok, answer.value.text()
+        receipt = answer.value.json()
+        limits = answer.value.request.post_data_json["balance_limits"]
+        cards = (card for card in reversed(self.cards) if card.get("terms"))
+        card = next(card for card in cards if card["terms"]["balance_limits"] == limits)
+        for _, text in [*card["rows"], *card["sats_rows"]]:
+            assert text in shown or "→" in text, path
+        assert f"{int(limits['sats']):+,} sats" in shown or limits["sats"] == "0", path
+        after = read_balances(self.served, "tom")
+        check_contract(card, receipt, before, after)
+        self.is_slow = False
+        while self.held:
+            self._answer(self.held.pop(0))
+        expect(tab.locator("#holds")).to_contain_text(f"{after['sats']:,} sats")
+        result = tab.locator("output.done, #last-swap:has(dl)")
+        expect(result).to_contain_text(receipt["sats_rows"][-1][1])  # and it is the only receipt
+        expect(result).to_be_in_viewport()
+        self.sent.append(path)
+
+    def send_live(self, form, path, field, text):
+        self.send(path, lambda: form.get_by_label(field).fill(text), form.locator("> .main"))
+
+    def send_asked(self, path, button):
+        self.send(path, button.click, self.tab.locator("[data-confirm]"))
+
+
+@pytest.mark.ext
+def test_every_form_does_what_its_card_shows_after_a_trade_and_a_slow_answer(net, new_tab):
+    pool = play_provider.deploy_pool(net, "v3")
+    alice = net.wallet("alice")
+    shares_pool = grail.Pool(asset_a=net.zkbtc, asset_b=net.token("USD"), fee=30)
+    alice.deploy(shares_pool, a="10 BTC", b="600_000 USD", name="BOOK")
+    grail.OrderDesk.deploy(net, alice, "BOOK")
+    tab = new_tab(width=390, height=844)
+    with Served(net) as served:
+        phone = Phone(served, tab)
+        phone.open("apps/BOOK")
+        form = open_form(tab, "limit")
+        form.get_by_label("Limit price").fill("50,000")
+        phone.send_live(form, "orders/place", "You sell", "100")
+        tab.get_by_role("button", name="See your orders").click()
+        phone.send_asked("orders/cancel", tab.get_by_role("button", name="Cancel the sale"))
+
+        phone.open("apps/POOL")
+        phone.send_live(open_form(tab, "swap"), "swap", "You pay", "1,880")
+        form = open_form(tab, "liquidity-add")
+        expect(tab.locator("#liquidity-price")).to_contain_text("USD per BTC")
+        form.get_by_label("Min price").fill("55,141.37")
+        form.get_by_label("Max price").fill("65000")
+        for unit in "BTC per USD", "USD per BTC":
+            tab.locator("#flip-prices").click()
+            expect(tab.locator("#liquidity-price")).to_contain_text(unit)
+        expect(form.get_by_label("Max price")).to_have_value("65000")
+        phone.send_live(form, "liquidity/add", "BTC to add", "0.05")
+        phone.trader.swap("POOL", "USD", "2000 USD")
+        phone.send_asked("liquidity/collect", tab.get_by_role("button", name="Collect"))
+
+        [position] = net.wallet("tom").liquidity(pool)
+        phone.is_slow = True
+        with tab.expect_request("**/card/**/remove"):
+            tab.get_by_role("button", name="Remove from").click()
+        form = tab.locator("#liquidity-remove")
+        half = form.get_by_role("button", name="50 %", exact=True)
+        phone.send("liquidity/remove", half.click, form.locator("> .main"))
+        assert net.wallet("tom").liquidity(pool)[0].size == position.size - position.size // 2
+
+        form = open_form(tab, "use-sell")
+        form.locator("[name='arguments.token']").select_option("USD")
+        form.locator("[name='arguments.amount']").fill("25")
+        phone.send_asked("use/sell", form.get_by_role("button", name="Preview"))
+
+        phone.open("wallets/tom")
+        form = open_form(tab, "pay")
+        form.get_by_label("Token").select_option(label="USD")
+        form.locator("[name=to]").fill("alice")
+        phone.send_live(form, "pay", "Amount", "max")
+        phone.send_live(open_form(tab, "peg-out"), "peg-out", "Amount", "0.001")
+        phone.send_live(open_form(tab, "deposit"), "deposit", "Amount", "50,000")
+        net.mine(net.session.network.k)
+        phone.send_asked("peg-in", tab.get_by_role("button", name="Peg in"))
+    assert tab.errors == []
