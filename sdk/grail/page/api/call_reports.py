@@ -11,7 +11,7 @@ from typing import Any
 from grail.calls.user_warnings import redirect_warnings
 from grail.page.api.outcomes import is_interrupted
 from grail.page.api.pending import Cancellation
-from grail.page.api.values import format_app_name, resolve_contract
+from grail.page.api.values import Receipt, format_app_name, resolve_contract
 from grail.payments.prepared_call import SignatureNeeded
 from grail.web.api import ApiCall, Endpoint, Stream
 from grail.web.hints import name_web_controls, omit_api_notes
@@ -49,7 +49,7 @@ def add_call_report(route: Endpoint | Stream) -> Endpoint | Stream:
         report = answer.receipt if isinstance(answer, Cancellation) else answer
         if report is not None:
             report.warnings = [*dict.fromkeys(map(adapt, [*report.warnings, *call.warnings]))]
-        if is_resuming and hasattr(report, "earlier"):  # the SDK's flag means "an earlier call's"
+        if is_resuming and isinstance(report, Receipt):  # the SDK also sets it for a resumed call
             report.earlier = False
         return answer
 
