@@ -5,5 +5,5 @@
 (function () {
   // Both work from Safari 16, Chrome 105 and Firefox 121.
   var isSupported = window.CSS && CSS.supports("container-type: inline-size") && CSS.supports("selector(:has(a))");
-  if (!isSupported) document.getElementById("old-browser").className = "alarm";
+  if (!isSupported) document.getElementById("old-browser").className = "browser-notice";
 })();

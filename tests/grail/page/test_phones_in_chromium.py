@@ -46,13 +46,13 @@ def test_an_older_browser_gets_a_notice_although_it_cannot_parse_the_script(
 def test_a_supported_browser_gets_no_notice(tab, public_url):
     tab.goto(public_url)
     expect(tab.locator("#old-browser")).to_have_count(1)
-    expect(tab.locator(".alarm:visible")).to_have_count(0)
+    expect(tab.locator(".browser-notice:visible")).to_have_count(0)
 
 
 def test_a_browser_without_scripts_gets_a_notice(new_tab, public_url):
     tab = new_tab(java_script_enabled=False)
     tab.goto(public_url)
-    expect(tab.locator("noscript .alarm")).to_be_visible()
+    expect(tab.locator("noscript .browser-notice")).to_be_visible()
 
 
 @pytest.mark.parametrize("view", ["wallets", "wallets/alice", "apps/POOL"])

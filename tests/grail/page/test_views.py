@@ -23,7 +23,7 @@ from grail.thefts.attempt import NO_PROOF
 from grail.wallet.account import Account
 from grail.wallet.ledger import Ledger
 from grail.web.server import Page
-from grail.web.site import SCRIPTS, PageRequest, paged
+from grail.web.site import PageRequest, paged
 
 HOSTILE = (
     "<script>alert(1)</script>",
@@ -203,7 +203,7 @@ def test_D5_text_from_others_stays_text_on_the_page(net: Connection, page: Page,
         *(get(page, f"{kind}/{quote(text, safe='')}", 404) for kind in ("wallets", "apps")),
     ]
     for tags in shown:
-        assert set(tags.scripts) <= set(SCRIPTS)  # none where a path has no view
+        assert set(tags.scripts) <= {"browser-check.js", "page.js"}  # none where a path has no view
         assert not tags.found & {"img", "iframe"}
         assert not {name for name in tags.attributes if name.startswith("on")}
         assert not any(link.startswith("javascript") for link in tags.links)

@@ -36,7 +36,10 @@ COLLECT_ERRORS = """
 window.errors = [];
 addEventListener("error", (event) => errors.push(event.message));
 addEventListener("unhandledrejection", (event) => errors.push(String(event.reason)));
-addEventListener("securitypolicyviolation", (event) => errors.push(event.violatedDirective));
+addEventListener("securitypolicyviolation", ({ violatedDirective, blockedURI }) => {
+  // The browser asks for an icon by itself.
+  if (!blockedURI.endsWith("/favicon.ico")) errors.push(`${violatedDirective} ${blockedURI}`);
+});
 """
 
 
