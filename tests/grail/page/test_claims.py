@@ -142,8 +142,15 @@ def test_activity_names_each_call_by_its_declared_action(served):
         *("Add liquidity", "Buy BTC", "Sell BTC"),
     ]
     assert 'id="tab-map-ticks"' not in view
-    price = served.get(path)["price"]
-    assert read_text(served, "apps/POOL").count(f"{price:,.2f}") >= 4  # headline, rows and State
+
+
+def test_a_pool_has_one_price_after_a_sale_through_its_only_range(served):
+    served.net.wallet("alice").swap("POOL", "zkBTC", "13 BTC", min_out=1)
+    price = f"{served.get('apps/POOL/liquidity')['price']:,.2f}"
+    view = read_text(served, "apps/POOL")
+    assert f"Price of 1 BTC {price} USD" in view
+    assert f"1 BTC = {price} USD" in view
+    assert f'class="number optional">{price}<' in read_html(served, "apps/POOL")
 
 
 def test_a_peg_in_is_offered_only_while_operators_would_sign_it(served):
