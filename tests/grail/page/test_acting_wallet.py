@@ -63,6 +63,24 @@ def test_the_unchanged_form_finishes_a_pending_call_that_has_the_only_coin(serve
     assert served.units("bob", "TOK") == 9_900
 
 
+def test_a_payment_that_needs_the_coin_of_a_pending_call_says_that_it_cancels_it(served, tab):
+    served.post("operators/operator-01/stop")
+    try:
+        served.post("swap", 503, "first", wallet="bob", give="TOK", amount="1000", pools=["POOL"])
+    finally:
+        served.post("operators/operator-01/start")
+    tab.goto(served.url + "wallets/bob")
+    form = open_form(tab, "pay")
+    form.locator("[name=to]").fill("alice")
+    form.locator("[name=amount]").fill("5000")
+    expect(form).to_contain_text("This cancels bob's swap")
+    expect(form).not_to_contain_text("in addition to")
+    form.get_by_role("button", name="Pay 5,000 sats").click()
+    form.get_by_role("button", name="Send anyway").click()
+    expect(tab.locator("main")).to_contain_text("Done: bob paid alice 5,000 sats")
+    assert served.get("wallets/bob/pending")[0]["retry"] is None
+
+
 def test_a_play_wallet_keeps_the_input_and_the_tab_and_an_old_link_says_so(network, new_tab):
     with closing(network.public_page(**SHARED)) as page:
         phone = new_tab(width=390, height=844)

@@ -173,7 +173,7 @@ def use_faucet(call: ApiCall) -> Receipt:
         await call.session.refresh()
         wallet = open_local_wallet(call.session, WALLET_NAME)
         unnamed_receipt = replace(receipt, flow=None)  # the flow has the author's names
-        return await to_api_receipt(wallet, unnamed_receipt, warnings)
+        return await to_api_receipt(wallet, unnamed_receipt, warnings, in_btc=call.in_btc)
 
     api_receipt = visitor.portal.call(describe_receipt)
     # The visitor has paid no fee.
