@@ -156,6 +156,8 @@ class Quotes:
     siblings: Siblings | None = field(default=None, compare=False, repr=False, kw_only=True)
     mints: bool = field(default=False, compare=False, repr=False, kw_only=True)
     """Whether one of the two tokens is the app's own, of which it needs no reserve."""
+    needs_reserve: bool = field(default=False, compare=False, repr=False, kw_only=True)
+    """Whether it is certain that a trade can give only what the exchange holds."""
     source: ExchangeClass | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The app's class, if this program has it."""
     trials: Quotes | None = field(default=None, compare=False, repr=False, kw_only=True)
@@ -318,6 +320,8 @@ class Quotes:
 
     def tried(self, side: int, units: int) -> Fill | None:
         """As `sell`, but None in place of an error."""
+        if self.needs_reserve and not self.reserves[1 - side]:
+            return None  # a search for an accepted amount would run the circuit dozens of times
         try:
             return (self.trials or self).sell(side, units)
         except InvalidInput:

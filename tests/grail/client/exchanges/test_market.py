@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from fractions import Fraction
 from math import expm1, log1p
 
@@ -162,3 +163,11 @@ def test_the_curve_goes_on_where_an_app_limits_one_trade():
     assert points == sorted(points)
     assert points[-1][0] > 2.9 * 10**9
     assert all(0.999 < (a / 1e9) ** 0.8 * (b / 1e9) ** 0.2 < 1.01 for a, b in points)
+
+
+def test_the_price_of_an_empty_exchange_takes_no_run_unless_it_has_other_sources():
+    runs = []
+    empty = market((0, 0), product(30, depth=10**6), runs)
+    assert (replace(empty, needs_reserve=True).price, runs) == (None, [])
+    assert empty.price is None
+    assert runs
