@@ -7,6 +7,7 @@ import pytest
 from grail.contract.app_class.other_apps import reads
 from grail.contract.checks import same_meaning
 from grail.contract.circuits import compiler
+from grail.contract.compiled import cache_entry
 from grail.contract.execution import app_cache
 from grail.contract.execution.traced.interfaces import OpenApps
 from grail.contract.execution.traced.other_apps import OtherApps, OtherCoin
@@ -18,7 +19,7 @@ def faulty_compiler(bug):
     """Yield a `MonkeyPatch` to plant `bug` with. No sample finds it, and no cache spreads it."""
     digest = compiler.compiler_digest() + bug.encode()
     with pytest.MonkeyPatch.context() as patch:
-        for module in (compiler, app_cache):
+        for module in (compiler, app_cache, cache_entry):
             patch.setattr(module, "compiler_digest", lambda: digest)
         patch.setattr(pooled_compiler, "_compiled_apps", {})
         patch.setattr(same_meaning, "check_circuits_match_python", lambda *_, **__: [])
