@@ -170,6 +170,17 @@ def test_a_second_opening_neither_compiles_nor_checks_and_works_alike(net, load,
     assert description.compiled.report() == compiled.compiled.report()
 
 
+def test_a_call_before_the_first_opening_does_not_prevent_the_entry(net, load, work):
+    app = load()
+    alice = net.wallet("alice")
+    deployed = alice.deploy(app(owner=alice))
+    alice.use(deployed.tip(100))
+    net.app(deployed.contract, app)
+    work.clear()
+    net.app(deployed.contract, load())
+    assert work == []
+
+
 @pytest.mark.parametrize("edit", EDITS)
 def test_an_edited_class_does_not_open_the_old_app(net, load, jar, edit):
     with pytest.raises(InvalidInput, match=OTHER_CLASS):

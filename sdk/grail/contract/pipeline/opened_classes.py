@@ -14,7 +14,7 @@ import linecache
 import warnings
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
 from functools import partial
 from typing import Any
 
@@ -190,7 +190,7 @@ def _describe_version(layout: Layout) -> object:
 def _strip_circuits(description: Description) -> object:
     """Return all of a description but its circuits, which its vk stands for."""
     paths = [
-        {**vars(path), "raw": None} if isinstance(path, ExecutionPath) else path
+        [getattr(path, field.name) for field in fields(path) if field.name != "raw"]
         for method in description.methods.values()
         for path in method.ways
     ]
