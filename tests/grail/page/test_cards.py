@@ -99,6 +99,19 @@ def test_an_update_keeps_the_accepted_limits_until_they_cannot_be_met(net):
         assert served.post("card/swap", **wish | {"amount": "200000 USD"})["terms"] is None
 
 
+def test_an_update_does_not_keep_a_removal_whose_position_has_grown(net):
+    pool = play_provider.deploy_pool(net, "v2")
+    tom = net.wallet("tom")
+    tom.add_liquidity(pool, "0.1 BTC")
+    with Served(net) as served:
+        path, wish = "card/apps/POOL/liquidity/remove", {"wallet": "tom", "part": "100%"}
+        first = served.post(path, **wish)
+        tom.add_liquidity(pool, "0.1 BTC")
+        card = served.post(path, **wish, accepted=first["terms"])
+        assert card["has_worsened"]
+        assert -int(card["balance_changes"]["POOL"]) == tom.balance("POOL")
+
+
 class Phone:
     """Tom's tab, on which each card's answer waits until the test has seen that Send does too."""
 

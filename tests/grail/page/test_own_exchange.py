@@ -257,11 +257,11 @@ def test_L12_the_swap_box_offers_no_more_than_its_quote_showed(served, new_tab):
     served.net.mine()
     tab = new_tab()
     tab.goto(served.url + "apps/TWO")
-    form = quote_swap(tab, "1,000", "TOK")
-    expect(form.get_by_label("You receive")).to_have_text("1,000")
-    with tab.expect_response("**/api/swap") as sent:
-        press(form, "Swap 500 TOK as alice")
-    assert sent.value.status == 409
+    form = open_form(tab, "swap")
+    with tab.expect_response("**/api/card/swap") as card:
+        form.get_by_label("You pay").fill("1,000")
+    assert card.value.status == 409  # the draft would get less than the quote's minimum
+    expect(form.get_by_role("button", name="No quote")).to_be_disabled()
 
 
 @pytest.mark.nightly

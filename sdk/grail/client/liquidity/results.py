@@ -29,6 +29,8 @@ from grail.protocol.charms.app import Contract
 
 _VERBS = {ADD: "add liquidity", REMOVE: "remove liquidity", COLLECT: "collect fees"}
 
+_AMOUNT_LABELS = "shares", "you pay at most", "leaving at once returns"
+
 
 @dataclass(frozen=True, repr=False, kw_only=True)
 class _InPool(Renderable):
@@ -280,7 +282,7 @@ class LiquidityQuote(_InPool):
             part = 1 - max(MAX_SHRINKAGE, Fraction(slippage, PER_WHOLE))
             rows.append(("if the price moves", f"at least {float(100 * part):g} % goes in"))
         rows += self._format_notes()
-        return [row for row in rows if row[0] not in ("shares", "you pay at most")]
+        return [row for row in rows if row[0] not in _AMOUNT_LABELS]
 
     def compute_worst_gets(self, slippage: int) -> dict[str, int]:
         """Return `gets` at the limit of a slippage in basis points."""

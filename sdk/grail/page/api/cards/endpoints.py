@@ -154,8 +154,8 @@ async def _make_card(call: ApiCall, route: Endpoint, offer: Offer, body: Any) ->
         card.warnings.append(_SPLIT_WARNING)
         card.terms = _to_terms(offer.request)
         return card
-    if body.accepted is not None and _is_worse(deal, body.accepted):
-        kept_deal = await _keep_accepted(call, route, deal, body.accepted)
+    if body.accepted is not None and _may_be_worse(deal, body.accepted):
+        kept_deal = await _keep_accepted(call, route, offer, deal, body.accepted)
         card.has_worsened = kept_deal is None
         deal = kept_deal or deal
     _describe_deal(card, offer, deal, payer, reader)
@@ -219,16 +219,23 @@ def _to_terms(request: Any) -> Terms:
     return {name: value for name, value in values.items() if value not in (None, UNSET)}
 
 
-def _is_worse(deal: _Deal, accepted: Terms) -> bool:
+def _read_limits(terms: Terms) -> dict[str, int]:
+    """Raises `msgspec.ValidationError`."""
+    return msgspec.convert(terms.get("balance_limits"), dict[str, int], strict=False)
+
+
+def _may_be_worse(deal: _Deal, accepted: Terms) -> bool:
+    terms = _to_terms(deal.request)
+    if terms.get("terms") != accepted.get("terms"):  # a range's price matters, even if it pays less
+        return True
     with suppress(msgspec.ValidationError):
-        limits = msgspec.convert(accepted.get("balance_limits"), dict[str, int], strict=False)
-        fresh = {name: int(units) for name, units in deal.request.balance_limits.items()}
-        return any(fresh.get(name, 0) < limits.get(name, 0) for name in {*fresh, *limits})
+        old, new = _read_limits(accepted), _read_limits(terms)
+        return any(new.get(name, 0) < old.get(name, 0) for name in {*old, *new})
     return False
 
 
 async def _keep_accepted(
-    call: ApiCall, route: Endpoint, fresh: _Deal, accepted: Terms
+    call: ApiCall, route: Endpoint, offer: Offer, fresh: _Deal, accepted: Terms
 ) -> _Deal | None:
     """Return the deal of the terms that the user has read, if they can still be met.
 
@@ -241,10 +248,12 @@ async def _keep_accepted(
 
     with suppress(GrailError, msgspec.ValidationError):
         request = msgspec.convert(accepted, type(fresh.request))
-        if len(fresh.drafts) == 1 and without_limits(request) == without_limits(fresh.request):
+        is_same_call = without_limits(request) == without_limits(fresh.request)
+        if is_same_call and offer.fits(request) and len(fresh.drafts) == 1:
             drafts = await _draft(call, route, request)
-            limits = {name: int(units) for name, units in request.balance_limits.items()}
-            return _Deal(request, drafts, _measure(call, request, drafts), limits)
+            limits = _read_limits(accepted)
+            if SATS in limits:
+                return _Deal(request, drafts, _measure(call, request, drafts), limits)
     return None
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import Annotated, Any
@@ -12,12 +12,13 @@ from msgspec import UNSET, Meta, structs
 
 from grail.client.liquidity.prices import format_significant
 from grail.client.liquidity.results import LiquidityQuote
+from grail.client.liquidity.terms import LiquidityTerms
 from grail.client.max_amount.whole_balance import WholeBalance
 from grail.client.peg_outs import draft_peg_outs
 from grail.display import amount
 from grail.display.basis_points import PER_WHOLE
 from grail.display.key_figures import disambiguate_figure
-from grail.display.user_input import SLIPPAGE, is_max_word
+from grail.display.user_input import MAX, SLIPPAGE, is_max_word
 from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput
 from grail.page.api import actions, liquidity_calls, orders, swaps, wallets
@@ -50,6 +51,7 @@ class Offer:
     - `limits`: the worst amounts that `request` accepts. Any other amount is fixed by the draft.
     - `drafts`: the transactions, if a dry run would show only the first of several.
     - `sat_value`: the name of a token, and the units of it that one sat is worth.
+    - `fits`: whether an earlier request still stands for the user's words, such as "50%".
     - `details`: further fields of the card.
     """
 
@@ -63,6 +65,7 @@ class Offer:
     numbers: Mapping[str, int] = field(default_factory=dict)
     drafts: Sequence[Assembled] = ()
     sat_value: tuple[str, Fraction] | None = None
+    fits: Callable[[Any], bool] = lambda _: True
     details: dict[str, Any] = field(default_factory=dict)
 
 
@@ -124,8 +127,9 @@ async def _measure_balance(call: ApiCall, wish: SwapWish) -> str:
         raise InvalidInput('"max" needs a wallet', hint="connect or choose one")
     await call.session.refresh()
     wallet = open_local_wallet(call.session, wish.wallet)
-    balance = WholeBalance(wallet, call.session.labels.token(wish.give), b"")
-    units = balance.measure()
+    # With an intent, a play wallet also counts coins for whose block its call would wait.
+    balance = WholeBalance(wallet, call.session.labels.token(wish.give), b"card")
+    units = balance.initial_units or balance.measure()
     call.warnings.extend(filter(None, [balance.describe_remainder()]))
     return f"{units} units"
 
@@ -251,7 +255,19 @@ async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWi
         fee_rate=body.fee_rate,
         in_btc=body.in_btc,
     )
-    return _offer_liquidity(call, quote, request if body.wallet else None, slippage)
+    offer = _offer_liquidity(call, quote, request if body.wallet else None, slippage)
+
+    def is_still_max(earlier: liquidity_calls.LiquidityDeposit) -> bool:
+        pairs = zip(_decode_terms(earlier.terms).gets, quote.terms.gets, strict=True)
+        return any(old <= new < 0 for old, new in pairs)  # a balance limits one of the tokens
+
+    if body.amounts == MAX:
+        offer.fits = is_still_max
+    return offer
+
+
+def _decode_terms(text: str | None) -> LiquidityTerms:
+    return LiquidityTerms.decode(text or "")
 
 
 async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWish) -> Offer:
@@ -268,6 +284,7 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
     offer = _offer_liquidity(call, quote, request, slippage)
     part = (body.part or "").replace("%", " %")
     offer.verb = f"Remove {part}"
+    offer.fits = lambda earlier: _decode_terms(earlier.terms).size == quote.size
     offer.rows = [("part to remove", part), *offer.rows]
     return offer
 
