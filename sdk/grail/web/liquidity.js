@@ -92,7 +92,7 @@ function readAddedAmounts() {
 
 function describeMissingForDeposit({ amounts, prices, position }) {
   if (amounts !== "max" && Object.keys(amounts).length < (areAmountsLinked() ? 1 : 2)) return areAmountsLinked() ? "Enter an amount" : "Enter both amounts";
-  return priceFields().length && !prices && !position ? "Enter both prices, or press Full range" : "";
+  return priceFields().length && !prices && !position ? "Enter both prices" : "";
 }
 
 // A form whose wish has changed loses its card.

@@ -67,7 +67,7 @@ def test_a_range_is_flipped_enlarged_and_removed_in_parts(net, tab):
         expect(panel).to_contain_text("No positions yet.")
 
         panel.get_by_label("USD to add").fill("1200")
-        expect(panel.locator("#liquidity-add > .main")).to_contain_text("Full range")
+        expect(panel.locator("#liquidity-add > .main")).to_have_text("Enter both prices")
         panel.get_by_role("button", name="Full range").click()
         expect(panel.get_by_label("BTC to add")).to_have_value(re.compile(r"^0\.0(2|1999)"))
         panel.get_by_label("Min price").fill("50000")
