@@ -12,6 +12,9 @@ from grail.errors import Unavailable
 
 pytestmark = pytest.mark.ext
 
+NEW_CALL = re.compile("This is a new call|Pending calls have reserved")
+"""A card names a pending call, also if that has left it no coins."""
+
 
 @pytest.fixture
 def served():
@@ -74,7 +77,7 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     switch_zone(tab, served, "Start", "zone-a")
     tab.goto(served.url + "apps/POOL")
     tab.get_by_label("You pay").fill("1,000")
-    expect(tab.locator("#swap-notices")).to_contain_text("Pending calls have reserved")
+    expect(tab.locator("#swap-notices")).to_contain_text(NEW_CALL)
     pending.get_by_role("button", name="Retry: alice's").dblclick()
     expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
     expect(pending.locator("li")).to_have_count(0)
@@ -101,7 +104,7 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     served.post("zones/zone-a/stop")
     send_swap(tab, "Not signed")
     quote_swap(tab).get_by_role("button", name="Make it a second call").click()
-    expect(tab.locator("form#swap")).to_contain_text(re.compile("This is a new call|have reserved"))
+    expect(tab.locator("form#swap")).to_contain_text(NEW_CALL)
     pending.get_by_role("button", name="Cancel: alice's").click()
     expect(pending).to_contain_text("Cancelled, but may still pay")
     served.net.mine(5)

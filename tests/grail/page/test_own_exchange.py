@@ -258,6 +258,7 @@ def test_L12_the_swap_box_offers_no_more_than_its_quote_showed(served, new_tab):
     tab = new_tab()
     tab.goto(served.url + "apps/TWO")
     form = open_form(tab, "swap")
+    form.get_by_label("Token to pay").select_option("TOK")
     with tab.expect_response("**/api/card/swap") as card:
         form.get_by_label("You pay").fill("1,000")
     assert card.value.status == 409  # the draft would get less than the quote's minimum

@@ -46,7 +46,7 @@ def quote_swap(tab, amount, token):
     form = open_form(tab, "swap")
     form.get_by_label("Token to pay").select_option(token)
     form.get_by_label("You pay").fill(amount)
-    expect(find_row(form, "at least")).not_to_be_empty()
+    expect(find_row(form, "rate")).not_to_be_empty()
     return form
 
 
