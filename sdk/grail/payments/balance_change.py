@@ -29,6 +29,13 @@ class _Output(NamedTuple):
     charms: Mapping[str, int | None]
 
 
+class BalanceBounds(NamedTuple):
+    """The worst change of each balance, by name; 0 for any other. If `is_exact`, the only one."""
+
+    limits: Mapping[str, int]
+    is_exact: bool = False
+
+
 @dataclass(frozen=True)
 class BalanceChange:
     """The effect of transactions on a wallet. Negative numbers are payments.
@@ -101,23 +108,27 @@ class BalanceChange:
         # A peg-in pays both of these from its deposit, which is not a part of any balance.
         return self.sats + self.fee + self.token_output_sats if self.sats else 0
 
-    def check(self, limits: Mapping[str, int], labels: Labels) -> None:
-        """Raise `LimitMissed` if a balance's change is below its limit, which is 0 by default."""
+    def check(self, bounds: BalanceBounds, labels: Labels) -> None:
+        """Raise `LimitMissed` if a balance's change is out of its bounds."""
         balances = self.balances
-        for name in dict.fromkeys([*limits, *balances]):
-            units, limit = balances.get(name, 0), limits.get(name, 0)
-            if units >= limit:
+        for name in dict.fromkeys([*bounds.limits, *balances]):
+            units, limit = balances.get(name, 0), bounds.limits.get(name, 0)
+            if units == limit or (units > limit and not bounds.is_exact):
                 continue
             token = labels.denominations.of(name)
             verb, bound = ("get", "minimum") if limit > 0 else ("pay", "maximum")
             current = max(units, 0) if limit > 0 else -units
+            if units > limit:
+                bound = "quoted"
             error = LimitMissed(
                 "StaleTip",
-                f"not sent: you would {verb} {amount(current, token)}, but the card's {bound} is "
+                f"not sent: you would {verb} {amount(current, token)}, but the card shows "
                 f"{amount(abs(limit), token)}",
                 hint="check a new card, and send its terms",
             )
             error.details = {"token": name, "current": str(current), bound: str(abs(limit))}
+            if bound == "quoted":
+                error.details = {**error.details, "direction": verb}
             raise error
 
 

@@ -34,9 +34,13 @@ def read_balances(served, wallet):
     return {name: units.get(name, 0) for name in BALANCES} | {"sats": int(report["sats"])}
 
 
-def check_contract(card, receipt, before, after):
+def check_contract(served, card, receipt, before, after):
     """The balances have moved as the receipt says, and within the card's limits."""
-    limits = card["terms"]["balance_limits"]
+    labels = served.net.session.labels
+    limits = {
+        key if key == "sats" else labels.show(labels.token(key)): units
+        for key, units in card["terms"]["balance_limits"].items()
+    }
     for name in BALANCES:
         change = after[name] - before[name]
         assert change == int(receipt["balance_changes"].get(name, 0)), name
@@ -65,7 +69,7 @@ def test_a_card_sends_nothing_and_its_terms_pay_exactly_what_it_shows(net):
             assert (read_balances(served, "tom"), net.height) == (before, height)
             assert served.get("wallets/tom/pending") == []
             receipt = served.post(path, **card["terms"])
-            check_contract(card, receipt, before, read_balances(served, "tom"))
+            check_contract(served, card, receipt, before, read_balances(served, "tom"))
             assert receipt["balance_changes"] == card["balance_changes"], path
             assert card["rows"][-1][1].startswith(f"{int(receipt['fee']):,} sats"), path
 
@@ -74,7 +78,9 @@ def test_a_call_beyond_its_cards_limits_is_not_sent(net):
     play_provider.deploy_pool(net, "v2")
     with Served(net) as served:
         card = served.post("card/pay", wallet="tom", to="alice", token="USD", amount="max")
-        net.wallet("alice").transfer("USD", "1 USD", "tom")
+        net.wallet("tom").transfer("USD", "1 USD", "alice")
+        assert served.post("pay", 409, **card["terms"])["error_code"] == "limit_missed"
+        net.wallet("alice").transfer("USD", "2 USD", "tom")
         before = read_balances(served, "tom")
         assert served.post("pay", 409, **card["terms"])["error_code"] == "limit_missed"
         card = served.post("card/pay", wallet="tom", to="alice", amount="5000")
@@ -164,7 +170,7 @@ class Phone:
             assert text in shown or "→" in text, path
         assert f"{int(limits['sats']):+,} sats" in shown or limits["sats"] == "0", path
         after = read_balances(self.served, "tom")
-        check_contract(card, receipt, before, after)
+        check_contract(self.served, card, receipt, before, after)
         self.is_slow = False
         while self.held:
             self._answer(self.held.pop(0))

@@ -17,6 +17,7 @@ import msgspec
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from grail.display import amount
+from grail.display.user_input import MAX
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, TooManyTokens
@@ -30,7 +31,7 @@ from grail.page.api.balance_rows import (
 from grail.page.api.cards import offers
 from grail.page.api.cards.offers import Offer
 from grail.page.api.pending import list_cancelled
-from grail.page.api.values import Change, DryRun, Rows, open_local_wallet
+from grail.page.api.values import Change, DryRun, Rows, open_local_wallet, read_balance_limits
 from grail.payments.balance_change import SATS, BalanceChange, Drafted
 from grail.web.api import ApiCall, Endpoint, Max
 from grail.web.error_texts import Reader
@@ -61,6 +62,8 @@ HIGH_SLIPPAGE = 500
 
 _LIMIT_FIELDS = "min_out", "terms", "balance_limits"
 """The fields of a request that follow the market."""
+
+_SIZE_FIELDS = "amount", "terms"
 
 _SPLIT_WARNING = (
     "Your coins hold too many different tokens for this call. The wallet first separates them, in "
@@ -188,14 +191,17 @@ async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
     drafts = offer.drafts or await _draft(call, route, offer.request)
     change = _measure(call, offer.request, drafts)
     limits = _compute_limits(change, offer)
+    labels = call.session.labels
+    # A name can pass to a newer token before the card is sent.
+    by_id = {name if name == SATS else str(labels.token(name)): n for name, n in limits.items()}
     if len(drafts) > 1:  # the wallet checks each transaction alone, and only the fee as a sum
         fee_limit = change.fee + change.fee // FEE_MARGIN_DIVISOR
-        part_limits = {name: str(min(units, 0)) for name, units in limits.items()}
+        part_limits = {name: str(min(units, 0)) for name, units in by_id.items()}
         request = msgspec.structs.replace(
             offer.request, balance_limits=part_limits, fee_limit=fee_limit
         )
         return _Deal(request, drafts, change, limits)
-    texts = {name: str(units) for name, units in limits.items()}
+    texts = {name: str(units) for name, units in by_id.items()}
     request = msgspec.structs.replace(offer.request, balance_limits=texts)
     return _Deal(request, drafts, change, limits)
 
@@ -203,7 +209,7 @@ async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
 def _compute_limits(change: BalanceChange, offer: Offer) -> dict[str, int]:
     limits = {name: units for name, units in offer.limits.items() if name != SATS}
     limits = {**change.tokens, **limits}
-    margin = change.fee // FEE_MARGIN_DIVISOR if change.sats else 0
+    margin = change.fee // FEE_MARGIN_DIVISOR if change.sats and not offer.is_exact else 0
     if SATS in offer.limits:
         margin += offer.gets[SATS] - offer.limits[SATS]
     # An amount that may vary can leave a remainder, or another token, which needs an output.
@@ -226,7 +232,10 @@ def _read_limits(terms: Terms) -> dict[str, int]:
 
 def _may_be_worse(deal: _Deal, accepted: Terms) -> bool:
     terms = _to_terms(deal.request)
-    if terms.get("terms") != accepted.get("terms"):  # a range's price matters, even if it pays less
+    # Paying less is not better for "max", nor at another price of a range.
+    if terms.get("amount") == MAX or any(
+        terms.get(key) != accepted.get(key) for key in _SIZE_FIELDS
+    ):
         return True
     with suppress(msgspec.ValidationError):
         old, new = _read_limits(accepted), _read_limits(terms)
@@ -251,7 +260,7 @@ async def _keep_accepted(
         is_same_call = without_limits(request) == without_limits(fresh.request)
         if is_same_call and offer.fits(request) and len(fresh.drafts) == 1:
             drafts = await _draft(call, route, request)
-            limits = _read_limits(accepted)
+            limits = read_balance_limits(call.session.labels, request.balance_limits or {})
             if SATS in limits:
                 return _Deal(request, drafts, _measure(call, request, drafts), limits)
     return None
@@ -272,7 +281,10 @@ def _describe_offer(offer: Offer, payer: str, reader: Reader) -> Card:
         card.warnings = [
             f"With a slippage limit of {percent}, others can trade first and take that much."
         ]
-        card.consent = card.consent or f"Accept up to {percent} of slippage and send"
+        if card.consent:
+            card.consent += f", with up to {percent} of slippage on top"
+        else:
+            card.consent = f"Accept up to {percent} of slippage and send"
     return card
 
 

@@ -49,6 +49,7 @@ class Offer:
     - `verb`: begins the button's text. With `names_payment`, the payment follows.
     - `gets`: the quoted amounts, for a card whose transaction cannot be drafted.
     - `limits`: the worst amounts that `request` accepts. Any other amount is fixed by the draft.
+    - `is_exact`: whether the route accepts only the drafted changes, without a margin for the fee.
     - `drafts`: the transactions, if a dry run would show only the first of several.
     - `sat_value`: the name of a token, and the units of it that one sat is worth.
     - `fits`: whether an earlier request still stands for the user's words, such as "50%".
@@ -63,6 +64,7 @@ class Offer:
     rows: Sequence[Row] = ()
     slippage: int | None = None
     numbers: Mapping[str, int] = field(default_factory=dict)
+    is_exact: bool = False
     drafts: Sequence[Assembled] = ()
     sat_value: tuple[str, Fraction] | None = None
     fits: Callable[[Any], bool] = lambda _: True
@@ -72,9 +74,13 @@ class Offer:
 # ---- payments and the peg
 
 
-async def offer_payment(_: ApiCall, body: wallets.Payment) -> Offer:
+async def offer_payment(call: ApiCall, body: wallets.Payment) -> Offer:
     """The card of a payment."""
-    return Offer(body, "Pay", names_payment=True, rows=[("to", body.to)])
+    offer = Offer(body, "Pay", names_payment=True, rows=[("to", body.to)])
+    offer.is_exact = is_max_word(body.amount)
+    if call.session.payee(body.to) == open_local_wallet(call.session, body.wallet).script:
+        offer.details["notices"] = ["This pays the wallet itself, so the amount stays in it."]
+    return offer
 
 
 async def offer_deposit(_: ApiCall, body: wallets.NewDeposit) -> Offer:
@@ -100,7 +106,11 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     wallet = open_local_wallet(call.session, body.wallet)
     payee = wallet.script if body.to is None else call.session.payee(body.to)
     units = wallets.read_peg_out_amount(wallet, body)
-    _, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate)
+    burn, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate)
+    if units == MAX:
+        balance = WholeBalance(wallet, call.session.zkbtc.token, b"")
+        call.warnings.extend(filter(None, [balance.describe_remainder()]))
+    body = structs.replace(body, amount=str(burn), sats=UNSET)
     if len(drafts) == 1:
         return Offer(body, "Peg out", names_payment=True)
     rows = [("transactions", f"{len(drafts):,}")]
