@@ -169,7 +169,7 @@ class Flow:
         for owner, net in nets.items():
             locked = -net & newly_locked if len(nets) == 1 else Counter[str]()
             paid = _format_amounts(-net - locked, tokens)
-            gained = _format_amounts(net, tokens)
+            gained = _format_amounts(net, tokens, self._count_token_output_sats(owner))
             if paid and len(nets) == 1 and list(received_by.values()) == [paid]:
                 suffix = f", and got {gained}" if gained else ""
                 return f"{owner} paid {next(iter(received_by))} {paid}{suffix}"
@@ -185,6 +185,15 @@ class Flow:
         clauses += [f"{owner} got {amounts}" for owner, amounts in received_by.items()]
         overflow = [f"{len(clauses) - MOST_SAID} others too"] if len(clauses) > MOST_SAID else []
         return "; ".join([*clauses[:MOST_SAID], *overflow])
+
+    def _count_token_output_sats(self, owner: str) -> int:
+        """Return the change of the sats in an owner's token outputs."""
+        return sum(
+            sign * part.sats
+            for sign, parts in ((-1, self.spent), (1, self.made))
+            for part in parts
+            if part.whose == owner and part.charms
+        )
 
     @property
     def _conversion_summary(self) -> str:
@@ -424,7 +433,7 @@ def _sum_amounts(parts: Iterable[Part]) -> Counter[str]:
     return total
 
 
-def _format_amounts(net: Counter[str], tokens: Denominations) -> str:
+def _format_amounts(net: Counter[str], tokens: Denominations, token_output_sats: int = 0) -> str:
     """Return the positive amounts as text, with the tokens first."""
     phrases = [
         amount(count, tokens.of(token))
@@ -433,7 +442,8 @@ def _format_amounts(net: Counter[str], tokens: Denominations) -> str:
     ]
     sats = net[SATS]
     if sats > 0:
-        carrier_note = " in token outputs" if len(phrases) == 1 and sats == CARRIER else ""
+        is_with_token = len(phrases) == 1 and sats in {CARRIER, token_output_sats}
+        carrier_note = " in token outputs" if is_with_token else ""
         phrases.append(f"{amount(sats)}{carrier_note}")
     return " and ".join(filter(None, [", ".join(phrases[:-1]), *phrases[-1:]]))
 
