@@ -27,7 +27,8 @@ def dump(value: object, path: str | os.PathLike[str]) -> None:
 
     To keep a simulation together with its wallets and apps, pass `(sim, alice, pool)`. The file
     has the code of the classes that a notebook or the main script defines, and only the names of
-    imported classes. An existing file is replaced, and stays unchanged if this call fails. Raises
+    imported classes. A file with code needs the same version of Python to load. Open PSBTs are
+    omitted. An existing file is replaced, and stays unchanged if this call fails. Raises
     `InvalidInput` if the file cannot be written.
     """
     file = _parse_path(path, 'grail.dump(sim, "market.pickle")')

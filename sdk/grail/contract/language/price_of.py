@@ -15,6 +15,7 @@ class PriceOf:
 
     On a number, such as a `U64` parameter or field, it makes calls read "1900 USD per ETH" and
     "1900 USD" as that price, and displays show it so. Integers stay the worth of 10^8 units.
+    Give that integer in files and frames, and at a deploy if one of the tokens is an `OwnToken`.
 
     A call may omit a `Price` parameter after the oracle's wallet has called `set_price`
     (docs/how-to/oracles.md). The annotation is not part of the app's id.
