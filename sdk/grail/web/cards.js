@@ -156,7 +156,7 @@ function describeLiveButton(form) {
   if (!card) return [error ? "No quote" : "Getting a quote…", false];
   if (attempt.unanswered) return ["Send again", true];
   if (!card.terms) return [inViewTerms(card.button), false];
-  if (card.has_worsened) return [card.has_slippage ? "The price moved. Accept the new quote" : "The amounts have changed. Accept them", true];
+  if (card.has_worsened) return ["The amounts have changed. Accept the new quote", true];
   if (card.consent && consented === card.consent) return [card.consent, true];
   return [nameActor(card.button, attempt.wallet), true];
 }

@@ -57,7 +57,8 @@ def resolve_typed_fields(value: Any) -> Any:
 
 def _read_number(field: TypedField) -> str:
     """Return plain digits with their unit. Other text is left to the route, which explains it."""
-    text = field.text.strip().removesuffix(f" {field.unit}")
+    quote_token = (field.unit or "").partition(" per ")[0]
+    text = field.text.strip().removesuffix(f" {field.unit}").removesuffix(f" {quote_token}")
     if is_max_word(text):
         return text.lower()
     if text.lower() == NO_LIMIT_TEXT:

@@ -28,6 +28,7 @@ def test_a_printed_amount_can_be_typed_back_in(units, decimals, has_unit):
         ("0,5", {"unit": "USD", "decimals": 2}, "0.5 USD"),
         ("1,1250", {"unit": "GOLD", "decimals": 4}, "1.1250 GOLD"),
         ("60,000", {"unit": "USD per BTC"}, "60000 USD per BTC"),
+        ("60,000 USD", {"unit": "USD per BTC"}, "60000 USD per BTC"),
         ("5000 sats", {"unit": "BTC of zkBTC", "decimals": 8}, "5000 sats"),
         ("Max", {"unit": "USD"}, "max"),
         ("1 000", {}, "1000"),

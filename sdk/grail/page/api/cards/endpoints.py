@@ -306,8 +306,15 @@ def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Re
     if SATS in offer.limits:
         limits[SATS] -= offer.gets[SATS] - offer.limits[SATS]
     card.terms = _to_terms(deal.request)
+    amount_rows = [*iter_amount_rows(payer, gets, limits, reader)]
+    if 0 < gets[SATS] <= change.token_output_sats:  # as the tip of a cancelled order
+        sats = amount(gets[SATS])
+        amount_rows = [
+            (label, f"{text}, in a token output" if text == sats else text)
+            for label, text in amount_rows
+        ]
     card.rows = [
-        *iter_amount_rows(payer, gets, limits, reader),
+        *amount_rows,
         *offer.rows,
         _format_fee_row(change.fee, offer, reader),
     ]
