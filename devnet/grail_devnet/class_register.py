@@ -17,13 +17,14 @@ from grail.bitcoin import taproot
 from grail.bitcoin.network import REGTEST
 from grail.bitcoin.tx import Tx
 from grail.crypto import schnorr
-from grail.display.user_input import as_given, at_a_glance, foreign
 from grail.errors import GrailError, InvalidInput, Refused
 from grail.protocol.charms.app import App, identity_of
 from grail.storage import class_list
 from grail.storage.class_list import ExerciseName, Progress, Student
 from grail.storage.store import FAUCET, Store
 from grail.types import XOnlyKey
+from grail.user_input.name_checks import at_a_glance, foreign
+from grail.user_input.short_repr import as_given
 from grail.wallet import account, class_names, names
 from grail.wallet.class_names import ClassNames, hash_wallet_claim, qualify_with_student
 from grail.wallet.names import Labels

@@ -23,13 +23,12 @@ from typing import Self
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.tx import Tx
 from grail.calls.sync_calls import Portal
-from grail.client.founding import Deployed
+from grail.client.chain.founding import Deployed
 from grail.client.keys.folder import read_folder_path
 from grail.client.keys.network import NetworkKeys
 from grail.contract.circuits.compiler import CompiledApp
 from grail.display import Cell, Renderable, notebook
 from grail.display.progress import showing
-from grail.display.user_input import limit, whole
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, check_max_unconfirmed
 from grail.node.node import Node
@@ -52,6 +51,7 @@ from grail.storage.network_file import (
     start_time,
 )
 from grail.types import BlockHash
+from grail.user_input.quantities import limit, whole
 from grail.views.replicas import Replica
 from grail_devnet.backend import backends, bitcoind_process, systems
 from grail_devnet.backend.processes import Process, ProcessBackend

@@ -9,8 +9,8 @@ from typing import Any
 
 from grail.apps.shipped import shipped
 from grail.apps.zkbtc.roster import check_provable
-from grail.client.founding import publish_deploy
-from grail.client.rosters import publish_roster
+from grail.client.chain.founding import publish_deploy
+from grail.client.chain.rosters import publish_roster
 from grail.connection import invites
 from grail.display import Cell, Renderable
 from grail.errors import FoundingInvalid, InsufficientFunds, InvalidInput, Refused, Unavailable

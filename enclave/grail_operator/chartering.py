@@ -12,7 +12,7 @@ from typing import Any
 from grail.apps.shipped import network_apps
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.network import REGTEST
-from grail.client.founding import build_configuration
+from grail.client.chain.founding import build_configuration
 from grail.client.keys.network import NetworkKeys
 from grail.connection import invites
 from grail.contract.circuits.ceremony.keys import Keys

@@ -9,7 +9,6 @@ from grail.bitcoin.network import Chain
 from grail.bitcoin.script import dust_limit
 from grail.bitcoin.tx import Tx, TxIn
 from grail.connection.invites import CHARTER_FILE, CONFIGURATION_FILE
-from grail.display import user_input
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import Node
 from grail.node.own_node import CHAINS, check_node_requirements
@@ -18,6 +17,7 @@ from grail.storage.network_file import FILE as FILE_NAME
 from grail.storage.private_files import private_folder
 from grail.storage.store import WALLETS, DiskStore
 from grail.types import OutPoint, Sats, Txid, TxOut
+from grail.user_input import pasted_text, quantities
 from grail.wallet import fee_rates
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
@@ -124,12 +124,12 @@ async def sweep_plain_coins(
     node: Node, account: Account, to: str, exclude: OutPoint | None, fee_rate: int | None = None
 ) -> SweepResult:
     """Pay all plain coins but `exclude` to `to`. Raises `InvalidInput`, `InsufficientFunds`."""
-    if user_input.parse_bip21_amount(to) is not None:
+    if quantities.parse_bip21_amount(to) is not None:
         raise InvalidInput(
             "a link with an amount is not supported",
             hint="pass only the address: it receives all sats",
         )
-    script = parse_address(user_input.address(to), account.chain.hrp)
+    script = parse_address(pasted_text.address(to), account.chain.hrp)
     plain_coins = await _fetch_plain_coins(node, account)
     coins = [coin for coin in plain_coins if coin.outpoint != exclude]
     if plain_coins and not coins:

@@ -11,7 +11,7 @@ import grail
 from grail import SATS
 from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
-from grail.client.apps import broken_apps
+from grail.client.chain.apps import broken_apps
 from grail.errors import InsufficientFunds
 from grail.payments.session import Session
 from grail.storage.store import MemoryStore

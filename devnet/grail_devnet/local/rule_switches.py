@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from grail.display.user_input import nearest
 from grail.errors import InvalidInput
 from grail.protocol.charms.spell import Spell
 from grail.runtime.lru import Bounded
+from grail.user_input.name_checks import nearest
 from grail_enclave.rules.case import RequestCase
 from grail_enclave.rules.rule import RequestRule
 from grail_enclave.rules.rule_results import Charmed, Spent, Witnessed

@@ -21,7 +21,7 @@ import anyio
 from grail.apps.shipped import shipped
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.addresses import Roster
-from grail.client.rosters import RosterChanged, books, publish_roster
+from grail.client.chain.rosters import RosterChanged, books, publish_roster
 from grail.errors import (
     GrailError,
     InvalidInput,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from grail.client.rosters import RosterChanged
+from grail.client.chain.rosters import RosterChanged
 from grail.display.progress import showing
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.attestation.attested import MEASURED

@@ -15,12 +15,12 @@ from operator import attrgetter
 from typing import Any, Literal, Protocol, cast
 
 from grail.bitcoin import addresses
-from grail.client.app_arguments import CoinHandle
-from grail.client.apps import owners
 from grail.client.apps.result_types import find_result_type
-from grail.client.leaf_values import read_state_fields
+from grail.client.arguments.app_arguments import CoinHandle
+from grail.client.chain.apps import owners
+from grail.client.guards.leaf_values import read_state_fields
 from grail.client.maps.views import MapView, Read, SetView, has_map_decimals, plain, published, told
-from grail.client.record_frames import build_field_columns
+from grail.client.results.record_frames import build_field_columns
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.compiled.description import HASHES, Method, Outcome, PaymentOut, Payout
 from grail.contract.datatypes.abi.record import Record

@@ -22,7 +22,6 @@ import anyio
 from grail.calls.sync_calls import SyncWrapper, blocking
 from grail.crypto.schnorr import KeyPair
 from grail.display import Cell, Renderable
-from grail.display.user_input import as_given
 from grail.errors import DecodeError, InvalidInput, QuorumNotReached, WrongArguments
 from grail.payments.session import Session
 from grail.payments.signing import add_operator_names
@@ -45,6 +44,7 @@ from grail.quorum.asking import Operators
 from grail.quorum.keystore import DecryptionRequest, fetch_newest_entry, store_entry
 from grail.storage.store import Store
 from grail.types import XOnlyKey
+from grail.user_input.short_repr import as_given
 
 T = TypeVar("T")
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 from typer.core import TyperCommand
 
 from grail.commands.input_files import prefix_errors_with_path, read_file
-from grail.display.user_input import decode_json_file
 from grail.errors import InvalidInput
+from grail.user_input.saved_files import decode_json_file
 
 if TYPE_CHECKING:
     from grail.contract.compiled.description import Method
@@ -52,8 +52,8 @@ def parse_method_arguments(
 
     A number that matches `passthrough` stays a text, for the caller to replace.
     """
+    from grail.client.arguments.private_arguments import mask_errors
     from grail.client.max_amount.request import is_max
-    from grail.client.private_arguments import mask_errors
     from grail.contract.datatypes.abi.types import prefix_errors  # not needed for `--help`
 
     values: list[object] = []

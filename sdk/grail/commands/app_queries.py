@@ -18,8 +18,8 @@ from grail.display import text_table
 from grail.errors import InvalidInput
 
 if TYPE_CHECKING:
-    from grail.client.app_history import AppHistory
     from grail.client.deployed_app import DeployedApp
+    from grail.client.results.app_history import AppHistory
     from grail.contract.compiled.description import Method
 
 Limit = Annotated[
@@ -130,7 +130,7 @@ def list_events(
     as_json: Json = False,
 ) -> None:
     """List the events that an app has emitted, oldest first."""
-    from grail.client.app_events import check_event_name
+    from grail.client.results.app_events import check_event_name
 
     with open_network(network) as net:
         app = open_app(net, which)
@@ -159,7 +159,7 @@ def _fetch_history(
     app: DeployedApp, limit: int | None, since: int | None, confirmations: int
 ) -> AppHistory:
     # Not `app.history()`, which an app's own method of that name would replace.
-    from grail.client.app_history import history
+    from grail.client.chain.history_reader import history
 
     return app.portal.call(
         partial(history, app.inner, limit, since=since, confirmations=confirmations)

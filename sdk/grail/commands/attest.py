@@ -12,9 +12,10 @@ import typer
 from grail.commands.input_files import prefix_errors_with_path, read_file
 from grail.commands.shared_options import Network, format_epilog, open_network, print_result
 from grail.commands.terminal import LOCAL_EXITS, READ_EXITS, Json, emit
-from grail.display.user_input import joined, saved_base64, saved_hex, saved_text
 from grail.errors import InvalidInput
 from grail.storage.output_files import check_distinct_files, write_files_atomically
+from grail.user_input.pasted_text import joined
+from grail.user_input.saved_files import saved_base64, saved_hex, saved_text
 
 MAX_PEM = 16_384
 """Maximum number of bytes in a file with one certificate."""

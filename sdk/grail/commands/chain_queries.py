@@ -85,7 +85,7 @@ def _print_balance(net: Connection, owner: str, token: str | None, *, as_json: b
 
 
 def _note_money_elsewhere(wallet: Wallet) -> None:
-    from grail.client.money_elsewhere import list_money_elsewhere
+    from grail.client.chain.money_elsewhere import list_money_elsewhere
 
     try:
         found = wallet.portal.call(list_money_elsewhere, wallet.inner)

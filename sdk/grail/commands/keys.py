@@ -48,7 +48,7 @@ Name = Annotated[
 
 def _compile_ceremony_apps(classes: Sequence[str] | None) -> Sequence[CompiledApp]:
     from grail.apps.shipped import network_apps
-    from grail.client.keys.verifying import compile_ceremony_apps
+    from grail.client.chain.keys.verifying import compile_ceremony_apps
 
     if not classes:
         return network_apps()

@@ -29,8 +29,9 @@ from grail.commands.shared_options import (
 )
 from grail.commands.terminal import READ_EXITS, Json, emit
 from grail.commands.wallet import FeeLimit
-from grail.display.user_input import MAX, keep_unit, outpoint
 from grail.types import OutPoint
+from grail.user_input.pasted_text import outpoint
+from grail.user_input.quantities import MAX, keep_unit
 
 if TYPE_CHECKING:
     from grail.keeper.keeper import Keeper

@@ -15,8 +15,10 @@ import typer
 from grail.commands.input_files import read_file
 from grail.commands.shared_options import Network, format_epilog, open_network, print_result
 from grail.commands.terminal import READ_EXITS, Json, emit
-from grail.display.user_input import as_given, decode_json_file, is_txid, saved_hex, saved_text
 from grail.errors import InvalidInput, SpellIncorrect
+from grail.user_input.pasted_text import is_txid
+from grail.user_input.saved_files import decode_json_file, saved_hex, saved_text
+from grail.user_input.short_repr import as_given
 
 if TYPE_CHECKING:
     from grail.bitcoin.tx import Tx

@@ -12,8 +12,8 @@ from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.commands.shared_options import open_app
 from grail.display import amount
 from grail.display.amounts import get_denominations
-from grail.display.user_input import keep_unit
 from grail.errors import InvalidInput
+from grail.user_input.quantities import keep_unit
 
 if TYPE_CHECKING:
     from grail.client.async_app import Preview

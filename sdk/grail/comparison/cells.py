@@ -16,7 +16,7 @@ from unicodedata import normalize
 
 from grail import browser
 from grail.client.lists.sources import is_missing_cell
-from grail.display.number_formats import DECIMAL_MARKS, split_number
+from grail.user_input.number_formats import DECIMAL_MARKS, split_number
 
 _MISSING_MARKERS = {
     "",

@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from grail.comparison import cells
 from grail.comparison.price_table import PriceTable, split_words
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 MAX_TICK = 887_272
 """Uniswap v3's largest tick."""

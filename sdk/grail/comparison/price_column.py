@@ -13,8 +13,8 @@ from grail.comparison.price_table import (
     match_price_columns,
     split_words,
 )
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 _PRICE_QUALIFIERS = {"close", "closing", "price", "last", "adj", "adjusted"}
 _PRICE_QUALIFIERS |= {"in", "usd", "usdt", "eur"}

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 
 from grail.comparison import cells
 from grail.comparison.price_table import QUANTITIES, TIME_NAME, PriceTable, split_words
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 DIRECTIONS = {"oldest first": 1, "newest first": -1}
 

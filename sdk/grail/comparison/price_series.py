@@ -12,10 +12,10 @@ from typing import Any, overload
 from grail.display import Cell, Html, Table, pandas
 from grail.display.key_figures import disambiguate_figure
 from grail.display.small_chart import render_small_history
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.markup import NumberText
 from grail.markup.long_tables import select_ends
+from grail.user_input.short_repr import as_given
 
 MAX_CHART_POINTS = 200
 """A chart has about this many points, so that a saved notebook stays small."""

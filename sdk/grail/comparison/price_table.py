@@ -20,8 +20,9 @@ from grail.client.lists.sources import (
     unpack_series,
 )
 from grail.comparison import cells
-from grail.display.user_input import as_given, nearest
 from grail.errors import InvalidInput
+from grail.user_input.name_checks import nearest
+from grail.user_input.short_repr import as_given
 
 Label = tuple[str, ...]
 """A column's names, one from each row of the header. A column without a name has none."""

@@ -12,8 +12,9 @@ from grail.comparison.estimates import Estimate, estimate_mean
 from grail.comparison.results import MEASURES, Columns, format_rejection_lines, scale_measures
 from grail.display import Cell, Html, Table, pandas
 from grail.display.amounts import NO_DECIMALS, Denominations, PriceScale
-from grail.display.user_input import as_given, nearest
 from grail.errors import InvalidInput, Unavailable
+from grail.user_input.name_checks import nearest
+from grail.user_input.short_repr import as_given
 
 _SHARES = {"fees": "fees", "IL": "impermanent loss", "result": "result", "LVR": "LVR"}
 

@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from functools import partial
 
 from grail.calls.sync_calls import Portal
-from grail.client.cards import network_card
-from grail.client.cards.chain_reading import Freshness, read_chain
+from grail.client.chain.display_reading import read_chain
+from grail.client.results import network_card
+from grail.client.results.freshness import Freshness
 from grail.connection.network_kinds import make_emulation_warning_rows
 from grail.markup import Html, card, join
 from grail.payments.session import Session

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 
 from grail.client.holdings import Holdings
 from grail.connection.blocking_wallet import Wallet
-from grail.display.user_input import as_given
 from grail.errors import WrongArguments
 from grail.payments.session import Session
+from grail.user_input.short_repr import as_given
 from grail.wallet.coins import Balance
 from grail.wallet.named_values import label_owner
 from grail.wallet.seed_words import is_possible_mnemonic

@@ -8,8 +8,8 @@ from grail.contract.circuits import compiler
 from grail.contract.circuits.compiler import DEVNET_SETUP, CompiledApp
 from grail.contract.circuits.zkapp import ZkApp
 from grail.contract.pooled_app import PooledApp
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 
 def compile_app(

@@ -9,8 +9,8 @@ from functools import lru_cache, partial
 
 from grail.course.exercise import Exercise, Tried
 from grail.display import Cell, Renderable
-from grail.display.user_input import whole
 from grail.errors import InvalidInput, ProofInvalid, Unsatisfied
+from grail.user_input.quantities import whole
 from grail.zk import groth16
 from grail.zk.circuit import Circuit, Field
 from grail.zk.r1cs import MODULUS, witness_file

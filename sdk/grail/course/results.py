@@ -22,10 +22,10 @@ from unicodedata import category
 from grail import browser
 from grail.connection.classmates import send_attempt
 from grail.display import Cell, Renderable, Table, notebook
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unavailable
 from grail.markup import Html, tag
 from grail.storage.this_system import system
+from grail.user_input.short_repr import as_given
 
 RESULTS_FILE = "course-results.json"
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 import grail
 from grail.course.exercise import Exercise, Tried, describe_return_value, normalize_answer
-from grail.display.user_input import as_given
+from grail.user_input.short_repr import as_given
 from grail.views.signature_shares import ORDER, shortened
 
 

@@ -7,9 +7,9 @@ from contextlib import contextmanager
 
 import grail
 from grail.course.exercise import Exercise, Tried
-from grail.display.user_input import nearest
 from grail.errors import InvalidInput
 from grail.thefts.attempt import HALF, NO_PROOF, Theft
+from grail.user_input.name_checks import nearest
 from grail_devnet.local.connection import LocalConnection
 
 RULES = ("ProofMissing", "ProofInvalid", "RowPayee", "RowShort", "TurnstileBroken")

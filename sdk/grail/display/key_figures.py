@@ -9,8 +9,8 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from grail.display.amounts import Denomination, amount
-from grail.display.number_formats import has_ambiguous_comma
 from grail.markup import Html, card, join, tag
+from grail.user_input.number_formats import has_ambiguous_comma
 
 HASH = re.compile(r"[0-9a-f]{64}")
 

@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager
 from typing import Literal, Protocol
 
 from grail.calls.block_hooks import BlockHooks
-from grail.client.app_history import AppEvent
+from grail.client.results.app_history import AppEvent
 from grail.errors import InvalidInput
 from grail.keeper.progress import ProgressFile
 

@@ -10,13 +10,13 @@ from types import CodeType
 from typing import Any, NamedTuple
 
 from grail.calls.user_warnings import warn
-from grail.client.app_history import AppEvent
 from grail.client.maps.views import Event
+from grail.client.results.app_history import AppEvent
 from grail.display import notebook
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Reorganised, WrongArguments
 from grail.keeper.backend import Backend, Feed
 from grail.keeper.progress import Cursor
+from grail.user_input.short_repr import as_given
 
 BLOCKS_PER_DAY = 144
 """Blocks that a handler reads again after a deep reorganisation, and its longest back-off."""

@@ -15,7 +15,6 @@ from grail.calls import block_hooks
 from grail.calls.sync_calls import StaysHere
 from grail.display import Cell, Html, Listed, Renderable, inside, notebook
 from grail.display.encoding import escape_for_stdout
-from grail.display.user_input import as_given, limit, whole
 from grail.errors import ChainFull, GrailError, InsufficientFunds, InvalidInput, escaped
 from grail.keeper.backend import Backend, LineCallback, make_wallet_in_use_error
 from grail.keeper.event_queue import EventQueue
@@ -28,6 +27,8 @@ from grail.keeper.handlers import (
     get_function_name,
 )
 from grail.payments.operation import require_idempotency_keys
+from grail.user_input.quantities import limit, whole
+from grail.user_input.short_repr import as_given
 
 F = TypeVar("F", bound=Callable[..., object])
 

@@ -13,11 +13,11 @@ from typing import Any, ParamSpec, TypeVar, cast
 from grail.bitcoin.tx import Tx
 from grail.calls import open_payments
 from grail.calls.sync_calls import Portal
-from grail.client.app_history import AppEvent, iter_actions_at, iter_main_outpoints
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.history_reader import iter_actions_at, iter_main_outpoints
 from grail.client.deployed_app import DeployedApp
+from grail.client.results.app_history import AppEvent
 from grail.client.wallet import AsyncWallet
-from grail.display.user_input import as_given
 from grail.errors import CoinsTaken, InvalidInput, NodeError, Refused, Unavailable
 from grail.keeper.backend import (
     LineCallback,
@@ -37,6 +37,7 @@ from grail.storage.private_files import unwritable
 from grail.storage.store import WALLETS, DiskStore
 from grail.storage.this_system import system
 from grail.types import OutPoint, Txid
+from grail.user_input.short_repr import as_given
 from grail.wallet.account import Account
 
 P = ParamSpec("P")

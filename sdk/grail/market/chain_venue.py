@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from grail.client.chain.exchanges.known_classes import record_handle_classes
+from grail.client.chain.exchanges.markets import snapshot_market
+from grail.client.chain.exchanges.routing import reads_other_apps
 from grail.client.deployed_app import DeployedApp
-from grail.client.exchanges.known_classes import record_handle_classes
 from grail.client.exchanges.market import Quotes, Run
-from grail.client.exchanges.on_chain import snapshot_market
-from grail.client.together.routes import reads_other_apps
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
 from grail.types import OutPoint

@@ -11,9 +11,9 @@ from itertools import chain
 
 from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
 from grail.market.valuation import Holdings, add_holdings
-from grail.simulation.changes import Effect
-from grail.simulation.plans import Plan
-from grail.simulation.world import SATS_NUMBER, AppState, World
+from grail.simulation.engine.changes import Effect
+from grail.simulation.engine.plans import Plan
+from grail.simulation.engine.world import SATS_NUMBER, AppState, World
 
 
 def _iter_recorded_numbers(call: Plan) -> Iterator[int]:

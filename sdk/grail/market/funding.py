@@ -8,9 +8,9 @@ from grail.contract.app_class.utxo_classes import SATS
 from grail.errors import InvalidInput
 from grail.market.listing import AGENT_WALLETS, Role
 from grail.simulation.cheats.minting import find_supply_field, mint_units
+from grail.simulation.engine.plans import Plan
+from grail.simulation.engine.world import SATS_NUMBER, AppState, World
 from grail.simulation.network import Simulation
-from grail.simulation.plans import Plan
-from grail.simulation.world import SATS_NUMBER, AppState, World
 
 
 def find_issuer(world: World, token: int) -> AppState | None:

@@ -9,8 +9,8 @@ from grail.market.funding import find_issuer
 from grail.market.positions import PositionStates
 from grail.market.valuation import Holdings, add_holdings
 from grail.simulation.cheats.minting import find_supply_field
-from grail.simulation.views import Views
-from grail.simulation.world import AppState, World
+from grail.simulation.engine.world import AppState, World
+from grail.simulation.reading.views import Views
 
 Holder = int | bytes
 """The number of a wallet, or the key of an app."""

@@ -8,10 +8,10 @@ from typing import NamedTuple
 from grail.errors import ChainFull, InsufficientFunds
 from grail.market.sizes import estimate_call_vbytes, estimate_step_vbytes
 from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, MAX_CLUSTER_VSIZE
-from grail.simulation.changes import Effect, NewBalances
-from grail.simulation.log import Row
-from grail.simulation.plans import Plan
-from grail.simulation.world import SATS_NUMBER, World
+from grail.simulation.engine.changes import Effect, NewBalances
+from grail.simulation.engine.log import Row
+from grail.simulation.engine.plans import Plan
+from grail.simulation.engine.world import SATS_NUMBER, World
 
 
 class MeteredTransaction(NamedTuple):

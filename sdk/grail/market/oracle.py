@@ -9,7 +9,7 @@ from typing import Any, Protocol
 
 from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
-from grail.wallet.amount_parser import make_price_scale
+from grail.user_input.amount_parser import make_price_scale
 from grail.wallet.names import Labels
 
 

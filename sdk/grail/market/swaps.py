@@ -8,7 +8,7 @@ from grail.errors import InvalidInput
 from grail.market.simulated import SimulatedListing
 from grail.market.trade_book import ExecutedSwap
 from grail.market.valuation import UNKNOWN_UNITS, PairUnits, add_units
-from grail.simulation.plans import Plan
+from grail.simulation.engine.plans import Plan
 
 NO_FEE_WARNING = (
     "states no fee, so its fees are unknown. "

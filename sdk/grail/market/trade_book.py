@@ -8,7 +8,7 @@ from typing import NamedTuple
 from grail.market.listing import AGENT_WALLETS, Listing
 from grail.market.tables import MarketTrade, ResultRow
 from grail.market.valuation import NO_UNITS, PairUnits, Valuation, add_units
-from grail.simulation.changes import Effect
+from grail.simulation.engine.changes import Effect
 
 _ROLES: Mapping[str, str] = {wallet: role for role, wallet in AGENT_WALLETS.items()}
 

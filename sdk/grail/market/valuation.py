@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from grail.display.amounts import BTC, PriceScale
-from grail.simulation.world import SATS_NUMBER
+from grail.simulation.engine.world import SATS_NUMBER
 
 PairUnits = tuple[float, float]
 """Units of the priced token, and of the quote token."""

@@ -18,16 +18,16 @@ from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.market.arbitrageur import MarginalRate
 from grail.market.pure_helpers import cache_pure_helpers
 from grail.protocol.charms.app import Contract, script_fe
-from grail.simulation.log import Log
-from grail.simulation.markets import (
+from grail.simulation.engine.log import Log
+from grail.simulation.engine.plans import Plan, collect_effects
+from grail.simulation.engine.prices import mark_as_standing
+from grail.simulation.engine.world import World, make_simulated_script
+from grail.simulation.reading.markets import (
     build_market,
     get_exchange_state,
     read_exchange_state,
     sign_trade_prices,
 )
-from grail.simulation.plans import Plan, collect_effects
-from grail.simulation.prices import mark_as_standing
-from grail.simulation.world import World, make_simulated_script
 
 TRADER = script_fe(make_simulated_script("the-market"))
 """The sender of `Venue.execute_trade`, who needs no balance."""

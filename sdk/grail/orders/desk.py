@@ -9,9 +9,9 @@ from typing import Any, TypeVar
 from grail.apps.orders.rules import make_desk_class
 from grail.calls.open_payments import acknowledged_on_return
 from grail.calls.sync_calls import Portal
+from grail.client.chain.exchanges.known_classes import record_handle_classes
+from grail.client.chain.orders.async_desk import AsyncOrderDesk
 from grail.client.deployed_app import DeployedApp
-from grail.client.exchanges.known_classes import record_handle_classes
-from grail.client.orders.async_desk import AsyncOrderDesk
 from grail.client.orders.listing import DeskOrders
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.terms import OrderOptions, OrderTerms
@@ -21,14 +21,14 @@ from grail.connection.blocking_wallet import Wallet
 from grail.connection.connection import Connection
 from grail.contract.pooled_app import PooledApp
 from grail.display import Cell, Renderable, amount
-from grail.display.user_input import as_given
 from grail.errors import WrongArguments
 from grail.keeper.keeper import Keeper
 from grail.keeper.orders import DeskHandlers
 from grail.protocol.charms.app import App, Contract
+from grail.simulation.calls.orders import SimulatedDeskReader, deploy_desk
 from grail.simulation.network import Simulation
-from grail.simulation.orders import SimulatedDeskReader, deploy_desk
-from grail.wallet.amount_parser import read_sats
+from grail.user_input.amount_parser import read_sats
+from grail.user_input.short_repr import as_given
 from grail.wallet.names import Pool, Token
 
 T = TypeVar("T")

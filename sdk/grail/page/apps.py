@@ -7,10 +7,10 @@ from collections import Counter
 from collections.abc import Iterable
 from urllib.parse import quote
 
-from grail.client.find_app import find_app
-from grail.client.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
+from grail.client.chain.find_app import find_app
+from grail.client.chain.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
+from grail.client.chain.rosters import books as fetch_backing
 from grail.client.overview.units import ViewUnits
-from grail.client.rosters import books as fetch_backing
 from grail.display import Html, html_table, tag
 from grail.display import inside as render_embedded
 from grail.display.key_figures import abbreviate_id

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from grail.client.find_app import find_app
+from grail.client.chain.find_app import find_app
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.apps import classify_contract
 from grail.payments.session import Session

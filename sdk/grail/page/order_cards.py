@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from decimal import Decimal
 
-from grail.client.orders.async_desk import AsyncOrderDesk
-from grail.client.orders.chosen_desks import read_desk_orders
+from grail.client.chain.orders.async_desk import AsyncOrderDesk
+from grail.client.chain.orders.chosen_desks import read_desk_orders
 from grail.client.orders.terms import DEFAULT_TIP, LIMIT_BLOCKS, MARKET_BLOCKS
 from grail.client.orders.views import PlacedOrder
 from grail.client.overview.exchange import ExchangeSummary, format_singular

@@ -10,7 +10,7 @@ from grail.web.site import PageRequest, PageResponse, facts, section
 
 async def render_trace_page(request: PageRequest) -> PageResponse:
     """The result of `net.trace(txid)`."""
-    from grail.client.tracing.traces import build_trace  # loads plain Python's evaluator
+    from grail.client.chain.tracing.traces import build_trace  # loads plain Python's evaluator
 
     txid = Txid.from_hex(request.named["txid"])
     tx_trace = await build_trace(request.session, txid)

@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterable
 
 from grail.bitcoin.tx import Tx
+from grail.client.chain.transactions.summaries import NamedFlows, compute_fee, describe_transaction
 from grail.client.overview.units import ViewUnits
-from grail.client.transactions.summaries import NamedFlows, compute_fee, describe_transaction
 from grail.display import Html, tag
 from grail.page.widgets import TxColumn, render_tx_row, render_tx_table
 from grail.payments.flow import QUORUM, Flow, flow_of

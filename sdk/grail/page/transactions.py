@@ -6,15 +6,15 @@ import json
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
-from grail.client.maps.views import has_result_decimals
-from grail.client.overview.units import ViewUnits
-from grail.client.tracing.from_chain import list_actions_in_tx
-from grail.client.transactions.summaries import (
+from grail.client.chain.tracing.from_chain import list_actions_in_tx
+from grail.client.chain.transactions.summaries import (
     NamedFlows,
     compute_fee,
     describe_transaction,
     list_sender_calls,
 )
+from grail.client.maps.views import has_result_decimals
+from grail.client.overview.units import ViewUnits
 from grail.contract.app_class.call import DEPLOY
 from grail.display import Html, amount, html_table, tag
 from grail.display.amounts import (

@@ -15,12 +15,12 @@ from grail.bitcoin.sizes import Witness
 from grail.bitcoin.taproot import Leaf
 from grail.bitcoin.tx import verify_inputs
 from grail.crypto.schnorr import tagged_hash
-from grail.display.user_input import decode_json_file
 from grail.draft.assembled import Assembled, Spend
 from grail.errors import Incorrect, InvalidInput
 from grail.payments.records import Outgoing
 from grail.protocol.requests.evidence import SigningRequest
 from grail.types import XOnlyKey
+from grail.user_input.saved_files import decode_json_file
 from grail.wallet.account import WatchOnlyAccount
 from grail.wallet.descriptors import SEPARATE_ADDRESS_ADVICE
 

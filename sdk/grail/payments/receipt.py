@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.display import Cell, Html, Id, Renderable, Table, amount, frame_of
-from grail.display.user_input import txid
 from grail.errors import InvalidInput
 from grail.markup import card, tag
 from grail.markup.long_tables import select_ends
@@ -18,6 +17,7 @@ from grail.protocol.charms.app import App, Contract
 from grail.quorum.report import LIED, SILENT
 from grail.runtime.copying import Immutable
 from grail.types import Txid
+from grail.user_input.pasted_text import txid
 
 _ABSENCE_REASONS = {SILENT: "no response", LIED: "invalid response"}
 

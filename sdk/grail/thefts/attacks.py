@@ -13,8 +13,12 @@ import anyio
 
 from grail.apps.pool.quotes import pool_port
 from grail.apps.zkbtc.peg_in import draft_peg_in
+from grail.client.chain.exchanges.markets import (
+    build_current_market,
+    build_swap_call,
+    find_exchange,
+)
 from grail.client.deposits import PendingDeposit
-from grail.client.exchanges.on_chain import build_current_market, build_swap_call, find_exchange
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.payments.keys import files

@@ -14,7 +14,6 @@ from grail.apps.zkbtc.peg_in import SETTLE
 from grail.bitcoin.network import REGTEST
 from grail.client.deposits import PendingDeposit
 from grail.display import Cell, Html, Renderable, tag
-from grail.display.user_input import as_given
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import InvalidInput, NodeError
@@ -29,6 +28,7 @@ from grail.protocol.requests.frames import vote_frame
 from grail.thefts import gates, transactions
 from grail.thefts.gates import SILENT, GatePath
 from grail.thefts.operator_poll import build_log_entry, poll_operators
+from grail.user_input.short_repr import as_given
 from grail.wallet.account import Account
 from grail.wallet.names import Pool
 from grail.wallet.payee import HasScript

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from grail.bitcoin import addresses
-from grail.client.find_app import find_app
+from grail.client.chain.find_app import find_app
 from grail.display import Cell, Table, frame, unit
 from grail.display.amounts import Denominations
 from grail.draft.draft import CARRIER

@@ -16,8 +16,9 @@ from collections.abc import Iterable, Sequence
 from starlette.responses import RedirectResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from grail.display.user_input import as_given, pasted
 from grail.errors import InvalidInput
+from grail.user_input.pasted_text import pasted
+from grail.user_input.short_repr import as_given
 from grail.web import api
 from grail.web.codespace import Codespace
 from grail.web.rejection_page import REJECTION_STYLE_HASH, make_rejection_page

@@ -9,8 +9,8 @@ from ipaddress import IPv4Address
 
 import psutil
 
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unavailable
+from grail.user_input.short_repr import as_given
 from grail.web.listener import LOOPBACK, check_port_number, open_listener
 
 ALL_ADDRESSES = "0.0.0.0"  # noqa: S104 -- other machines connect to it

@@ -14,8 +14,8 @@ from typing import Protocol
 import uvicorn
 from starlette.types import ASGIApp
 
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput, Unavailable
+from grail.user_input.short_repr import as_given
 
 LOOPBACK = "127.0.0.1"
 

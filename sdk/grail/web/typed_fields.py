@@ -1,6 +1,6 @@
 """Turns what a user has typed into a form into the values of the JSON API.
 
-The scripts send a field's text unread, so that `display.number_formats` is the only parser.
+The scripts send a field's text unread, so that `user_input.number_formats` is the only parser.
 """
 
 from __future__ import annotations
@@ -11,9 +11,10 @@ from typing import Any
 import msgspec
 
 from grail.display.amounts import NO_LIMIT, NO_LIMIT_TEXT
-from grail.display.number_formats import has_ambiguous_comma, read_typed_number
-from grail.display.user_input import as_given, is_max_word
 from grail.errors import InvalidInput
+from grail.user_input.number_formats import has_ambiguous_comma, read_typed_number
+from grail.user_input.quantities import is_max_word
+from grail.user_input.short_repr import as_given
 
 TYPED_KEY = "$typed"
 

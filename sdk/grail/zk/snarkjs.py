@@ -30,8 +30,8 @@ from pathlib import Path
 from typing import Any, TypeGuard
 
 from grail import native
-from grail.display.user_input import saved_text
 from grail.errors import DecodeError, InvalidInput, NotCanonical, Truncated
+from grail.user_input.saved_files import saved_text
 from grail.zk.groth16 import Proved, check_key
 from grail.zk.r1cs import Constraint, R1cs, Terms
 

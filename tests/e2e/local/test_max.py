@@ -4,7 +4,7 @@ import pytest
 from sample_apps.max_apps import deploy_credit, deploy_savings
 
 import grail
-from grail.client.max_amount.on_chain import FEE_RESERVE
+from grail.client.chain.max_amount.chain_search import FEE_RESERVE
 from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Unavailable
 from grail.payments import steps

@@ -3,9 +3,9 @@
 import pytest
 
 import grail
-from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView, Positions
 from grail.client.app_results import ActionResult
+from grail.client.arguments.app_arguments import CoinHandle
 from grail.errors import InvalidInput
 from grail.wallet.named_values import ByOwner, Gets, OwnerName
 

@@ -9,7 +9,7 @@ from drivers.shared_devnet import shared
 from sample_apps.pawnshop import open_pawnshop
 
 import grail
-from grail.client.cards import chain_reading
+from grail.client.chain import display_reading
 from grail.client.prices.records import make_file_name
 from grail.connection import teacher_prices
 from grail.errors import DecodeError, InvalidInput, Unavailable, Unsatisfied
@@ -77,12 +77,12 @@ def test_a_student_without_the_class_borrows_at_the_present_price(student, shop,
 def test_a_students_card_has_the_present_price_or_says_that_it_may_be_old(
     shop, set_price, monkeypatch
 ):
-    monkeypatch.setattr(chain_reading, "TIMEOUT", 30)  # a busy machine must not time out
+    monkeypatch.setattr(display_reading, "TIMEOUT", 30)  # a busy machine must not time out
     set_price(1234)
     assert "1,234" in shop._repr_html_()
     release = threading.Event()
     monkeypatch.setattr(teacher_prices, "_request_apps", lambda _: release.wait(30))
-    monkeypatch.setattr(chain_reading, "TIMEOUT", 0.2)
+    monkeypatch.setattr(display_reading, "TIMEOUT", 0.2)
     assert "prices may be old" in shop._repr_html_()
     release.set()
 

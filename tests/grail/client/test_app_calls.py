@@ -10,8 +10,8 @@ from page_outputs import run_page
 
 import grail
 from grail import U64, Call, Owner, PooledApp, action
-from grail.client import name_clashes
 from grail.client.app_coins import CoinView
+from grail.client.guards import name_clashes
 from grail.client.wallet import AsyncWallet
 from grail.errors import InvalidInput
 

@@ -10,7 +10,7 @@ import pytest
 from scenarios.enclave_world import ALICE, World, zkbtc_app
 
 from grail.bitcoin.network import REGTEST
-from grail.client.founding import build_configuration, publish_deploy
+from grail.client.chain.founding import build_configuration, publish_deploy
 from grail.errors import InvalidInput
 from grail.storage.store import FAUCET, MemoryStore
 from grail.wallet import fee_rates

@@ -9,7 +9,7 @@ from scenarios.risks import send_despite_risk
 
 import grail
 from grail import I64, SATS, U64, Guarded, Map, Owner, PooledApp, Seal, action
-from grail.client.name_clashes import AppWarning
+from grail.client.guards.name_clashes import AppWarning
 from grail.errors import InvalidInput, LimitMissed
 
 

@@ -12,7 +12,7 @@ from drivers.programs import another
 from scenarios.page_world import Served
 
 import grail
-from grail.client import peg_outs
+from grail.client.chain import peg_outs
 from grail.errors import ChainFull, InsufficientFunds, InvalidInput, Unavailable
 from grail.storage.store import UNFINISHED
 

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 import grail
-from grail.client.rosters import publish_roster
+from grail.client.chain.rosters import publish_roster
 from grail.errors import Refused
 from grail.protocol.requests.frames import NEXT_ROSTER_AGREE, Frame, Reply
 from grail.protocol.requests.roster import NextRoster

@@ -19,7 +19,7 @@ from grail import U64, AmountOf, Map, Owner, Token, action
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.display.amounts import BTC, Denomination
 from grail.errors import InvalidInput
-from grail.wallet.amount_parser import parse_price
+from grail.user_input.amount_parser import parse_price
 
 Dollars = Annotated[U64, AmountOf("usd")]
 Blocks = Annotated[U64, AmountOf(None)]

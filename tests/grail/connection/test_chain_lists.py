@@ -12,7 +12,7 @@ from scenarios.page_world import Served
 
 import grail
 from grail import U64, Map, Owner, Token, action
-from grail.client.transactions import summaries
+from grail.client.chain.transactions import summaries
 from grail.errors import InvalidInput, WrongArguments
 from grail.wallet.ledger import Ledger
 

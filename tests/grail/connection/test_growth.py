@@ -14,7 +14,7 @@ import pytest
 
 import grail
 from grail import Call, Guarded, Owner, PooledApp, Seal, Secret, Token, action
-from grail.client import merging
+from grail.client.chain import merging
 from grail.draft.draft import CARRIER, Draft
 from grail.errors import InvalidInput
 from grail.payments.outbox import Outbox

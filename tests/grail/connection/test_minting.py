@@ -8,7 +8,7 @@ import grail
 from grail import U64, action
 from grail.connection.connection import Connection
 from grail.errors import InsufficientFunds, InvalidInput, NotOnThisNetwork, SimulationDiffers
-from grail.simulation.changes import commit_cheat
+from grail.simulation.engine.changes import commit_cheat
 
 
 class Meter(grail.PooledApp):

@@ -18,8 +18,8 @@ from grail.contract.datatypes.values import U64, OracleKey, Owner, Token
 from grail.contract.execution.price import Price
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.contract.pooled_app import SATS, Guarded, PooledApp, action
-from grail.display.user_input import check_alphabet
 from grail.errors import InvalidInput
+from grail.user_input.name_checks import check_alphabet
 from grail.zk import location
 
 RATES = [3, 5, 7]

@@ -12,10 +12,10 @@ from hypothesis import strategies as st
 
 import grail
 from grail.apps.pool.rules import Pool
-from grail.client.call_options import read_slippage
+from grail.client.arguments.call_options import read_slippage
 from grail.commands.amounts import split_token_amount
-from grail.display.user_input import whole
 from grail.errors import InvalidInput, Refused
+from grail.user_input.quantities import whole
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
 

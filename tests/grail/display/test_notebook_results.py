@@ -7,7 +7,7 @@ import pytest
 from scenarios.card_apps import read_card, read_chart
 
 import grail
-from grail.client.app_history import MAX_ROWS, ROWS_AT_EACH_END, AppHistory
+from grail.client.results.app_history import MAX_ROWS, ROWS_AT_EACH_END, AppHistory
 from grail.errors import InvalidInput
 
 

@@ -7,7 +7,7 @@ import pytest
 
 import grail
 from grail import U64, Token, action
-from grail.client.app_history import MAX_ROWS
+from grail.client.results.app_history import MAX_ROWS
 
 
 class Till(grail.PooledApp):

@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scenarios.keeper_world import Bell, rung, undo_call
 
-from grail.client import app_history
+from grail.client.results import app_history
 from grail.errors import InvalidInput, Reorganised
-from grail.simulation import log
+from grail.simulation.engine import log
 
 
 def test_each_action_comes_once(scene):

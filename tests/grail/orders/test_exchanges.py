@@ -11,8 +11,8 @@ from weighted_pool import WeightedPool
 
 import grail
 from grail import U64, Call, Token, action
-from grail.client.app_calls import _compile_class
-from grail.client.keys.verifying import compile_ceremony_apps
+from grail.client.chain.app_calls import _compile_class
+from grail.client.chain.keys.verifying import compile_ceremony_apps
 from grail.client.orders.fill_size import count_fill_values
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied

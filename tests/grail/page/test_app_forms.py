@@ -17,8 +17,8 @@ import grail
 from grail import I64, U64, U128, Owner, PooledApp, Token, action
 from grail.apps.batch.rules import Exchange
 from grail.apps.lending.bank import Bank
-from grail.client.app_arguments import CoinHandle
 from grail.client.app_coins import CoinView
+from grail.client.arguments.app_arguments import CoinHandle
 from grail.display.key_figures import format_figure
 from grail.page.api.coin_owners import OfferedCoin
 from grail.page.coin_fields import format_coin_label

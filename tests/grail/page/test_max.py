@@ -10,7 +10,7 @@ from scenarios.page_world import Served
 from scenarios.public_world import VisitorClient
 
 import grail
-from grail.client.max_amount import on_chain
+from grail.client.chain.max_amount import chain_search
 from grail.page.api import actions, max_amounts
 
 
@@ -62,13 +62,13 @@ def test_the_api_says_what_max_stands_for(served):
 )
 def test_V5_no_search_runs_without_pauses(served, monkeypatch, path, amount, status):
     searches = []
-    search_in_turns = on_chain.search_in_turns
+    search_in_turns = chain_search.search_in_turns
 
     async def record_search(*arguments):
         searches.append(await search_in_turns(*arguments))
         return searches[-1]
 
-    monkeypatch.setattr(on_chain, "search_in_turns", record_search)
+    monkeypatch.setattr(chain_search, "search_in_turns", record_search)
     post(served, f"{path}/borrow", status, amount=amount)
     assert {largest.shown_units for largest in searches} == {12_345}
 

@@ -1,7 +1,7 @@
 """The web UI names the parties of transactions that another program has sent."""
 
 import grail
-from grail.client.transactions.summaries import NamedFlows
+from grail.client.chain.transactions.summaries import NamedFlows
 from grail.payments.flow import flow_of
 
 

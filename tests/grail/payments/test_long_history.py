@@ -11,7 +11,7 @@ import pytest
 
 import grail
 from grail import U64, PooledApp, Token, action
-from grail.client import founding
+from grail.client.chain import founding
 from grail.payments import signing
 from grail.protocol.requests import full_history
 from grail.protocol.requests.configuration import Configuration

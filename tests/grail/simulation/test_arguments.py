@@ -7,7 +7,7 @@ import pytest
 import grail
 from grail import I64, NOBODY, U64, Call, Owner, action
 from grail.errors import InvalidInput
-from grail.simulation.arguments import SimulatedReader
+from grail.simulation.engine.arguments import SimulatedReader
 
 
 class Side(IntEnum):

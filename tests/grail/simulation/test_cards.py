@@ -8,10 +8,10 @@ from scenarios.card_apps import Bank, Exchange, deploy_exchange, read_card, read
 
 import grail
 from grail import U64, Call, Map, PooledApp, Token, action
-from grail.client.cards import app_card
+from grail.client.results import app_card
 from grail.contract.execution import branches
-from grail.simulation import markets
-from grail.simulation.log import Log
+from grail.simulation.engine.log import Log
+from grail.simulation.reading import markets
 
 pytestmark = pytest.mark.filterwarnings("error")
 

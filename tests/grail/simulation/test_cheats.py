@@ -12,7 +12,7 @@ import pytest
 
 import grail
 from grail import I64, SATS, U64, U128, Map, Owner, Set, Token, action
-from grail.client.name_clashes import AppWarning
+from grail.client.guards.name_clashes import AppWarning
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.simulation.cheats import minting
 from grail.types import MAX_MONEY

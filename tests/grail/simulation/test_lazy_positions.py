@@ -18,7 +18,7 @@ from grail.client.app_coins import CoinView, Positions
 from grail.contract.app_class.call import STATE
 from grail.contract.execution.plain.app import PlainApp
 from grail.errors import InvalidInput
-from grail.simulation.views import Views
+from grail.simulation.reading.views import Views
 
 
 class Tickets(grail.PooledApp):

@@ -22,7 +22,7 @@ from grail.errors import (
     Unavailable,
     Unsatisfied,
 )
-from grail.simulation import changes, log
+from grail.simulation.engine import changes, log
 
 SETTINGS = SimpleNamespace(extra=0)
 BONUS = 0

@@ -4,7 +4,7 @@ import pytest
 
 import grail
 from grail import SATS, U64, Map, Owner, action
-from grail.client.trade_limits import Quoted
+from grail.client.guards.trade_limits import Quoted
 from grail.errors import LimitMissed
 
 

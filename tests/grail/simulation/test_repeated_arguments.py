@@ -13,7 +13,7 @@ from grail import I64, U64, AmountOf, Token, action
 from grail.apps.lending.bank import Bank
 from grail.crypto import babyjub
 from grail.errors import InvalidInput, Unsatisfied
-from grail.simulation.arguments import SimulatedReader
+from grail.simulation.engine.arguments import SimulatedReader
 
 
 class Till(grail.PooledApp):

@@ -8,8 +8,8 @@ import grail
 from grail import SATS, U64, Hash, Map, Owner, PooledApp, Token, action
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InsufficientFunds, InvalidInput, SimulationDiffers, Unsatisfied
-from grail.simulation.history import read_logged_call
-from grail.simulation.replayer import PICKLED_HINT
+from grail.simulation.reading.history import read_logged_call
+from grail.simulation.replaying.replayer import PICKLED_HINT
 
 
 class Notes(PooledApp):

@@ -12,7 +12,7 @@ import grail
 from grail import U64, Map, Owner, Token, action
 from grail.client.app_coins import CoinView
 from grail.contract.execution.plain.app import PlainApp
-from grail.simulation.views import Views
+from grail.simulation.reading.views import Views
 
 
 class Jar(grail.PooledApp):

@@ -10,7 +10,7 @@ from scenarios.page_world import Amm
 
 import grail
 from grail import U64, Map, Owner, action
-from grail.client.name_clashes import AppWarning
+from grail.client.guards.name_clashes import AppWarning
 from grail.errors import InvalidInput
 
 

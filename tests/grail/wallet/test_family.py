@@ -4,7 +4,7 @@ import pytest
 
 import grail
 from grail import PooledApp, Token, action
-from grail.client.apps.related_apps import load_description
+from grail.client.chain.apps.related_apps import load_description
 from grail.protocol.charms.app import Contract
 from grail.wallet import family
 

@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from grail.display.user_input import at_a_glance
 from grail.errors import DecodeError, InvalidInput
 from grail.protocol.charms.app import App, Contract
 from grail.storage.store import DiskStore, MemoryStore
+from grail.user_input.name_checks import at_a_glance
 from grail.wallet import class_names
 from grail.wallet.account import check_name
 from grail.wallet.names import Labels

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 import grail
-from grail.client.max_amount import sweep
+from grail.client.chain.max_amount import sweep
 from grail.client.together.routes import OWN_LIMIT_HINT, SLIPPAGE_HINT
 from grail.contract.datatypes.signed.text import SIGN_HINT
-from grail.display.user_input import _suggest_integer
 from grail.draft.draft import _SPLIT_HINT
 from grail.payments.hints import _RAISE_FEE, OUTDATED_HINT, WAIT_FOR_BLOCK_HINT
+from grail.user_input.quantities import _suggest_integer
 from grail.wallet import coins
 from grail.web.hints import rewrite_hint_for_api
 

@@ -155,7 +155,7 @@ ALLOWED = {
     "contract/audit/simulation.py": "Python's own errors about None",
     "contract/execution/debug/replay.py": "puts the values into a rule's message, for display",
     "contract/measure/costs.py": "a call's claim has the callee's name in place of a message",
-    "client/apps/stale_reads.py": "finds the names of values in the claims of 0.5.0",
+    "client/guards/stale_reads.py": "finds the names of values in the claims of 0.5.0",
     "zk/location.py": "removes the place that it has added, for display",
     "calls/open_payments.py": "does not add a sentence to a hint twice",
     "web/api.py": "does not add a sentence to a hint twice",

@@ -6,7 +6,7 @@ import hashlib
 from dataclasses import replace
 from unittest.mock import AsyncMock, patch
 
-from grail.client.apps import related_apps
+from grail.client.chain.apps import related_apps
 from grail.contract.compiled import app_bytes
 from grail.contract.pipeline import pooled_compiler
 

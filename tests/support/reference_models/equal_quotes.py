@@ -3,7 +3,7 @@
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from grail.client.exchanges.on_chain import build_circuit_market, build_market_at
+from grail.client.chain.exchanges.markets import build_circuit_market, build_market_at
 
 AMOUNTS = st.integers(1, 36).flatmap(lambda bits: st.integers(2 ** (bits - 1), 2**bits))
 TRADES = st.tuples(st.integers(0, 2), st.integers(0, 1), AMOUNTS)

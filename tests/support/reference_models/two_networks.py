@@ -13,19 +13,19 @@ import pandas as pd
 import grail
 from grail.apps.pool.quotes import PoolPort, PoolState
 from grail.apps.zkbtc.deposit import Deposit
-from grail.client.app_arguments import CoinHandle
-from grail.client.app_history import AppEvent, History
+from grail.client.arguments.app_arguments import CoinHandle
 from grail.client.async_app import AppAction, Preview
 from grail.client.deployed_app import DeployedApp
 from grail.client.deposits import PendingDeposit
 from grail.client.exchanges.market import Fill, Quotes
+from grail.client.guards.trade_limits import Quoted
 from grail.client.holdings import Holdings
-from grail.client.rosters import Reserves
+from grail.client.results.app_history import AppEvent, History
+from grail.client.results.reserves import Reserves
 from grail.client.together.block import TogetherPreview
 from grail.client.together.receipts import StepReceipt
 from grail.client.together.routes import Route
 from grail.client.together.swap_steps import SwapPreview
-from grail.client.trade_limits import Quoted
 from grail.contract.datatypes.abi.scalars import Digest
 from grail.display import Renderable
 from grail.draft.escrow import OpenEscrow

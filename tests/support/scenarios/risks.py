@@ -5,7 +5,7 @@ from unittest import mock
 
 import pytest
 
-from grail.client.call_risks import AcceptedRisks
+from grail.client.guards.call_risks import AcceptedRisks
 from grail.errors import InvalidInput
 
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass
 
+from grail.client.chain.rosters import books
 from grail.client.deposits import PendingDeposit
-from grail.client.rosters import Reserves, books
+from grail.client.results.reserves import Reserves
 from grail.connection.connection import Connection, Wallet, connect
 from grail.protocol.charms.app import App, Contract, canonical
 from grail_devnet.devnet import Devnet

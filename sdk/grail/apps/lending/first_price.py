@@ -12,8 +12,8 @@ from typing import Any, Protocol
 
 from grail.display import amount, notebook
 from grail.display.amounts import short_amount
-from grail.display.user_input import whole
 from grail.protocol.charms.app import App
+from grail.user_input.quantities import whole
 from grail.wallet.names import Labels
 
 UNIT = 10**8

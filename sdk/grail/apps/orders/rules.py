@@ -24,8 +24,8 @@ from grail.contract.datatypes.values import U64, Token, mul_div, where
 from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.language.trades import EXAMPLE
 from grail.contract.pooled_app import SATS, PooledApp, action, invariant
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 
 class DeskRules(PooledApp):

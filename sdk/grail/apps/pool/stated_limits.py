@@ -10,8 +10,8 @@ from typing import SupportsIndex
 from grail.calls.user_warnings import warn, warn_once
 from grail.display import amount
 from grail.display.amounts import Denomination, short_unit, to_denomination
-from grail.display.user_input import advice
 from grail.errors import InvalidInput
+from grail.user_input.quantities import advice
 
 
 def format_limit(keyword: str, units: int, token: Denomination) -> str:

@@ -1,1 +1,1 @@
-"""Support for deployed apps: callees, children, own tokens, payees and signed messages."""
+"""What a deployed app's class and description say: units, defaults, result types and messages."""

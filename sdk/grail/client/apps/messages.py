@@ -6,7 +6,7 @@ import dataclasses
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Protocol
 
-from grail.client.amount_tokens import AmountTokens
+from grail.client.arguments.amount_tokens import AmountTokens
 from grail.contract.app_class.utxo_classes import Pooled
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.composites import SignedMessageType
@@ -18,8 +18,8 @@ from grail.contract.datatypes.maps.journal import Column
 from grail.contract.datatypes.signed import text
 from grail.contract.datatypes.signed.keys import derive_storable_key, hash_public_key
 from grail.contract.datatypes.values import NOBODY
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput, escaped
+from grail.user_input.short_repr import as_given
 
 SecretLookup = Callable[[str], bytes]
 """Returns a wallet's secret for the apps whose class has this name."""

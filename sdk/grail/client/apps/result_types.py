@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from itertools import chain
 from typing import cast
 
-from grail.client.leaf_values import iter_field_leaves, iter_input_leaves
+from grail.client.guards.leaf_values import iter_field_leaves, iter_input_leaves
 from grail.client.maps.reads import iter_read_leaves
 from grail.contract.compiled.app_bytes import IMPLICIT_RESULT_TYPES
 from grail.contract.compiled.description import Description, Method, Outcome

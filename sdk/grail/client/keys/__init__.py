@@ -1,1 +1,1 @@
-"""The keys of an app for its users: deploying with them, listing them, sending them again."""
+"""The keys that come from a ceremony: reading its folder, and the result of verifying them."""

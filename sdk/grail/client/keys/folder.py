@@ -17,10 +17,10 @@ from grail.contract.circuits.compiler import CompiledApp
 from grail.contract.circuits.keys.zkeys import get_zkey_hashes, with_zkeys
 from grail.contract.compiled.description import Description
 from grail.display import notebook
-from grail.display.user_input import as_given
 from grail.errors import GrailError, InvalidInput, TooLarge, WrongArguments
 from grail.protocol.requests.files import MAX_FILE
 from grail.storage.hashed_files import HashedFiles, open_download_cache
+from grail.user_input.short_repr import as_given
 
 
 def read_folder_path(keys: object) -> Path:

@@ -5,24 +5,47 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from decimal import Decimal
 from numbers import Integral
 from typing import Any, NamedTuple
 
 from grail.client.liquidity.prices import PriceDirection, format_significant
 from grail.client.liquidity.provider import Provider, Stake
 from grail.client.liquidity.results import LiquidityPosition, LiquidityQuote
-from grail.client.liquidity.terms import Caps, LiquidityTerms, Request
+from grail.client.liquidity.terms import REMOVE, Caps, LiquidityTerms, Request
 from grail.client.max_amount.remainders import make_empty_error
-from grail.display.basis_points import PER_WHOLE, is_percentage, read_basis_points
-from grail.display.user_input import as_given, is_max_word, split_amount, whole
-from grail.errors import InsufficientFunds, InvalidInput, WrongArguments
+from grail.errors import (
+    InsufficientFunds,
+    InvalidInput,
+    WrongArguments,
+)
 from grail.protocol.charms.app import App
-from grail.wallet.amount_parser import (
+from grail.user_input.amount_parser import (
     convert_amount,
     parse_amount,
     parse_exchange_rate,
     read_amount_text,
 )
+from grail.user_input.basis_points import PER_WHOLE, is_percentage, read_basis_points
+from grail.user_input.quantities import is_max_word, split_amount, whole
+from grail.user_input.short_repr import as_given
+
+Prices = tuple[str | None, str | None] | str | None
+Position = LiquidityPosition | int | None
+
+
+def check_amount_types(request: Request) -> None:
+    """Reject a float or another wrong type, before any request to the network."""
+    for amount in request.amounts:
+        if isinstance(amount, str | Decimal | None):
+            continue  # these are read later, with their warnings
+        try:
+            whole(amount, "shares" if request.what == REMOVE else "units")
+        except InvalidInput as exc:
+            if request.what == REMOVE and isinstance(amount, float) and 0 < amount < 1:
+                exc.hint = PART_HINT
+            raise
+
 
 MAX_LISTED_IDS = 10
 

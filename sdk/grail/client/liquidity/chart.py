@@ -4,18 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from grail.client.exchanges.known_classes import record_handle_classes
-from grail.client.exchanges.on_chain import find_exchange
 from grail.client.liquidity.arguments import read_range
-from grail.client.liquidity.on_chain import read_provider
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.results import LiquidityPosition
-from grail.client.liquidity.steps import Steps, run_yielding
+from grail.client.liquidity.steps import Steps
 from grail.display.liquidity_chart import LiquidityChart, sum_ranges
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
-from grail.payments.session import Session
-from grail.wallet.names import Pool
+from grail.user_input.short_repr import as_given
 
 
 def build_liquidity_chart(
@@ -58,14 +53,3 @@ def build_liquidity_chart(
         bands=sum_ranges(ranges),
         chosen=direction.convert_range(provider.to_rates(chosen_bounds)) if chosen_bounds else None,
     )
-
-
-async def fetch_liquidity_chart(
-    session: Session, pool: Pool, prices: Any, position: Any
-) -> LiquidityChart:
-    """As `build_liquidity_chart`, for a pool of a real network."""
-    await session.refresh()
-    record_handle_classes(session, pool)
-    app = await find_exchange(session, session.labels.contract(pool))
-    await app.open_others()
-    return await run_yielding(build_liquidity_chart(read_provider(app), prices, position))

@@ -9,17 +9,18 @@ from typing import Any, NamedTuple
 
 from grail.apps.pool.price_impact import ANY_LOSS
 from grail.apps.pool.stated_limits import check_minimum_scale, warn_of_low_minimum
-from grail.client.call_options import read_slippage
+from grail.client.arguments.call_options import read_slippage
+from grail.client.guards.trade_limits import stale
 from grail.client.liquidity.losses import compute_kept, compute_worth
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.terms import ADD, MAX_SHRINKAGE, LiquidityTerms, Request
-from grail.client.trade_limits import stale
 from grail.display import amount
 from grail.display.amounts import Denomination
-from grail.display.basis_points import PER_WHOLE
-from grail.display.user_input import SLIPPAGE, as_given, at_least, is_max_word
 from grail.errors import InvalidInput
-from grail.wallet.amount_parser import convert_amount
+from grail.user_input.amount_parser import convert_amount
+from grail.user_input.basis_points import PER_WHOLE
+from grail.user_input.quantities import SLIPPAGE, at_least, is_max_word
+from grail.user_input.short_repr import as_given
 
 NEW_QUOTE_HINT = "make a new quote, or allow a worse result with slippage="
 

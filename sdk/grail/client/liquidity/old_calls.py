@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from grail.apps.pool.quotes import PoolPort
 from grail.client.liquidity.terms import ADD, COLLECT, Request
-from grail.display.user_input import MAX, is_max_word, whole
 from grail.errors import InvalidInput
-from grail.wallet.amount_parser import convert_amount
+from grail.user_input.amount_parser import convert_amount
+from grail.user_input.quantities import MAX, is_max_word, whole
 from grail.wallet.names import Labels
 
 OLD_SLIPPAGE = 1_000

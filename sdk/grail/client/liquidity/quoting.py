@@ -13,6 +13,7 @@ from typing import Any
 from msgspec import structs
 
 from grail.apps.pool.price_impact import format_loss, is_loss_too_high
+from grail.client.guards.trade_limits import stale
 from grail.client.liquidity import guards
 from grail.client.liquidity.arguments import choose_stake, read_amounts, read_part, read_range
 from grail.client.liquidity.limits import Limits, check_not_shrunk, check_terms
@@ -38,10 +39,9 @@ from grail.client.liquidity.terms import (
     Request,
     limit_payments,
 )
-from grail.client.trade_limits import stale
-from grail.display.basis_points import PER_WHOLE, is_percentage
-from grail.display.user_input import SLIPPAGE
 from grail.errors import InsufficientFunds, InvalidInput, Refused, Unsatisfied
+from grail.user_input.basis_points import PER_WHOLE, is_percentage
+from grail.user_input.quantities import SLIPPAGE
 
 
 def list_positions(provider: Provider) -> Steps[LiquidityPositions]:

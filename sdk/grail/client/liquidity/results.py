@@ -19,13 +19,13 @@ from grail.client.liquidity.terms import (
 )
 from grail.display import Cell, Renderable, Table, amount
 from grail.display.amounts import Denomination
-from grail.display.basis_points import PER_WHOLE
 from grail.display.frames import frame_of
 from grail.display.key_figures import abbreviate_id
 from grail.display.trade_figures import render_amount, render_trade
-from grail.display.user_input import SLIPPAGE
 from grail.markup import Html, card
 from grail.protocol.charms.app import Contract
+from grail.user_input.basis_points import PER_WHOLE
+from grail.user_input.quantities import SLIPPAGE
 
 _VERBS = {ADD: "add liquidity", REMOVE: "remove liquidity", COLLECT: "collect fees"}
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import msgspec
 
-from grail.display.basis_points import PER_WHOLE
-from grail.display.user_input import is_max_word, whole
 from grail.errors import GrailError, InvalidInput, WrongArguments
 from grail.protocol.charms.app import App, Contract
+from grail.user_input.basis_points import PER_WHOLE
+from grail.user_input.quantities import is_max_word, whole
 
 ADD = "liquidity added"
 REMOVE = "liquidity removed"

@@ -23,15 +23,16 @@ from grail.client.maps.views import Read
 from grail.contract.datatypes.abi.scalars import TOKEN, U64
 from grail.contract.datatypes.maps.journal import Column
 from grail.display.amounts import AmountText
-from grail.display.number_formats import (
+from grail.errors import InvalidInput
+from grail.user_input.number_formats import (
     DECIMAL_MARKS,
     UNREADABLE,
     has_decimal_comma,
     read_typed_number,
     split_exact_number,
 )
-from grail.display.user_input import as_given, pasted
-from grail.errors import InvalidInput
+from grail.user_input.pasted_text import pasted
+from grail.user_input.short_repr import as_given
 from grail.wallet.named_values import extract_token
 
 _EXACT = Context(prec=500)

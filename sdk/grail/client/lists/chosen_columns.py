@@ -10,8 +10,10 @@ from grail.client.lists.columns import EntryTable, check_ignored_column, read_he
 from grail.client.lists.headers import find_header_row
 from grail.client.lists.schema import RowSchema
 from grail.client.lists.sources import SAMPLE_ROWS, InputRow, RowLayout, RowSource, get_cell
-from grail.display.user_input import as_given, nearest, pasted
 from grail.errors import InvalidInput
+from grail.user_input.name_checks import nearest
+from grail.user_input.pasted_text import pasted
+from grail.user_input.short_repr import as_given
 
 
 def extract_chosen_columns(

@@ -43,8 +43,8 @@ from grail.contract.datatypes.abi.scalars import (
     Integer,
     TextType,
 )
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 CellValidator = Callable[[EntryField, Any], bool]
 """Whether a cell is a valid value of a column."""

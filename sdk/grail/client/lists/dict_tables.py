@@ -17,7 +17,7 @@ from grail.client.lists.schema import RowSchema
 from grail.client.lists.sources import SAMPLE_ROWS
 from grail.contract.app_class.secret import Secret
 from grail.contract.datatypes.abi.scalars import TextType
-from grail.display.user_input import as_given
+from grail.user_input.short_repr import as_given
 
 
 def read_dict_table(

@@ -35,8 +35,8 @@ from grail.client.lists.sources import (
 )
 from grail.contract.datatypes.abi.defined import EnumType
 from grail.contract.datatypes.abi.scalars import BOOL, OWNER, TextType
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 _PLACEHOLDER = re.compile(r"#.*|n/?a|nan|none|null|nil|tb[adc]|todo|unknown|missing", re.IGNORECASE)
 """What people and programs write in place of a value."""

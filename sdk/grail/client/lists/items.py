@@ -20,8 +20,8 @@ from grail.client.lists.sources import (
     read_records,
 )
 from grail.contract.datatypes.abi.defined import Compound
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 
 def split_item(schema: RowSchema, item: Any) -> Sequence[Any]:

@@ -8,8 +8,8 @@ from typing import Any
 
 from grail.client.lists.column_tables import read_column_table
 from grail.contract.app_class.secret import Secret
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 MAX_DEPTH = 6
 """Maximum number of objects around a table."""

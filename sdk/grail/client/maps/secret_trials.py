@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from grail.client.leaf_values import iter_input_leaves, replace_input_leaves
-from grail.client.private_arguments import is_private_input
+from grail.client.arguments.private_arguments import is_private_input
+from grail.client.guards.leaf_values import iter_input_leaves, replace_input_leaves
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import BOOL, BYTES32, HASH, U128, Integer
 from grail.contract.datatypes.abi.types import Leaf, Scalar

@@ -2,12 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
+from grail.client.guards.leaf_values import collect_numbers, iter_row_leaves
+from grail.contract.datatypes.abi.scalars import OWNER
+from grail.contract.datatypes.maps.journal import MapShape
+from grail.contract.execution.plain.stored import Content
 from grail.display import amount
 from grail.display.amounts import Denomination
 from grail.errors import InsufficientFunds
 from grail.runtime.web_wording import advice
+
+
+def describe_entries(app_name: str, shape: MapShape, entries: Content, owner: int) -> Iterator[str]:
+    """Yield a text if entries of a map name an owner. A set or a zero value holds no money."""
+    if shape.is_set:
+        return
+    zeros = shape.zeros
+    rows = ((*key, *value) for key, value in entries.items() if value != zeros)
+    count = sum(
+        owner in collect_numbers(iter_row_leaves(shape.columns, row), OWNER) for row in rows
+    )
+    if count:
+        noun = "entry" if count == 1 else "entries"
+        yield f"{count:,} {noun} in the map {shape.name} of {app_name}"
+
 
 MAX_NAMED = 8
 """Maximum number of holdings in a warning. Anybody can send a wallet more tokens."""

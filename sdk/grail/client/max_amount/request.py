@@ -9,10 +9,10 @@ from typing import NamedTuple
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import BYTES32, Integer
 from grail.contract.datatypes.abi.types import AbiType
-from grail.display.user_input import MAX as MAX  # noqa: PLC0414 -- exports it
-from grail.display.user_input import is_max_word
 from grail.errors import InvalidInput
-from grail.wallet.amount_parser import Asset
+from grail.user_input.amount_parser import Asset
+from grail.user_input.quantities import MAX as MAX  # noqa: PLC0414 -- exports it
+from grail.user_input.quantities import is_max_word
 
 
 @dataclass(frozen=True)

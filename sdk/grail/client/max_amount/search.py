@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import cast
 
+from grail.client.guards.moved_tokens import SENDER
 from grail.client.max_amount.bisection import find_largest, find_plateau_start
 from grail.client.max_amount.request import MaxAmount, MaxRequest, Payment
 from grail.client.max_amount.trials import MapCell, MoveKey, Trial, Trials
-from grail.client.moved_tokens import SENDER
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.errors import InvalidInput

@@ -7,11 +7,11 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from grail.client.moved_tokens import Move
+from grail.client.guards.moved_tokens import Move
 from grail.contract.language.failed_operation import get_difference
 from grail.display.amounts import replace_hint
 from grail.errors import GrailError, InsufficientFunds, InvalidInput, Unsatisfied
-from grail.wallet.amount_parser import Asset
+from grail.user_input.amount_parser import Asset
 from grail.wallet.coins import get_shortfall
 
 _NUMBER = re.compile(r"\d[\d,.]*")

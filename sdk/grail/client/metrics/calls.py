@@ -16,10 +16,10 @@ from grail.contract.datatypes.abi.composites import GuardedCoinsType
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.execution.price import SignedPrice
 from grail.display.amounts import AmountText
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput, WrongArguments
+from grail.user_input.amount_parser import parse_amount
+from grail.user_input.short_repr import as_given
 from grail.wallet.amount_formatter import SHARES
-from grail.wallet.amount_parser import parse_amount
 
 
 def call_metric(

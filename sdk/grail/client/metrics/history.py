@@ -15,10 +15,10 @@ from grail.client.metrics.values import MetricValue
 from grail.display import Cell, Table
 from grail.display.frames import columns_to_frame, list_numeric_columns, plot_columns
 from grail.display.progress import showing
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.markup import NumberText
 from grail.markup.long_tables import MAX_ROWS
+from grail.user_input.short_repr import as_given
 
 MAX_DEFAULT_PANELS = 6
 

@@ -17,9 +17,9 @@ from grail.client.metrics.values import MetricValue
 from grail.contract.datatypes.abi.scalars import OWNER
 from grail.display import Cell, Table
 from grail.display.frames import columns_to_frame, frame
-from grail.display.user_input import whole
 from grail.errors import GrailError, InvalidInput
 from grail.markup import Html, NumberText, card
+from grail.user_input.quantities import whole
 from grail.wallet.named_values import label_owner
 
 T = TypeVar("T")

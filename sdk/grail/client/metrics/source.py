@@ -9,8 +9,8 @@ from dataclasses import replace
 from itertools import islice, pairwise
 from typing import Any, NamedTuple
 
-from grail.client.app_arguments import ArgumentReader, CoinHandle
 from grail.client.app_coins import CoinView
+from grail.client.arguments.app_arguments import ArgumentReader, CoinHandle
 from grail.client.liquidity.provider import Provider
 from grail.client.metrics.changes import MetricChange, iter_changes
 from grail.client.metrics.charts import MAX_CHART_STEPS, Steps

@@ -8,10 +8,10 @@ from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple
 
-from grail.client.amount_tokens import AmountTokens
+from grail.client.arguments.amount_tokens import AmountTokens
 from grail.client.prices.declarations import Pair
 from grail.display.amounts import BTC, SATS_DENOMINATION, Denomination, Denominations, PriceScale
-from grail.wallet.amount_parser import make_price_scale
+from grail.user_input.amount_parser import make_price_scale
 
 
 class MetricUnit(NamedTuple):

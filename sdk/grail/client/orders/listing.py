@@ -14,8 +14,8 @@ from grail.client.orders.limits import quote_whole_order
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import OrderList, OrderStatus, PlacedOrder
 from grail.display import amount
-from grail.display.user_input import whole
 from grail.errors import InvalidInput
+from grail.user_input.quantities import whole
 from grail.wallet.named_values import label_owner
 
 MAX_NAMED_ORDERS = 3

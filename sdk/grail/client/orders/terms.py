@@ -11,17 +11,18 @@ from typing import Any, TypedDict
 
 from grail import codec
 from grail.bitcoin.addresses import MAX_RECOVERY
-from grail.client.call_options import read_slippage
+from grail.client.arguments.call_options import read_slippage
 from grail.client.orders.views import Direction
 from grail.contract.app_class.utxo_classes import SATS
 from grail.display import Renderable, amount
-from grail.display.user_input import MAX, as_given, is_max_word, limit, split_amount
 from grail.draft.app_call import MAX_AMOUNT
 from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, SERVICE_MARGIN, check_delay
 from grail.errors import GrailError, InvalidInput, LimitMissed, Refused, WrongArguments
 from grail.payments.prepared_call import PreparedCall
 from grail.protocol.charms.app import App
-from grail.wallet.amount_parser import find_price_token, parse_exchange_rate, read_units
+from grail.user_input.amount_parser import find_price_token, parse_exchange_rate, read_units
+from grail.user_input.quantities import MAX, is_max_word, limit, split_amount
+from grail.user_input.short_repr import as_given
 from grail.wallet.names import Labels
 from grail.wire import read
 

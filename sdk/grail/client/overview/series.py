@@ -14,10 +14,8 @@ from grail.client.app_coins import (
     build_record_columns,
     get_displayed_fields,
 )
-from grail.client.app_history import AppEvent
-from grail.client.apps.callees import read_coin_changes
-from grail.client.async_app import AsyncDeployedApp
 from grail.client.overview.units import ViewUnits
+from grail.client.results.app_history import AppEvent
 from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.abi.types import join_path
 from grail.display import Html
@@ -111,7 +109,7 @@ def list_app_figures(
     fields = [each for key, each in shown.items() if not key.startswith("holds ")]
     # The first figure stands above the chart, which begins with the liveliest number.
     figures = [each.to_figure() for each in sorted(holdings, key=lambda each: -each.variety)]
-    for token, held in _sum_holdings(filter(_is_escrow, positions)).items():
+    for token, held in sum_holdings(filter(is_escrow, positions)).items():
         figures.append(units.of(token).to_figure(f"{_label_token(token)} in escrow", held))
     figures += [each.to_figure() for each in fields]
     return figures[:MAX_FIGURES]
@@ -121,11 +119,13 @@ def _label_token(name: str) -> str:
     return "Bitcoin" if name == "sats" else abbreviate_id(name)
 
 
-def _is_escrow(coin: CoinView) -> bool:
+def is_escrow(coin: CoinView) -> bool:
+    """Whether a coin is an escrow, which its owner can still take back."""
     return isinstance(coin.handle, OutPoint)
 
 
-def _sum_holdings(coins: Iterable[CoinView]) -> Counter[str]:
+def sum_holdings(coins: Iterable[CoinView]) -> Counter[str]:
+    """Return what the coins hold together, by token."""
     holdings = Counter[str]()
     for coin in coins:
         holdings.update(coin.holds)
@@ -134,27 +134,7 @@ def _sum_holdings(coins: Iterable[CoinView]) -> Counter[str]:
 
 def sum_app_holdings(state: CoinView, positions: Iterable[CoinView]) -> Counter[str]:
     """Return what an app's main UTXO and its guarded coins hold. Escrows are not yet the app's."""
-    return _sum_holdings([state, *filterfalse(_is_escrow, positions)])
-
-
-def trace_holdings(
-    app: AsyncDeployedApp,
-    events: Sequence[AppEvent],
-    state: CoinView,
-    positions: Sequence[CoinView],
-) -> list[Counter[str]]:
-    """Return what all of the app's coins held after each of its newest actions, and then now."""
-    views = app.views(app.now())
-    has_guarded_coins = len(app.description.coins) > 1
-    guarded = _sum_holdings(filterfalse(_is_escrow, positions))
-    totals = [Counter(state.holds) + guarded]
-    for event in reversed(events):
-        totals.append(Counter(event.state.holds) + guarded)
-        if has_guarded_coins and (tx := app.session.ledger.ever_seen(event.txid)):
-            changes = read_coin_changes(app.session, views, app.contract, tx)
-            guarded += _sum_holdings(changes.before[1:])
-            guarded -= _sum_holdings(changes.after[1:])
-    return totals[::-1]
+    return sum_holdings([state, *filterfalse(is_escrow, positions)])
 
 
 def collect_series(

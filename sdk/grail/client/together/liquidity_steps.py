@@ -12,9 +12,9 @@ from typing import Any
 
 from msgspec import structs
 
+from grail.client.guards.total_limits import TotalLimits
 from grail.client.liquidity import guards
-from grail.client.liquidity.arguments import StepAmount, split_quote
-from grail.client.liquidity.calls import check_amount_types
+from grail.client.liquidity.arguments import StepAmount, check_amount_types, split_quote
 from grail.client.liquidity.limits import Limits
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.quoting import plan_without_guards, requote
@@ -30,9 +30,8 @@ from grail.client.together.linked import (
     get_formula,
     list_tokens,
 )
-from grail.client.together.steps import TotalLimits
-from grail.display.user_input import is_max_word
 from grail.errors import InvalidInput, Refused, WrongArguments
+from grail.user_input.quantities import is_max_word
 from grail.wallet.names import Labels
 
 PlanRequest = Callable[[Request, Limits], Steps[LiquidityQuote]]

@@ -9,11 +9,11 @@ from typing import Any
 from grail.client.async_app import Preview
 from grail.client.exchanges.market import Quotes, get_pair_sales
 from grail.client.exchanges.paths import build_hops, quote_path
+from grail.client.exchanges.swap_order import Order
+from grail.client.guards.total_limits import MinimumOutput, TotalLimits
 from grail.client.together.checks import reject_options_of_the_whole
 from grail.client.together.linked import Linked, Source, get_formula
 from grail.client.together.receipts import BY_APP, flow_told
-from grail.client.together.routes import Order
-from grail.client.together.steps import MinimumOutput, TotalLimits
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.scalars import TOKEN
 from grail.display import Cell, Renderable

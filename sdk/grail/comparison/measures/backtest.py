@@ -23,7 +23,7 @@ from grail.market.listing import Listing, Role
 from grail.market.loop import MarketLoop
 from grail.market.venue import Venue, copy_without_history
 from grail.protocol.charms.app import Contract
-from grail.simulation.world import World
+from grail.simulation.engine.world import World
 
 FEE_MEASURES = ("fees", "impermanent loss", "LVR")
 """The measures that need each trade's fee."""

@@ -16,8 +16,8 @@ from grail.contract.datatypes.abi.scalars import OWNER, U64, U128
 from grail.contract.datatypes.own_tokens.fields import list_own_token_fields
 from grail.contract.language.settings import get_locked_shares
 from grail.market.venue import TRADER, Venue
-from grail.simulation.markets import get_builtin_pool_state
-from grail.simulation.plans import QuotePlan
+from grail.simulation.engine.plans import QuotePlan
+from grail.simulation.reading.markets import get_builtin_pool_state
 
 TRIAL_DIVISOR = 100
 """A trial withdraws one in this many shares."""

@@ -13,7 +13,7 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.datatypes.abi.scalars import OWNER, TOKEN
 from grail.errors import GrailError
 from grail.market.venue import TRADER, Venue
-from grail.simulation.plans import QuotePlan, collect_effects
+from grail.simulation.engine.plans import QuotePlan, collect_effects
 
 MAX_DRAINING_TRADES = 24
 """Each of these trades doubles one reserve."""

@@ -6,11 +6,11 @@ import inspect
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.market.venue import Venue
 from grail.simulation.apps import Running, SimulatedApp
 from grail.simulation.network import Simulation
+from grail.user_input.short_repr import as_given
 
 OnStep = Callable[[Simulation, Any, float], object]
 """Gets an exchange's simulation, the app in it, and the market price."""

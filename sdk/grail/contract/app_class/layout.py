@@ -52,9 +52,9 @@ from grail.contract.datatypes.values import (
     misused,
 )
 from grail.contract.language.powers import PowerSearch
-from grail.display.user_input import check_alphabet
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import OWN, FieldRef
+from grail.user_input.name_checks import check_alphabet
 
 
 class Layout:

@@ -15,8 +15,8 @@ from grail.contract.datatypes.values import U64, Condition, Number, Seal
 from grail.contract.language.copying import SharedByCopies
 from grail.contract.language.running import require_fork
 from grail.crypto.poseidon import poseidon as hashed
-from grail.display.user_input import whole
 from grail.errors import InvalidInput
+from grail.user_input.quantities import whole
 from grail.zk import location
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import equal

@@ -65,10 +65,10 @@ from grail.contract.datatypes.maps.journal import Journal
 from grail.contract.datatypes.maps.witness import Access
 from grail.contract.language.running import BRANCH_MESSAGE
 from grail.contract.language.trades import Trades
-from grail.display.user_input import class_name
 from grail.errors import DecodeError, GrailError
 from grail.protocol.charms.bundle import MAX_KINDS, Bundle
 from grail.protocol.charms.fact_list import OUT, Fact, FieldRef, Name, NextRef
+from grail.user_input.name_checks import class_name
 
 _BYTES, _ARRAY = 2, 4
 """Major types of CBOR."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 
 from grail.contract.language.texts import SYMBOLIC_MARK
-from grail.display.user_input import as_given
 from grail.runtime.code_origin import (
     is_compiler_class,
 )
+from grail.user_input.short_repr import as_given
 
 _CLASSES_BY_PUBLIC_NAME = {
     "U64": "Size PlainNumber Unsigned Quotient RoundedUp Member",

@@ -21,9 +21,9 @@ from grail.contract.pooled_app import PooledApp
 from grail.contract.reflection.source_text import read_line
 from grail.display import Cell, Html, Table, frame, html_table, text_table
 from grail.display.progress import showing
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.markup import card
+from grail.user_input.short_repr import as_given
 from grail.zk import location
 
 SHOWN_LINES = 3

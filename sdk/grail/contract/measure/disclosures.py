@@ -20,10 +20,10 @@ from grail.contract.execution.traced.call import TracedCall
 from grail.contract.pipeline.pooled_compiler import compile_to_trace
 from grail.contract.pooled_app import PooledApp
 from grail.display import Listed
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.markup import Html, card, tag
 from grail.protocol.charms.fact_list import Name
+from grail.user_input.short_repr import as_given
 from grail.zk import location
 
 _LIMITS = """\

@@ -14,8 +14,8 @@ import msgspec
 
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.measure.costs import Costs, span
-from grail.display.user_input import decode_json_file
 from grail.errors import InvalidInput
+from grail.user_input.saved_files import decode_json_file
 
 
 class Figures(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):

@@ -11,11 +11,12 @@ from typing import Annotated, Any, Literal
 from msgspec import Meta, Struct
 
 from grail.client.app_coins import CoinView
-from grail.client.app_history import AppEvent, history
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.on_chain import list_markets
-from grail.client.find_app import find_app
+from grail.client.chain.exchanges.markets import list_markets
+from grail.client.chain.find_app import find_app
+from grail.client.chain.history_reader import history
 from grail.client.maps.views import MapView, shown_key
+from grail.client.results.app_history import AppEvent
 from grail.contract.app_class.call import DEPLOY, STATE
 from grail.errors import InvalidInput
 from grail.page.api import formatting

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from grail.client.app_coins import CoinView
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.find_app import find_app
+from grail.client.chain.find_app import find_app
 from grail.contract.datatypes.abi.composites import CoinReferenceType, ForeignCoinType
 from grail.contract.datatypes.abi.record import Record
 from grail.page.api.formatting import format_inline

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from grail.bitcoin.tx import Tx
 from grail.client.app_coins import CoinView
-from grail.client.apps.callees import read_coin_changes
-from grail.client.apps.changes import CoinChanges
-from grail.client.find_app import find_app
+from grail.client.chain.apps.callees import read_coin_changes
+from grail.client.chain.find_app import find_app
 from grail.client.maps.views import Published
+from grail.client.results.changes import CoinChanges
 from grail.errors import GrailError
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session

@@ -9,10 +9,10 @@ from typing import Annotated, Any, Literal
 from msgspec import Meta, Struct
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges.on_chain import find_exchange
+from grail.client.chain.exchanges.markets import find_exchange
+from grail.client.chain.liquidity.providers import read_provider
 from grail.client.liquidity import results
 from grail.client.liquidity.chart import build_liquidity_chart
-from grail.client.liquidity.on_chain import read_provider
 from grail.client.liquidity.prices import (
     FULL_RANGE,
     PriceDirection,
@@ -21,8 +21,6 @@ from grail.client.liquidity.prices import (
 )
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.steps import run_yielding
-from grail.display.number_formats import read_typed_number
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.page.api.balance_rows import make_reader
 from grail.page.api.values import (
@@ -39,6 +37,8 @@ from grail.page.api.values import (
     resolve_contract,
     to_json_value,
 )
+from grail.user_input.number_formats import read_typed_number
+from grail.user_input.short_repr import as_given
 from grail.web.api import ApiCall
 from grail.web.error_texts import Reader
 

@@ -9,15 +9,14 @@ from msgspec import Meta, Struct
 
 from grail.calls.deferred import discard_deferred_callbacks
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.liquidity.providers import read_provider
 from grail.client.liquidity import results
-from grail.client.liquidity.on_chain import read_provider
 from grail.client.liquidity.quoting import quote_request
 from grail.client.liquidity.receipts import LiquidityReceipt
 from grail.client.liquidity.steps import run_yielding
 from grail.client.liquidity.terms import ADD, LiquidityTerms, Request
 from grail.client.wallet import AsyncWallet
 from grail.display import amount
-from grail.display.user_input import MAX
 from grail.errors import InvalidInput
 from grail.page.api.balance_rows import make_reader
 from grail.page.api.liquidity import (
@@ -51,6 +50,7 @@ from grail.page.api.values import (
     read_slippage,
     to_api_receipt,
 )
+from grail.user_input.quantities import MAX
 from grail.web.api import ApiCall
 
 Terms = Annotated[

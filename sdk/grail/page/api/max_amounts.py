@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 
-from grail.client.app_arguments import Arguments
+from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.exchanges.budget import WORK_PER_SEARCH
 from grail.client.max_amount.request import MaxAmount, MaxRequest, list_private_parameters

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from grail.client.max_amount.sweep import plan_sweep
-from grail.client.max_amount.whole_balance import WholeBalance
+from grail.client.chain.max_amount.sweep import plan_sweep
+from grail.client.chain.max_amount.whole_balance import WholeBalance
 from grail.display import amount
 from grail.display.key_figures import abbreviate_token
 from grail.page.api.values import (

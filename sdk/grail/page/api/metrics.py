@@ -7,7 +7,7 @@ import math
 from msgspec import Struct
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.metrics.chain_source import ChainSource
+from grail.client.chain.metrics.chain_source import ChainSource
 from grail.client.metrics.values import MetricValue
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.page.api.apps import open_requested_app

@@ -6,11 +6,11 @@ from typing import Annotated, Protocol, cast
 
 from msgspec import Meta, Struct, convert
 
-from grail.display import user_input
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.values import Input
 from grail.page.api.wallets import BlockingConnection
 from grail.storage.network_file import ELSEWHERE
+from grail.user_input import pasted_text, short_repr
 from grail.views.operators_view import fetch_operators, probe_operators
 from grail.views.replicas import Replica, ReplicaSource, ReplicaState
 from grail.web import site
@@ -124,7 +124,7 @@ def mine(call: ApiCall, body: Mining) -> Network:
 
 async def get_transaction(call: ApiCall) -> Status:
     """Whether a transaction is confirmed and final."""
-    txid = user_input.txid(call.path_params["txid"])
+    txid = pasted_text.txid(call.path_params["txid"])
     try:
         status = await call.session.fate(txid)
     except InvalidInput as exc:
@@ -151,7 +151,7 @@ def _resolve_local_operator(call: ApiCall) -> tuple[OperatorControls, str]:
     names = [operator.name for operator in call.session.file.operators]
     if name not in names:
         hint = f"available: {', '.join(names)}"
-        raise NotFound(f"no operator is called {user_input.as_given(name)}", hint=hint)
+        raise NotFound(f"no operator is called {short_repr.as_given(name)}", hint=hint)
     return _require_controls(call), name
 
 
@@ -189,7 +189,7 @@ def _find_zone_replicas(controls: OperatorControls, zone: str) -> list[Replica]:
     zones = sorted({replica.zone for replica in replicas})
     if zone not in zones:
         hint = f"available: {', '.join(zones)}"
-        raise NotFound(f"no zone is called {user_input.as_given(zone)}", hint=hint)
+        raise NotFound(f"no zone is called {short_repr.as_given(zone)}", hint=hint)
     return [replica for replica in replicas if replica.zone == zone]
 
 

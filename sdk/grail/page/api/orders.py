@@ -15,16 +15,15 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.find_app import find_app
-from grail.client.max_amount.whole_balance import WholeBalance
-from grail.client.orders.async_desk import AsyncOrderDesk
-from grail.client.orders.chosen_desks import find_chosen_desk, read_desk_orders
+from grail.client.chain.find_app import find_app
+from grail.client.chain.max_amount.whole_balance import WholeBalance
+from grail.client.chain.orders.async_desk import AsyncOrderDesk
+from grail.client.chain.orders.chosen_desks import find_chosen_desk, read_desk_orders
 from grail.client.orders.limits import find_order_loss, quote_whole_order
 from grail.client.orders.listing import DeskOrders
 from grail.client.orders.terms import OrderTerms
 from grail.client.orders.views import PlacedOrder, State
 from grail.display import amount
-from grail.display.user_input import MAX, is_max_word, keep_unit
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.values import (
     Amount,
@@ -51,6 +50,7 @@ from grail.payments.operation import CoinPolicy
 from grail.payments.prepared_call import SignatureNeeded
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
+from grail.user_input.quantities import MAX, is_max_word, keep_unit
 from grail.web.api import ApiCall, NotFound
 
 FINISHED_ORDERS = 10

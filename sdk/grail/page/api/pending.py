@@ -8,7 +8,6 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from grail.client.wallet import AsyncWallet
-from grail.display import user_input
 from grail.errors import LimitMissed, NodeError, Refused
 from grail.page.api.formatting import format_amounts
 from grail.page.api.values import (
@@ -35,6 +34,7 @@ from grail.payments.records import Outgoing
 from grail.payments.session import Session
 from grail.payments.signing import OUTDATED
 from grail.types import OutPoint
+from grail.user_input import pasted_text
 from grail.web.api import ApiCall
 
 STATUS_TEXTS = {
@@ -241,8 +241,8 @@ async def list_pending(call: ApiCall) -> list[Pending]:
 async def retry(call: ApiCall, body: RetryRequest) -> Receipt:
     """Finish a pending call. It builds no new transaction, so a repeat pays nothing more."""
     wallet = open_local_wallet(call.session, body.wallet)
-    txid = user_input.txid(body.txid)
-    affects = set(map(user_input.txid, body.affects))
+    txid = pasted_text.txid(body.txid)
+    affects = set(map(pasted_text.txid, body.affects))
     try:
         receipt = await pending_actions.retry_call(call.session, wallet.script, txid, affects)
     except (Refused, NodeError) as exc:
@@ -263,8 +263,8 @@ async def cancel(call: ApiCall, body: CancelRequest) -> Cancellation:
     """
     session = call.session
     wallet = open_local_wallet(session, body.wallet)
-    txid = user_input.txid(body.txid)
-    affects = set(map(user_input.txid, body.affects))
+    txid = pasted_text.txid(body.txid)
+    affects = set(map(pasted_text.txid, body.affects))
     receipt = await pending_actions.cancel_call(
         session, wallet.account, txid, affects, body.fee_rate
     )
@@ -291,5 +291,5 @@ async def _describe_cancellation(wallet: AsyncWallet, receipt: SdkReceipt | None
 async def dismiss(call: ApiCall, body: DismissRequest) -> list[Pending]:
     """Remove a call that can never pay from the list. Returns the remaining calls."""
     wallet = open_local_wallet(call.session, body.wallet)
-    await pending_actions.dismiss_call(call.session, wallet.script, user_input.txid(body.txid))
+    await pending_actions.dismiss_call(call.session, wallet.script, pasted_text.txid(body.txid))
     return _list_wallet_calls(call.session, wallet.script)

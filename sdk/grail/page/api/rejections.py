@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.tracing.rule_lines import find_failed_line
+from grail.client.chain.tracing.rule_lines import find_failed_line
 from grail.display import amount
 from grail.display.amounts import append_units_note, has_units_hint
 from grail.display.key_figures import abbreviate_token

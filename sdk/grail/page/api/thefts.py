@@ -7,12 +7,12 @@ from typing import Literal
 from msgspec import Struct
 
 from grail.client.deposits import PendingDeposit, Terms
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
 from grail.page.api.values import Input, WalletName, open_local_wallet, resolve_contract
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.thefts import attempt
+from grail.user_input.short_repr import as_given
 from grail.wallet.payee import namesakes
 from grail.web.api import ApiCall, NotFound
 

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.prices.feeds import TEACHER
 from grail.client.metrics.values import MetricValue
 from grail.client.prices.declarations import Pair, find_declared_price
-from grail.client.prices.on_chain import TEACHER
 from grail.display import Html, tag
 from grail.display.key_figures import abbreviate_id
 from grail.errors import GrailError

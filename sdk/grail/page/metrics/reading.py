@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.metrics.chain_source import ChainSource
+from grail.client.chain.metrics.chain_source import ChainSource
 from grail.client.metrics.changes import MetricChange
 from grail.client.metrics.source import PositionRow
 from grail.client.metrics.values import MetricValue

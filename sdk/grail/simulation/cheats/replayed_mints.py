@@ -6,8 +6,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 
 from grail.errors import InvalidInput
-from grail.simulation.log import Row
-from grail.simulation.world import CHEAT, SATS_NUMBER, ZKBTC
+from grail.simulation.engine.log import Row
+from grail.simulation.engine.world import CHEAT, SATS_NUMBER, ZKBTC
 
 Mints = Mapping[int, Mapping[int, int]]
 """The minted units, by the numbers of their token and of their receiver."""

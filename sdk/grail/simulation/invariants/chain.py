@@ -33,10 +33,10 @@ from grail.contract.execution.plain.stored import Content
 from grail.contract.execution.price import Price
 from grail.contract.reflection.instructions import find_first_strings
 from grail.errors import InvalidInput
+from grail.simulation.engine.other_apps import build_call_context, get_field_app_state
+from grail.simulation.engine.world import AppState, World
 from grail.simulation.invariants.errors import NotCheckable
 from grail.simulation.invariants.overlays import PendingMap
-from grail.simulation.other_apps import build_call_context, get_field_app_state
-from grail.simulation.world import AppState, World
 
 
 class VisibleState(AuditState):

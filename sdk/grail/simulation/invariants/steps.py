@@ -34,9 +34,9 @@ from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.maps import get_map_reads
 from grail.contract.execution.price import AgreedPrice, Price
 from grail.crypto.poseidon import poseidon
+from grail.simulation.engine.plans import Plan
 from grail.simulation.invariants.chain import SimulatedChain, VisibleState
 from grail.simulation.invariants.overlays import ConvertedValues, add_layer
-from grail.simulation.plans import Plan
 
 Flows = Mapping[int, Mapping[int, int]]
 """The units that owners got, by owner and token; negative if they paid."""

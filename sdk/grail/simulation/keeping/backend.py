@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 
-from grail.client.app_history import AppEvent
+from grail.client.results.app_history import AppEvent
 from grail.keeper.backend import LineCallback, PaymentState
 from grail.keeper.progress import ProgressFile
 from grail.simulation.apps import Running, get_deployed_app
-from grail.simulation.arguments import Owned
-from grail.simulation.history import LoggedRows, count_actions_up_to
+from grail.simulation.calls.unsupported_features import raise_needs_chain
+from grail.simulation.engine.arguments import Owned
+from grail.simulation.engine.rows import HEIGHT
+from grail.simulation.engine.world import AppState, Deployed
 from grail.simulation.invariants.errors import InvariantBroken
 from grail.simulation.keeping.event_names import check_event_name
-from grail.simulation.rows import HEIGHT
-from grail.simulation.unsupported_features import raise_needs_chain
-from grail.simulation.world import AppState, Deployed
+from grail.simulation.reading.history import LoggedRows, count_actions_up_to
 
 
 class SimulatedFeed:

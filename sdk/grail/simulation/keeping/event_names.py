@@ -12,7 +12,7 @@ from grail.contract.reflection.instructions import find_first_strings
 from grail.errors import GrailError
 from grail.keeper.backend import make_unknown_event_error
 from grail.simulation.compiling import is_edited
-from grail.simulation.world import Deployed
+from grail.simulation.engine.world import Deployed
 
 
 def check_event_name(app: Deployed, app_name: str, event: str) -> None:

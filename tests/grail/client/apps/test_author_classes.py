@@ -15,7 +15,7 @@ import pytest
 
 import grail
 from grail import U64, Map, Owner, PooledApp, Set, action
-from grail.client.apps import enum_warning
+from grail.client.guards import enum_warning
 from grail.contract.datatypes.abi import defined
 from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.composites.enums import get_enum_class

@@ -8,8 +8,8 @@ import pytest
 
 import grail
 from grail import SATS, U64, Interface, Map, Owner, PooledApp, action
-from grail.client.apps import callees
-from grail.client.trade_limits import Quoted
+from grail.client.chain.apps import callees
+from grail.client.guards.trade_limits import Quoted
 from grail.errors import LimitMissed
 from grail.page.api import formatting
 from grail.payments import block_state

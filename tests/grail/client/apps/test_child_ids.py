@@ -5,7 +5,7 @@ from money_campaign import confirm_instead
 
 import grail
 from grail import SATS, Owner, PooledApp, Token, action
-from grail.client.apps.child_ids import ChildIdWarning
+from grail.client.chain.apps.child_ids import ChildIdWarning
 from grail.errors import InvalidInput, LimitMissed
 
 

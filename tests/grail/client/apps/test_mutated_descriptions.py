@@ -16,7 +16,7 @@ from harness.scale import scale_count
 import grail
 from grail import SATS, U64, Guarded, Owner, PooledApp, Set, Token, action, codec
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.exchanges import on_chain
+from grail.client.chain.exchanges import markets
 from grail.contract.compiled import app_bytes
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import DecodeError, GrailError
@@ -133,9 +133,9 @@ async def use(app, wallet):
         str(await app.preview(wallet, "sell", (units,), {}))
 
     async def quote():
-        chain, ways = app.now(), on_chain.get_pair_sales(app.description, "")
-        market = on_chain.build_current_market(app)
-        on_chain._simulate_trade(app, chain, b"", market.trade_prices, ways, market.pair, 0, 100)
+        chain, ways = app.now(), markets.get_pair_sales(app.description, "")
+        market = markets.build_current_market(app)
+        markets._simulate_trade(app, chain, b"", market.trade_prices, ways, market.pair, 0, 100)
 
     async def ticket():
         str(await app.preview(wallet, "ticket", (5_000,), {}))

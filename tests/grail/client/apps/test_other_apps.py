@@ -10,7 +10,7 @@ from sample_apps.calling_apps import Box, Governor, Saver, Vault
 
 import grail
 from grail import U64, Call, action
-from grail.client.apps import related_apps
+from grail.client.chain.apps import related_apps
 from grail.contract.checks import limits
 from grail.errors import DecodeError, InvalidInput, LimitMissed, Unsatisfied
 from grail.payments import block_state

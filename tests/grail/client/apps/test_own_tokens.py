@@ -10,8 +10,8 @@ from sample_apps.ceremony_keys import held, strict
 
 import grail
 from grail import SATS, U64, Owner, OwnToken, PooledApp, Token, action
-from grail.client import app_calls
-from grail.client.apps import own_tokens
+from grail.client.chain import app_calls
+from grail.client.chain.apps import own_tokens
 from grail.contract.minter import OwnTokenMinter
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import ChainFull, InsufficientFunds, InvalidInput, Unavailable, Unsatisfied

@@ -7,7 +7,7 @@ import pytest
 
 import grail
 from grail import SATS, U64, Bytes32, Call, Owner, PooledApp, Token, action
-from grail.client.name_clashes import AppWarning
+from grail.client.guards.name_clashes import AppWarning
 from grail.errors import InvalidInput
 
 

@@ -10,7 +10,7 @@ import pytest
 from sample_apps.written_apps import write_app
 
 import grail
-from grail.client.apps import stale_reads
+from grail.client.guards import stale_reads
 from grail.contract.checks import review
 from grail.errors import InvalidInput
 

@@ -11,8 +11,9 @@ from adversaries import forged_apps
 
 import grail
 from grail import SATS, U64, Guarded, Map, Owner, PooledApp, PublicKey, Signed, action, codec
-from grail.client.apps import local_trust, payees, related_apps
-from grail.client.name_clashes import AppWarning
+from grail.client.chain.apps import local_trust, related_apps
+from grail.client.chain.apps.payee_checks import check_plain_payment
+from grail.client.guards.name_clashes import AppWarning
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, LimitMissed
 from grail.protocol.charms import fact_list
@@ -155,9 +156,9 @@ def test_a_payee_with_an_odd_bundle_stops_no_wallet(net, ref):
     proxy = forged_apps.deploy(alice, Proxy(lender=alice.deploy(Lender())), collecting)
     session, script = net.session, proxy.inner.guarded_script
     with pytest.raises(InvalidInput):  # none of these tokens is sats
-        payees.check_plain_payment(session, script, None, 5_000)
+        check_plain_payment(session, script, None, 5_000)
     token = {"t": proxy.token, "zkbtc": net.zkbtc}.get(ref, net.token("USD"))
-    payees.check_plain_payment(session, script, token, 5)
+    check_plain_payment(session, script, token, 5)
 
 
 class Voucher(NamedTuple):

@@ -11,7 +11,7 @@ from scenarios.risks import accept_all_risks, rejected, send_despite_risk
 import grail
 from grail import SATS, U64, Map, Owner, PooledApp, Token, action
 from grail.bitcoin.addresses import to_address
-from grail.client.name_clashes import AppWarning
+from grail.client.guards.name_clashes import AppWarning
 
 UNUSED = to_address(b"\0\x14" + bytes(range(20)), "bcrt")
 
@@ -258,7 +258,7 @@ def test_an_unused_address_stops_deposits_but_no_removal_of_shares(users, pool):
     assert alice.remove_liquidity(pool, "50%").gets["ETH"] == 499_500
 
 
-@pytest.mark.filterwarnings("default::grail.client.name_clashes.AppWarning")
+@pytest.mark.filterwarnings("default::grail.client.guards.name_clashes.AppWarning")
 def test_the_hint_of_a_liquidity_call_names_a_command_that_works(pool, request, monkeypatch):
     net = request.getfixturevalue("_net")
     monkeypatch.setattr(grail, "connect", lambda *_, **__: nullcontext(net))

@@ -7,7 +7,8 @@ from scenarios.page_world import Served
 
 import grail
 from grail import U64, PooledApp, Set, Token, action
-from grail.client.exchanges import budget, on_chain, paths
+from grail.client.chain.exchanges import markets
+from grail.client.exchanges import budget, paths
 from grail.contract.compiled.description import ExecutionPath
 from grail.contract.datatypes.maps.tree import Tree
 from grail.errors import InvalidInput
@@ -133,9 +134,9 @@ def test_a_costly_exchange_is_taken_if_it_is_better_or_named_or_listed(net, monk
 
 def test_L12_any_error_of_a_strangers_exchange_is_a_refusal(net, monkeypatch):
     net.wallet("alice").deploy(Curve(a="A", b="B"), units=10**10)
-    run = on_chain._simulate_trade
+    run = markets._simulate_trade
     monkeypatch.setattr(
-        on_chain, "_simulate_trade", lambda app, *rest: {"AB": run}[app.name](app, *rest)
+        markets, "_simulate_trade", lambda app, *rest: {"AB": run}[app.name](app, *rest)
     )
     assert net.route("A", "B", MILLION).as_dict()["pools"] == ["AB"]
 

@@ -16,7 +16,8 @@ from weighted_pool import WeightedPool
 
 import grail
 from grail import U64, Map, Owner, Token, action
-from grail.client.exchanges import class_trades, on_chain
+from grail.client.chain.exchanges import markets
+from grail.client.exchanges import class_trades
 from grail.errors import InvalidInput, LimitMissed
 
 TOKENS = {"token0": "A", "token1": "B"}
@@ -119,7 +120,7 @@ def test_payments_coins_shares_and_a_third_token_are_quoted_the_same(net):
 
 
 def test_quotes_and_routes_solve_no_circuit(net, curve):
-    with patch.object(on_chain, "_simulate_trade", wraps=on_chain._simulate_trade) as circuit:
+    with patch.object(markets, "_simulate_trade", wraps=markets._simulate_trade) as circuit:
         quote = net.pool(curve).quote("A", buy=10**6)
         assert "price after" in str(quote.then.quote("B", 10**6))
         assert net.route("A", "B", buy=10**6, among=[curve]).amount_in == quote.amount_in
@@ -129,7 +130,7 @@ def test_quotes_and_routes_solve_no_circuit(net, curve):
 
 def test_a_rejection_is_that_of_the_circuit(curve):
     errors = []
-    for build in on_chain.build_market_at, on_chain.build_circuit_market:
+    for build in markets.build_market_at, markets.build_circuit_market:
         with pytest.raises(InvalidInput, match="too large") as rejected:
             build(curve.inner, curve.inner.now()).sell(0, 1_000).run.then().sell(0, 10**8 + 1)
         errors.append((str(rejected.value), rejected.value.hint, rejected.value.__cause__.line))

@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from grail.apps.pool.quotes import PoolPort, PoolState
-from grail.client.exchanges.on_chain import build_constant_product_market
+from grail.client.chain.exchanges.markets import build_constant_product_market
 from grail.client.exchanges.paths import find_best_path, find_required_input, quote_exact_input
 from grail.protocol.charms.app import App, Contract
 

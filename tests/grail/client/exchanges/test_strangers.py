@@ -12,9 +12,9 @@ from scenarios.page_world import Served
 
 import grail
 from grail import U64, Call, Owner, Token, action
-from grail.client.apps import related_apps
-from grail.client.exchanges import dry_runs, listing, on_chain
-from grail.client.name_clashes import AppWarning
+from grail.client.chain.apps import related_apps
+from grail.client.chain.exchanges import dry_runs, listing, markets
+from grail.client.guards.name_clashes import AppWarning
 from grail.contract import shipped_cache
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
@@ -194,7 +194,7 @@ DECOYS = {
 def _as_a_strangers(net, monkeypatch, decoys):
     """Make a search treat these apps as if somebody else had deployed and named them."""
     contracts = {each.contract for each in decoys}
-    monkeypatch.setattr(on_chain, "is_trusted", lambda _, app: app not in contracts)
+    monkeypatch.setattr(markets, "is_trusted", lambda _, app: app not in contracts)
     net.mine()
 
 

@@ -11,9 +11,9 @@ from sample_apps.ceremony_keys import Till, held
 
 import grail
 from grail import U64, Map, PooledApp, Token, action
-from grail.client.apps import local_trust
+from grail.client.chain.apps import local_trust
+from grail.client.chain.keys.verifying import compile_ceremony_apps
 from grail.client.keys import folder
-from grail.client.keys.verifying import compile_ceremony_apps
 from grail.errors import Incorrect, InvalidInput
 from grail.storage import hashed_files
 

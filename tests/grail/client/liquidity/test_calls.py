@@ -14,7 +14,8 @@ from sample_apps.liquidity_apps import BTC, HONEST, USD, Shop, count_moved
 from sample_apps.map_apps import elsewhere
 
 import grail
-from grail.client.liquidity import calls, guards, on_chain, runners
+from grail.client.chain.liquidity import calls, providers
+from grail.client.liquidity import guards, runners
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Refused, Unavailable
 from grail.payments import send, steps
 from grail.payments.prepared_store import FirstLimits
@@ -273,9 +274,9 @@ def test_a_deposit_beyond_the_balance_pays_nothing(alice):
 
 def test_other_tasks_run_while_an_async_wallet_quotes(net, alice, monkeypatch):
     ticks, ticks_at_runs = [], []
-    run = on_chain.CircuitRunner.run
+    run = providers.CircuitRunner.run
     monkeypatch.setattr(
-        on_chain.CircuitRunner, "run", lambda *a: ticks_at_runs.append(len(ticks)) or run(*a)
+        providers.CircuitRunner, "run", lambda *a: ticks_at_runs.append(len(ticks)) or run(*a)
     )
 
     async def tick():

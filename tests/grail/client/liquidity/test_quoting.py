@@ -14,7 +14,7 @@ from grail.client.liquidity import sizing
 from grail.client.liquidity.quoting import list_positions, quote_request
 from grail.client.liquidity.terms import ADD, Request
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Unsatisfied
-from grail.simulation.liquidity import read_provider
+from grail.simulation.reading.liquidity import read_provider
 
 RANGE = "60_000 USD", "70_000 USD"
 

@@ -17,7 +17,7 @@ from harness.sample_size import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from grail.client.app_arguments import ArgumentReader
+from grail.client.arguments.app_arguments import ArgumentReader
 from grail.client.lists import sources
 from grail.client.lists.entries import read_entries, read_list_field
 from grail.contract.datatypes.maps.journal import Column, MapShape

@@ -8,7 +8,7 @@ import pytest
 import grail
 from grail import U64, Map, Owner, Set
 from grail.bitcoin.network import REGTEST
-from grail.client.name_clashes import AppWarning
+from grail.client.guards.name_clashes import AppWarning
 from grail.errors import InvalidInput
 from grail.storage.store import MemoryStore
 from grail.wallet.payee import script_of

@@ -10,7 +10,7 @@ from sample_apps.map_apps import elsewhere, three_stories
 import grail
 from grail import SATS, U64, Map, Owner, PooledApp, Set, action
 from grail.bitcoin.addresses import to_address
-from grail.client.name_clashes import AppWarning
+from grail.client.guards.name_clashes import AppWarning
 from grail.commands.map_arguments import resolve_file_arguments
 from grail.contract.pipeline.pooled_compiler import describe
 

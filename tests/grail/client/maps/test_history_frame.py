@@ -8,7 +8,7 @@ import matplotlib as mpl
 import pandas as pd
 
 from grail import U64, Owner, PooledApp, Token, action
-from grail.client.app_history import History
+from grail.client.results.app_history import History
 
 GOLD, USD = 10**10, 4 * 10**10
 

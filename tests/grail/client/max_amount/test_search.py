@@ -4,10 +4,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from grail.client.guards.moved_tokens import SENDER
 from grail.client.max_amount.request import MaxRequest
 from grail.client.max_amount.search import find_max
 from grail.client.max_amount.trials import Effects
-from grail.client.moved_tokens import SENDER
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import U64
 from grail.contract.language.failed_operation import (

@@ -16,8 +16,8 @@ from sample_apps.max_apps import Savings
 import grail
 from grail.apps.batch.rules import Exchange
 from grail.calls.user_warnings import MaxWarning
-from grail.client.max_amount import map_entries, sweep
-from grail.client.max_amount.earlier_amount import find_earlier_amount
+from grail.client.chain.max_amount import map_entries, sweep
+from grail.client.chain.max_amount.earlier_amount import find_earlier_amount
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Unavailable
 from grail.payments import send, steps
 from grail.payments.recovery import list_retryable

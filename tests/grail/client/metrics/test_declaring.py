@@ -29,7 +29,7 @@ from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.display.amounts import Denomination, PriceScale
 from grail.errors import InvalidInput
-from grail.simulation import coin_log
+from grail.simulation.engine import coin_log
 
 
 class Counter(grail.PooledApp):

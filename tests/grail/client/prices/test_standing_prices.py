@@ -14,11 +14,11 @@ from sample_apps.pawnshop import Pawnshop, open_pawnshop
 
 import grail
 from grail.bitcoin.network import SIGNET
+from grail.client.guards.trade_limits import CAUSE_PRICE_MOVED
 from grail.client.prices import records
 from grail.client.prices.declarations import Pair
-from grail.client.trade_limits import CAUSE_PRICE_MOVED
 from grail.errors import DecodeError, InvalidInput, NotOnThisNetwork, TooNew, Unsatisfied
-from grail.simulation.arguments import SimulatedReader
+from grail.simulation.engine.arguments import SimulatedReader
 
 PAIR = Pair("gold", "usd")
 

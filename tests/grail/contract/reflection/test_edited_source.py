@@ -17,7 +17,7 @@ from IPython.extensions.autoreload import AutoreloadMagics
 from sample_apps.edited_app import APP, EDITS, UNPATCHABLE, save, save_modules
 
 import grail
-from grail.client.apps.old_handles import DeployedClass
+from grail.client.guards.old_handles import DeployedClass
 from grail.contract.audit.rules import find_rules
 from grail.contract.checks.edited_source import warn_if_source_differs
 from grail.contract.execution import syntax

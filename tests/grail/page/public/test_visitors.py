@@ -15,8 +15,8 @@ from scenarios.public_world import FAUCET_SATS, VisitorClient, deploy_apps
 from typer.testing import CliRunner
 
 import grail
-from grail.client.find_app import find_app
-from grail.client.metrics.chain_state import find_program
+from grail.client.chain.find_app import find_app
+from grail.client.chain.metrics.chain_state import find_program
 from grail.client.prices.records import make_file_name
 from grail.client.prices.sharing import AppSharer
 from grail.commands.join import verbs

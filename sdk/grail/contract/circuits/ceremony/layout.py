@@ -16,9 +16,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from grail.contract.circuits.compiler import CompiledApp
-from grail.display.user_input import decode_json_file
 from grail.errors import CeremonyInvalid, DecodeError, InvalidInput, TooLarge, TooNew, one_line
 from grail.storage.private_files import unreadable, unwritable
+from grail.user_input.saved_files import decode_json_file
 
 MANIFEST = "manifest.json"
 PTAU = "powers.ptau"

@@ -22,8 +22,8 @@ from grail.contract.datatypes.abi.types import (
     build_children,
     iter_child_leaves,
 )
-from grail.display.user_input import outpoint
 from grail.errors import InvalidInput
+from grail.user_input.pasted_text import outpoint
 
 NOTE_PART = "note's secret"
 """The name of a note's private input. No part of another argument has this name."""

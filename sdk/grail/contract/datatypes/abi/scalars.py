@@ -16,19 +16,12 @@ from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver
 from grail.contract.datatypes.abi.types import ID_BITS, Kind, Scalar
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
 from grail.display.amounts import AmountText, PriceText
-from grail.display.number_formats import is_exact_json_integer, is_huge_number
-from grail.display.user_input import (
-    TOO_LARGE_HINT,
-    advice,
-    as_given,
-    joined,
-    pasted,
-    split_amount,
-    split_price,
-    whole,
-)
 from grail.errors import InvalidInput
 from grail.runtime import web_wording
+from grail.user_input.number_formats import is_exact_json_integer, is_huge_number
+from grail.user_input.pasted_text import joined, pasted
+from grail.user_input.quantities import TOO_LARGE_HINT, advice, split_amount, split_price, whole
+from grail.user_input.short_repr import as_given
 from grail.zk.location import centered
 
 _INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")

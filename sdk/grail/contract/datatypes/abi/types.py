@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from typing import Any, Literal, NamedTuple
 
 from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver
-from grail.display.user_input import as_given
 from grail.errors import InvalidInput
+from grail.user_input.short_repr import as_given
 
 Kind = Literal[
     "number", "boolean", "text", "token", "owner", "coin", "escrow", "note", "hash", "object"

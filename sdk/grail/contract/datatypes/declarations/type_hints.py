@@ -18,8 +18,8 @@ from grail.contract.datatypes.bytes32.long_texts import make_text_class
 from grail.contract.language.field_declaration import FieldDeclaration
 from grail.contract.language.private import is_private
 from grail.contract.language.texts import MAX_LONG_TEXT, MaxBytes
-from grail.display.user_input import nearest
 from grail.errors import InvalidInput
+from grail.user_input.name_checks import nearest
 
 
 def resolve_type_hints(

@@ -18,10 +18,10 @@ from grail.contract.datatypes.abi.scalars import BOOL, OWNER, PUBLIC_KEY
 from grail.contract.datatypes.abi.types import Scalar
 from grail.contract.datatypes.signed.keys import hash_public_key
 from grail.crypto import babyjub
-from grail.display.user_input import joined
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.app import script_fe
 from grail.runtime.web_wording import advice
+from grail.user_input.pasted_text import joined
 
 PREFIX = "signed:"
 

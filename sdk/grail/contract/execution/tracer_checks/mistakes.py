@@ -18,11 +18,11 @@ from grail.contract.language import int_hints
 from grail.contract.language.public_names import format_python_error, type_name
 from grail.contract.language.running import NeedsValue
 from grail.contract.reflection.source_text import read_line
-from grail.display.user_input import nearest
 from grail.errors import InvalidInput
 from grail.runtime.code_origin import (
     is_compiler_class,
 )
+from grail.user_input.name_checks import nearest
 from grail.zk import location
 
 _TIME_HINT = "an app counts time in blocks: write tx.height"

@@ -17,7 +17,6 @@ import msgspec
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from grail.display import amount
-from grail.display.user_input import MAX
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, TooManyTokens
@@ -33,6 +32,7 @@ from grail.page.api.cards.offers import Offer
 from grail.page.api.pending import list_cancelled
 from grail.page.api.values import Change, DryRun, Rows, open_local_wallet, read_balance_limits
 from grail.payments.balance_change import SATS, BalanceChange, Drafted
+from grail.user_input.quantities import MAX
 from grail.web.api import ApiCall, Endpoint, Max
 from grail.web.error_texts import Reader
 

@@ -10,15 +10,13 @@ from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, structs
 
+from grail.client.chain.max_amount.whole_balance import WholeBalance
+from grail.client.chain.peg_outs import draft_peg_outs
 from grail.client.liquidity.prices import format_significant
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.terms import LiquidityTerms
-from grail.client.max_amount.whole_balance import WholeBalance
-from grail.client.peg_outs import draft_peg_outs
 from grail.display import amount
-from grail.display.basis_points import PER_WHOLE
 from grail.display.key_figures import disambiguate_figure
-from grail.display.user_input import MAX, SLIPPAGE, is_max_word
 from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput
 from grail.page.api import actions, liquidity_calls, orders, swaps, wallets
@@ -33,6 +31,8 @@ from grail.page.api.values import (
     open_local_wallet,
     read_slippage,
 )
+from grail.user_input.basis_points import PER_WHOLE
+from grail.user_input.quantities import MAX, SLIPPAGE, is_max_word
 from grail.web.api import ApiCall
 from grail.web.error_texts import Reader
 

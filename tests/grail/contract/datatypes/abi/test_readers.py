@@ -21,8 +21,8 @@ from grail.contract.datatypes.values import text_number
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.page.api.values import to_json_value
-from grail.simulation.arguments import SimulatedReader
-from grail.simulation.views import Views
+from grail.simulation.engine.arguments import SimulatedReader
+from grail.simulation.reading.views import Views
 
 QUICK = settings(max_examples=25, derandomize=True, deadline=None)
 HEX = "1b" * 32

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from sample_apps.history_apps import copy_to_worker
 
 import grail
-from grail.client.apps.old_handles import DeployedClass
+from grail.client.guards.old_handles import DeployedClass
 from grail.contract.checks.same_meaning import MeaningDiffers
 from grail.contract.execution.plain.app import PlainApp
 from grail.contract.execution.plain.edits import RulesWarning

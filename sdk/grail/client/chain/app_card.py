@@ -1,0 +1,75 @@
+"""Reads an app on a chain for its card, from what the session has in memory."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, islice
+
+from grail.client.app_coins import CoinView
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.apps.outdated_handles import explain_outdated
+from grail.client.chain.exchanges.markets import build_current_market
+from grail.client.chain.exchanges.price_history import PastPrices
+from grail.client.chain.history_reader import iter_actions_at, iter_main_outpoints
+from grail.client.chain.metrics.chain_source import ChainSource
+from grail.client.exchanges.market import Quotes
+from grail.client.metrics.source import MetricSource
+from grail.client.results.app_card import CHART_CALLS
+from grail.client.results.app_history import AppEvent
+from grail.client.results.freshness import Freshness
+from grail.protocol.charms.state import kind_of
+
+CHART_PRICES = 12
+"""Number of the recent calls that get a price. Each price runs the app's circuits many times."""
+
+
+class ChainApp:
+    """The `AppSource` of an app on a chain."""
+
+    max_work = 2_000_000_000
+
+    def __init__(self, app: AsyncDeployedApp, freshness: Freshness) -> None:
+        self._app = app
+        self.name = app.name
+        self.docstring = app.session.known_apps.get_docstring(app.contract.vk)
+        self.outdated = explain_outdated(app)
+        self.contract = app.contract
+        self.description = app.description
+        self.labels = app.labels
+        self.freshness = freshness
+
+    def read_state(self) -> CoinView:
+        """See `AppSource`."""
+        return self._app.get_known_state()
+
+    def read_positions(self) -> tuple[int, Iterable[CoinView]]:
+        """See `AppSource`."""
+        app = self._app
+        views = app.views(app.now())
+        nft = app.contract.nft
+        coins = [coin for coin in app.list_guarded_coins() if kind_of(coin.charms[nft])]
+        escrows = app.escrows().values()
+        return len(coins) + len(escrows), chain(map(views.of, coins), map(views.escrow, escrows))
+
+    def list_recent_calls(self) -> Sequence[AppEvent]:
+        """See `AppSource`."""
+        outpoints = islice(iter_main_outpoints(self._app), CHART_CALLS)
+        return list(iter_actions_at(self._app, outpoints))[::-1]
+
+    def open_metrics(self) -> MetricSource:
+        """See `AppSource`."""
+        return ChainSource(self._app)
+
+    def build_market(self) -> Quotes:
+        """See `AppSource`."""
+        return build_current_market(self._app)
+
+    def iter_recent_prices(self) -> Iterator[tuple[int | None, float | None]]:
+        """See `AppSource`."""
+        calls = self.list_recent_calls()
+        if len(calls) > CHART_PRICES:
+            step = (len(calls) - 1) / (CHART_PRICES - 1)
+            calls = [calls[round(index * step)] for index in range(CHART_PRICES)]
+        prices = PastPrices(self._app, only_known=True)
+        for call in reversed(calls):
+            yield call.height, prices.find_after(call)

@@ -1,0 +1,1 @@
+"""Finds the exchanges of a chain, reads their prices, and sends swaps along routes."""

@@ -1,0 +1,1 @@
+"""Reads the pools of a chain for their liquidity providers, and sends their calls."""

@@ -1,0 +1,1 @@
+"""Finds the number that "max" stands for on a chain."""

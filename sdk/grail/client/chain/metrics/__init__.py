@@ -1,0 +1,1 @@
+"""Reads an app on a chain for its metrics."""

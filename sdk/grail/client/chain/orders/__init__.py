@@ -1,0 +1,1 @@
+"""Finds the order desks of a chain, and reads their orders."""

@@ -1,0 +1,1 @@
+"""Sets and reads the standing prices of an app on a chain."""

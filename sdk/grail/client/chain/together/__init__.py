@@ -1,0 +1,1 @@
+"""Plans and sends the steps of one transaction with several actions."""

@@ -1,0 +1,428 @@
+"""Plans the steps of one transaction, checks the limits on their sum, and sends it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any, Protocol, cast
+
+from grail import codec
+from grail.bitcoin.tx import Tx
+from grail.calls.user_warnings import warn
+from grail.client.app_results import Returned, compute_sender_gains
+from grail.client.arguments.app_arguments import Arguments
+from grail.client.async_app import JUST_MOVED, AsyncDeployedApp
+from grail.client.chain.apps.callees import check_callee_output_cost
+from grail.client.chain.metrics.chain_state import capture_changes
+from grail.client.chain.missed_limits import find_cause
+from grail.client.guards.call_risks import AcceptedRisks
+from grail.client.guards.first_quote import FirstQuoteLimit
+from grail.client.guards.rising_numbers import check_rises
+from grail.client.guards.total_limits import (
+    TotalLimits,
+    collect_accepted_risks,
+    omit_results,
+    sum_quotes,
+)
+from grail.client.guards.trade_limits import (
+    CALL_AGAIN_HINT,
+    NEXT_BLOCK_HINT,
+    Quoted,
+    stale,
+)
+from grail.client.metrics.changes import attach_metric_changes
+from grail.client.together.checks import OWN_OUTPUT_HINT, evaluate_links
+from grail.client.together.linked import RESULT, Formula, Source
+from grail.client.together.receipts import (
+    Gain,
+    StepReceipt,
+    TogetherReceipt,
+    add_carrier_sats,
+    total,
+)
+from grail.contract.compiled.description import Method
+from grail.contract.datatypes.abi.scalars import Integer
+from grail.contract.measure import recording
+from grail.draft.app_call import AppCall, Planned, draft_app_calls
+from grail.draft.assembled import Act, Assembled
+from grail.draft.draft import Purse
+from grail.errors import GrailError, InsufficientFunds
+from grail.payments.coin_selection import exclude_at_risk
+from grail.payments.operation import Operation
+from grail.payments.receipt import Receipt
+from grail.payments.send import Payer, send
+from grail.payments.session import Session
+from grail.protocol.charms.app import script_fe
+from grail.wallet.coins import add_shortfall_hint, plain
+from grail.wallet.named_values import Gets
+
+_PREVIEW_STEPS_HINT = "accept the new value by t.preview() after the last step, or --preview"
+
+
+class StepSizer(Protocol):
+    """Sizes a step for each build, and holds it to its own limits."""
+
+    def resize(self, read_output: Callable[[Source], int]) -> Arguments:
+        """Return the arguments for the app's current state. Raises `Refused`."""
+
+    def check_plan(self, planned: Planned) -> None:
+        """Raise `Refused` if a plan of those arguments is worse than they promised."""
+
+
+@dataclass(frozen=True)
+class Step:
+    """One action in a transaction with several actions.
+
+    - `links`: for each parameter that follows earlier steps, the formula of its value.
+    - `shown`: the result that the user was shown, if the step was given as a preview.
+    - `children`: the tokens of the apps that it was to deploy when it was added, as numbers.
+    - `words`: what identifies the step, if its arguments do not.
+    """
+
+    app: AsyncDeployedApp
+    method: Method
+    arguments: Arguments
+    links: Mapping[str, Formula] = field(default_factory=dict)
+    shown: Quoted | None = None
+    children: frozenset[int] = frozenset()
+    words: Sequence[str] = ()
+    sizer: StepSizer | None = None
+
+    @property
+    def identity(self) -> list[object]:
+        """What tells this step from others. A linked amount counts by its formula."""
+        if self.words:
+            return [bytes(self.app.contract), *self.words]
+        private = {n: v for n, v in self.arguments.private.items() if n not in self.links}
+        fixed_arguments = codec.encode(replace(self.arguments, private=private).details())
+        links = [[name, str(formula)] for name, formula in sorted(self.links.items())]
+        return [bytes(self.app.contract), self.method.name, fixed_arguments, links]
+
+
+def _draft_calls(
+    session: Session,
+    calls: Sequence[AppCall],
+    funding: Purse,
+    *,
+    credit: bool,
+    first_input: Any = None,
+) -> list[Planned]:
+    simulated = session.apps.token.simulated
+    return draft_app_calls(
+        calls, funding, simulated=simulated, on_credit=credit, first_coin=first_input
+    )
+
+
+def plan_steps_on_credit(
+    wallet: Payer, steps: Sequence[Step], *, in_block: bool = False
+) -> list[Planned]:
+    """Plan each step by itself, as if the wallet could pay for it.
+
+    With `in_block`, the apps are as the newest block left them. Raises as `wallet.use` does.
+    """
+    session = wallet.session
+    plans = list[Planned]()
+    funding = Purse((), wallet.account.script, session.rate)
+    may_deploy = any(step.method.has_requests for step in steps)
+    first_input = None
+    if may_deploy:
+        coins = plain(session.purse(funding.keep_at).coins)
+        first_input = next(iter(exclude_at_risk(session, coins) or coins), None)
+
+    def read_step_output(source: Source) -> int:
+        app = steps[source.step].app
+        planned = plans[source.step]
+        if source.token == RESULT:
+            return source.extract_from_result(app.result_of(planned))
+        return int(app.views(planned.app).gets(planned).get(source.token, 0))
+
+    for step in steps:
+        sizer = None if in_block else step.sizer
+        arguments = step.arguments if sizer is None else sizer.resize(read_step_output)
+        private = dict(arguments.private)
+        for name, value in evaluate_links(
+            step.app.name, step.method, step.links, read_step_output
+        ).items():
+            private[name] = value - cast(Integer, step.method.types[name]).range.start
+        main_utxo = step.app.pool_in_block() if in_block else None
+        call = step.app.prepared(step.method, replace(arguments, private=private), main_utxo)
+        plans += _draft_calls(session, [call], funding, credit=True, first_input=first_input)
+        if sizer is not None:
+            sizer.check_plan(plans[-1])
+    return plans
+
+
+def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse) -> list[Planned]:
+    """Plan the one transaction of all steps. Raises the errors of `wallet.use`."""
+    plans = plan_steps_on_credit(wallet, steps)
+    calls = [
+        replace(step.app.prepared(step.method, step.arguments), asked=separate_plan.asked)
+        for step, separate_plan in zip(steps, plans, strict=True)
+    ]
+    try:
+        plans = _draft_calls(wallet.session, calls, funding, credit=False)
+    except InsufficientFunds as exc:
+        add_shortfall_hint(exc, wallet.labels.denomination)
+        text = wallet.labels.named(str(exc.args[0]))
+        hint = OWN_OUTPUT_HINT if _spends_own_output(plans) else exc.hint
+        raise InsufficientFunds(
+            f"all steps together: {text}", hint=hint, token=exc.token, missing=exc.missing
+        ).with_code(exc.error_code, **exc.details) from None
+    child_ids = {child.contract.token.fe for plan in plans for child in plan.children}
+    lost_ids = {number for step in steps for number in step.children} - child_ids
+    for step in (
+        candidate
+        for candidate in steps
+        if not lost_ids.isdisjoint(candidate.arguments.flatten().values())
+    ):
+        message = f"{step.app.name} {step.method.name} refers to a new app, whose id has changed"
+        raise stale(message, "another id", "the id of its step", "run the same block again")
+    return plans
+
+
+def _spends_own_output(plans: Sequence[Planned]) -> bool:
+    """Whether a step pays a token that another step puts into an output of its own."""
+    paid_tokens = {token for plan in plans for token, units in plan.flows.items() if units < 0}
+    for plan in plans:
+        outcomes = (plan.outcome, *(callee.outcome for callee in plan.called))
+        sender_id = script_fe(plan.sender)
+        payees = [
+            outcome.value(payment.to) for outcome in outcomes for payment in outcome.way.payments
+        ]
+        payees += [script_fe(escrow.terms.owner_script) for escrow in plan.asked.escrows]
+        if sender_id in payees and any(plan.flows.get(token, 0) > 0 for token in paid_tokens):
+            return True
+    return False
+
+
+def check_step_risks(
+    steps: Sequence[Step],
+    plans: Sequence[Planned],
+    accepted: AcceptedRisks | None,
+    seen_warnings: set[str] | None = None,
+) -> tuple[str, ...]:
+    """Run `AsyncDeployedApp.check_risks` for each step, and return the risks of all."""
+    risks = list[str]()
+    for step, planned in zip(steps, plans, strict=True):
+        risks += step.app.check_risks(step.arguments, planned, accepted, seen_warnings)
+    return tuple(risks)
+
+
+def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quoted:
+    """The combined result of all planned steps, except those with a `sizer`. See `sum_quotes`."""
+    quotes = []
+    for step, plan in zip(steps, plans, strict=True):
+        quote = Quoted.of(plan, step.app.views(plan.app))
+        quotes.append((step.app.name, quote if step.sizer is None else omit_results(quote)))
+    quote = sum_quotes(quotes)
+    main_outpoints = {
+        plan.app.contract.nft: plan.app.pool.outpoint for plan in plans if plan.app.pool
+    }
+    return replace(quote, sender=plans[0].sender, pools=main_outpoints)
+
+
+def compute_step_gains(steps: Sequence[Step], plans: Sequence[Planned]) -> list[Gain]:
+    """What each planned step gives the sender."""
+    pairs = zip(steps, plans, strict=True)
+    return [(step.app.views(planned.app).gets(planned), planned.carrier) for step, planned in pairs]
+
+
+@dataclass
+class StepSender:
+    """Builds, checks and sends one transaction of several steps.
+
+    `steps` returns the steps for the apps' present state, always with the same apps and actions. It
+    raises `Refused` if they would be outside the user's own limits. See `Operation` for `name`,
+    `identity`, `remainder` and `signer_note`.
+    """
+
+    wallet: Payer
+    name: str
+    identity: Sequence[object]
+    actions: Sequence[tuple[AsyncDeployedApp, str]]
+    steps: Callable[[], Sequence[Step]]
+    limits: TotalLimits
+    deadline: int | None = None
+    remainder: Callable[[Assembled], str] | None = None
+    signer_note: Callable[[], str] = str
+    _plans: Sequence[Planned] = ()
+    _drafts: list[tuple[Sequence[Step], Sequence[Planned]]] = field(default_factory=list)
+    _seen_warnings: set[str] = field(default_factory=set)
+    gains: Sequence[Gain] = ()
+    """What each step gave, once the transaction is sent."""
+
+    async def send(
+        self, once: str | None, patience: float, fee_rate: int | None = None
+    ) -> TogetherReceipt:
+        """Send the transaction. Raises the errors of `wallet.use`."""
+        session = self.wallet.session
+        limits = self.limits
+        contracts_by_step = [
+            (app.contract, *app.used_by(app.description.method(n))) for app, n in self.actions
+        ]
+        first, *others = dict.fromkeys(contract for apps in contracts_by_step for contract in apps)
+        operation = Operation(
+            self.name,
+            self.identity,
+            self._build_transaction,
+            limits.fee,
+            self._precheck_limits,
+            app=first,
+            other_apps=others,
+            chosen=self._on_draft_chosen,
+            remainder=self.remainder,
+            signer_note=self.signer_note,
+            predict_acts=self._predict_acts,
+            deadline=self.deadline,
+            quote_limit=None if limits.slippage is None or limits.previewed else self._limit_quote,
+        )
+        with recording.record_rejections():
+            receipt = await send(
+                self.wallet, operation, once=once, patience=patience, fee_rate=fee_rate
+            )
+        for planned in () if receipt.earlier else self._plans:
+            planned.record()
+            session.recorded.setdefault(receipt.txid, []).append(planned.outcome.call)
+        hosts = session.ranked(session.context().roster.keys)
+        for vk in {app.contract.vk for app, _ in self.actions}:
+            await session.known_apps.offer(vk, receipt.txid, hosts)
+        return await self._build_receipt(receipt, once)
+
+    def _limit_quote(self) -> FirstQuoteLimit:
+        steps = next(steps for steps, plans in self._drafts if plans is self._plans)
+
+        def compare(first: Quoted, current: Quoted) -> None:
+            replace(self.limits, expected=first).check_against_previews(current, self._label)
+            self._check_rises(steps, first, current)
+
+        # A repeat's sizers know nothing of the first PSBT, so here all steps count.
+        fixed_steps = [replace(step, sizer=None) for step in steps]
+        return FirstQuoteLimit(quote_planned_steps(fixed_steps, self._plans), compare)
+
+    def _predict_acts(self) -> list[Act]:
+        plans = plan_steps_on_credit(self.wallet, self.steps())
+        return [act for plan in plans for act in plan.built.acts]
+
+    def _precheck_limits(self) -> None:
+        steps = self.steps()
+        if self.limits.at_least:
+            try:
+                gains = compute_step_gains(steps, plan_steps_on_credit(self.wallet, steps))
+            except GrailError:  # `_build_transaction` reports the error
+                return
+            self.limits.check_minimums(gains, self.wallet.labels)
+
+    def _build_transaction(self, funding: Purse) -> Assembled:
+        steps = self.steps()
+        limits = self.limits
+        # Limits come before funds: after a lost race, a profit may have become a loss.
+        plans = plan_steps_on_credit(self.wallet, steps)
+        quote = quote_planned_steps(steps, plans)
+        gains = compute_step_gains(steps, plans)
+        limits.check_minimums(gains, self.wallet.labels)
+        limits.check_minimum_scales(gains, self.wallet.labels)
+        if (slippage := limits.slippage) is not None:
+            self.limits = limits = replace(limits, expected=limits.expected or quote)
+            if not self._drafts:  # first, because calling again does not help against this
+                self._check_front_running(steps, quote, max(slippage, JUST_MOVED))
+            previewed_steps = (
+                (f"{s.app.name}: {s.method.name}", s.shown, Quoted.of(plan, s.app.views(plan.app)))
+                for s, plan in zip(steps, plans, strict=True)
+                if s.shown is not None
+            )
+            explain = partial(find_cause, self.wallet.session)
+            limits.check_against_previews(quote, self._label, previewed_steps, explain)
+            self._check_rises(steps, limits.expected or quote, quote)
+        plans = plan_funded_transaction(self.wallet, steps, funding)
+        unpreviewed_plans = [
+            plan for step, plan in zip(steps, plans, strict=True) if step.shown is None
+        ]
+        if unpreviewed_plans and limits.previewed is None:
+            check_callee_output_cost(unpreviewed_plans, self._label, limits.fee)
+        self._drafts.append((steps, plans))
+        for step, planned in zip(steps, plans, strict=True):
+            self._open_return_values(step.app).keep(planned.built.tx, step.app.result_of(planned))
+        return plans[0].built
+
+    def _on_draft_chosen(self, built: Assembled) -> None:
+        """Check the privacy of the draft that is sent, and keep its plans for the receipt."""
+        steps, self._plans = next(d for d in reversed(self._drafts) if d[1][0].built is built)
+        accepted = collect_accepted_risks(self.limits, (step.shown for step in steps))
+        check_step_risks(steps, self._plans, accepted, self._seen_warnings)
+
+    def _open_return_values(self, app: AsyncDeployedApp) -> Returned:
+        call_id = self.wallet.account.script + codec.encode(list(self.identity))
+        return Returned(self.wallet.session, app.contract.nft, call_id)
+
+    @property
+    def _label(self) -> str:
+        return " + ".join(f"{app.name} {action}" for app, action in self.actions)
+
+    def _check_front_running(self, steps: Sequence[Step], quote: Quoted, slippage: int) -> None:
+        """Raise `Refused` (StaleTip) if others have just moved a price (see `JUST_MOVED`)."""
+        if all(step.app.pool_in_block() is None for step in steps):
+            return
+        try:
+            confirmed_quote = quote_planned_steps(
+                steps, plan_steps_on_credit(self.wallet, steps, in_block=True)
+            )
+        except GrailError:  # the steps were not possible then
+            return
+        if not confirmed_quote.is_partly_filled(quote):
+            advice = NEXT_BLOCK_HINT
+            if self.limits.advice != CALL_AGAIN_HINT:
+                advice += f": {self.limits.advice}"
+            self.limits.compare(confirmed_quote, quote, self._label, slippage, advice=advice)
+            self._check_rises(steps, confirmed_quote, quote)
+
+    def _check_rises(self, steps: Sequence[Step], expected: Quoted, current: Quoted) -> None:
+        """Reject a doubtful rise, unless the user has seen a preview, which limits both ways."""
+        if self.limits.previewed is None and any(step.shown is None for step in steps):
+            slippage = self.limits.slippage or 0
+            hint = self.limits.hint
+            check_rises(expected, current, self._label, slippage, hint, advice=_PREVIEW_STEPS_HINT)
+
+    async def _build_receipt(self, receipt: Receipt, once: str | None) -> TogetherReceipt:
+        session = self.wallet.session
+        labels = self.wallet.labels
+        tx = await session.known(receipt.txid)
+        plans: Sequence[Planned | None] = self._plans
+        if receipt.earlier:  # an earlier call built the transaction
+            await session.refresh()
+            plans = [None] * len(self.actions)
+        steps = []
+        script = self.wallet.account.script
+        self.gains = [
+            compute_sender_gains(session, app.contract, tx, script)
+            if plan is None
+            else (app.views(plan.app).gets(plan), plan.carrier)
+            for (app, _), plan in zip(self.actions, plans, strict=True)
+        ]
+        parts = zip(self.actions, plans, add_carrier_sats(self.gains), strict=True)
+        for (app, action), plan, gets in parts:
+            details = {}
+            changes = None
+            try:
+                details = self._collect_step_details(app, plan, tx) | app.published(receipt, plan)
+                if once is None and details["returned"] is not None:
+                    self._open_return_values(app).forget(tx)
+                if plan is not None:
+                    changes = capture_changes(app, plan, receipt.txid)
+            except Exception as exc:  # noqa: BLE001 -- after an error, the user would pay again
+                message = f"{self._label} is sent, but its receipt is incomplete: {exc!r}"
+                warn(UserWarning(message))
+            step = StepReceipt(app.name, action, Gets(gets, labels), **details)
+            steps.append(attach_metric_changes(step, changes))
+        receipt_fields = {name: getattr(receipt, name) for name in Receipt.__dataclass_fields__}
+        gets = Gets(total(step.gets for step in steps), labels)
+        return TogetherReceipt(**receipt_fields, gets=gets, steps=tuple(steps))
+
+    def _collect_step_details(
+        self, app: AsyncDeployedApp, plan: Planned | None, tx: Tx
+    ) -> dict[str, Any]:
+        if plan is not None:
+            return app.details(plan)
+        return app.details_in(tx, self.wallet.account.script) | {
+            "returned": self._open_return_values(app).of(tx, app.views(app.before_deploy()))
+        }

@@ -1,0 +1,1 @@
+"""What calls and apps show to users: histories, changes, tables and cards."""

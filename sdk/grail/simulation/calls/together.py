@@ -1,0 +1,532 @@
+"""`wallet.together()` in a simulation: actions of several apps, which all happen or none."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
+from typing import Any, Self
+
+from grail.calls.missing_arguments import explain_missing_arguments
+from grail.calls.open_blocks import UNWATCHED, OpenBlocks, Watch
+from grail.calls.user_warnings import PrivacyWarning, warn
+from grail.client.exchanges.swap_order import read_swap_order
+from grail.client.guards.total_limits import (
+    TotalLimits,
+    collect_accepted_risks,
+    omit_results,
+    sum_quotes,
+)
+from grail.client.guards.trade_limits import Quoted
+from grail.client.liquidity.arguments import Position, Prices
+from grail.client.liquidity.quoting import plan_request
+from grail.client.liquidity.results import LiquidityQuote
+from grail.client.liquidity.steps import run_now
+from grail.client.liquidity.terms import ADD, REMOVE, Request
+from grail.client.together.block import TogetherPreview
+from grail.client.together.checks import (
+    OPERATION_NAME,
+    OWN_OUTPUT_HINT,
+    BlockLifecycle,
+    check_apps_fit_one_tx,
+    check_one_action_per_app,
+    evaluate_links,
+)
+from grail.client.together.linked import RESULT, Formula, Source
+from grail.client.together.liquidity_steps import LiquidityStep
+from grail.client.together.receipts import (
+    Gain,
+    TogetherReceipt,
+    add_carrier_sats,
+    flow_told,
+    step_rows,
+    total,
+)
+from grail.client.together.routes import HasRoute, Route
+from grail.client.together.swap_steps import SwapPreview, SwapSteps, reject_swap_options
+from grail.contract.execution.plain.interfaces import check_unique_children
+from grail.contract.execution.plain.other_apps import check_call_order
+from grail.display import Cell, Html
+from grail.errors import InsufficientFunds
+from grail.simulation.apps import SimulatedAction, SimulatedApp, unpack_call
+from grail.simulation.engine.arguments import Owned, renew_prices
+from grail.simulation.engine.changes import BalanceChange, NewBalances, commit, compute_balances
+from grail.simulation.engine.once import (
+    find_earlier_identity,
+    find_earlier_result,
+    is_repeat,
+    make_call_identity,
+    pay_once,
+)
+from grail.simulation.engine.plans import Plan, collect_effects, make_step_row
+from grail.simulation.engine.world import AppState, Deployed, World
+from grail.simulation.guards.call_warnings import check_leaks, iter_leaks
+from grail.simulation.guards.payees import check_payments_to_apps
+from grail.simulation.reading.liquidity import read_provider
+from grail.simulation.reading.markets import build_market, get_exchange_state
+from grail.simulation.reading.views import Views
+from grail.simulation.receipts import (
+    Simulated,
+    SimulatedPreview,
+    SimulatedReceipt,
+    SimulatedTransaction,
+    draw_steps,
+    format_size_warning,
+    quote_plan,
+)
+from grail.wallet.named_values import Gets
+from grail.wallet.names import Pool, Token
+
+
+class SimulatedSum(SimulatedTransaction, TogetherReceipt):
+    """The receipt of several steps. It adds them up when somebody reads it."""
+
+    _results: Sequence[SimulatedReceipt]
+
+    @cached_property
+    def steps(self) -> tuple[Any, ...]:
+        """What each action did."""
+        parts = [
+            object.__new__(SimulatedReceipt) for _ in self._results
+        ]  # a repeat shares `_results`
+        for part, original in zip(parts, self._results, strict=True):
+            vars(part).update(vars(original), earlier=self.earlier, _sent_at=self._sent_at)
+        return _add_carrier_sats(parts)
+
+    @cached_property
+    def gets(self) -> Gets:
+        """What the sender got in all, by token; negative for what the sender paid."""
+        return _sum_gets(self.steps)
+
+    def _picture(self) -> Html:
+        return draw_steps(self.steps)
+
+    def __getstate__(self) -> dict[str, Any]:
+        _ = self.steps, self.gets
+        return {name: value for name, value in vars(self).items() if name != "_results"}
+
+
+class SimulatedPlans(Simulated, TogetherPreview):
+    """What a simulated transaction of several steps would do now."""
+
+
+@dataclass(frozen=True)
+class _Step:
+    """A planned step. `links` has the formulas of the arguments that follow earlier steps."""
+
+    plan: Plan
+    action: SimulatedAction | None = None
+    values: Mapping[str, object] = field(default_factory=dict)
+    links: Mapping[str, Formula] = field(default_factory=dict)
+    shown: Quoted | None = None
+    liquidity: LiquidityStep | None = None
+
+    def identity(self) -> object:
+        """Return what `once=` compares. A linked amount may differ when the block runs again."""
+        plan = self.plan
+        if self.liquidity is not None:
+            return plan.state.app.key, self.liquidity.words
+        return make_call_identity(plan.state.app, plan.name, plan.arguments, omitted=self.links)
+
+
+def _list_gains(plans: Sequence[Plan]) -> list[Gain]:
+    """Return what each step gives. Unnamed apps may share a class, so their ids are the keys."""
+    gains: list[Gain] = []
+    for plan in plans:
+        own_token = plan.world.shown(plan.state.tokens[0])
+        gets = SimulatedReceipt(plan).gets
+        gains.append(
+            (
+                {
+                    own_token if token == plan.app_name else token: units
+                    for token, units in gets.items()
+                },
+                plan.carrier,
+            )
+        )
+    return gains
+
+
+def _add_carrier_sats(steps: Sequence[Any]) -> tuple[Any, ...]:
+    """Add carrier sats to the steps' results, so that they sum to the true total."""
+    for step, gets in zip(
+        steps, add_carrier_sats(_list_gains([s.plan for s in steps])), strict=True
+    ):
+        step.gets = Views(step.plan.world, step.plan.state).named(gets)
+    return tuple(steps)
+
+
+def _sum_gets(steps: Sequence[Any]) -> Gets:
+    plans = [step.plan for step in steps]
+    return Gets(total(add_carrier_sats(_list_gains(plans))), plans[0].world.labels)
+
+
+def _check_steps_compatible(plans: Sequence[Plan]) -> None:
+    calls = (call for plan in plans for call in (plan, *plan.called))
+    check_one_action_per_app((call.state.app.contract, call.app_name) for call in calls)
+    check_unique_children([call.tx for plan in plans for call in plan.called])
+    check_call_order({plan.state.tokens[0]: plan.tx for plan in plans})
+
+
+def _iter_self_payments(plan: Plan) -> Iterator[BalanceChange]:
+    """Yield what the sender gets from their own orders and by `to=`, as negative flows."""
+    sender = plan.sender
+    tokens = plan.state.tokens
+    for order, payout in zip(plan.orders.values(), plan.tx.payouts, strict=True):
+        if order.owner == sender:
+            yield from (
+                (sender, token, -units) for token, units in zip(tokens, payout.holds, strict=True)
+            )
+    for call in (plan, *plan.called):
+        yield from (
+            (sender, token, -units) for owner, token, units in call.payments() if owner == sender
+        )
+
+
+def _check_transaction(plans: Sequence[Plan], label: str) -> NewBalances:
+    """Return the balances after a transaction of these calls. Raises what a chain's wallet does."""
+    for plan in plans:
+        plan.show()
+        check_payments_to_apps(plan)
+    if len(plans) == 1:
+        return plans[0].balances()
+    _check_steps_compatible(plans)
+    world = plans[0].world
+    flows = [flow for plan in plans for flow in plan.flows()]
+    balances = compute_balances(world, flows, lambda: label)
+    if self_payments := [flow for plan in plans for flow in _iter_self_payments(plan)]:
+        try:
+            compute_balances(world, flows + self_payments, lambda: label)
+        except InsufficientFunds as exc:
+            exc.hint = OWN_OUTPUT_HINT
+            raise
+    return balances
+
+
+def execute_plans(plans: Sequence[Plan], label: str) -> dict[str, Any]:
+    """Check and apply a transaction of calls that are planned for the present state.
+
+    Returns the members of its `SimulatedSum`.
+    """
+    world = plans[0].world
+    balances = _check_transaction(plans, label)
+    sent_at = (world.height + 1, world.count)
+    receipts = [*map(SimulatedReceipt, plans)]
+    commit(world, (*make_step_row(plans), label), balances, collect_effects(plans), plans=plans)
+    world.last = plans
+    return {"what": label, "_results": receipts, "_sent_at": sent_at}
+
+
+def _quote_plans(steps: Sequence[_Step], plans: Sequence[Plan]) -> Quoted:
+    quotes = []
+    for step, plan in zip(steps, plans, strict=True):
+        quote = quote_plan(plan)
+        quotes.append((plan.app_name, quote if step.liquidity is None else omit_results(quote)))
+    return sum_quotes(quotes)
+
+
+def _plan_quote(world: World, state: AppState, quote: LiquidityQuote, wallet: Owned) -> Plan:
+    action = SimulatedApp(wallet.simulation, state.app).action(quote.action)
+    arguments = action.parameters.read(world, quote.arguments, {})
+    return Plan(world, state, quote.action, arguments, wallet.number, show_prints=False)
+
+
+def watch_own_call(wallet: Owned, name: str, args: Sequence[object] = ()) -> Watch:
+    """Return the `Watch` for a paying call. One inside `sim.undo()` is in another world."""
+    simulation = wallet.simulation
+    blocks: OpenBlocks = simulation.open_blocks
+    return blocks.watch(name, args, (simulation.world, wallet.number)) if blocks else UNWATCHED
+
+
+class SimulatedTogether(BlockLifecycle[SimulatedSum]):
+    """The actions of one simulated transaction. The end of its `with` block executes them."""
+
+    def __init__(self, wallet: Owned, limits: TotalLimits, once: str | None) -> None:
+        self._wallet = wallet
+        self._limits = limits
+        self._has_limit = limits.is_explicit
+        self._once = once
+        self._steps: list[_Step] = []
+        self._planned_at: set[tuple[World, int, int]] = set()
+
+    @property
+    def _world(self) -> World:
+        world: World = self._wallet.simulation.world
+        return world
+
+    @property
+    def gets(self) -> Gets:
+        """The sum of the steps so far, by token; negative for what the sender pays."""
+        if not self._steps:
+            return Gets({}, self._world.labels)
+        return self._receipt.gets if self._receipt else _sum_gets(self._build_step_receipts())
+
+    def _build_step_receipts(self) -> tuple[Any, ...]:
+        return _add_carrier_sats([SimulatedReceipt(step.plan) for step in self._steps])
+
+    def _check_app_unused(self, app: Deployed) -> None:
+        """Reject a second step of one app before its action runs, as a chain's wallet does."""
+        apps = *(step.plan.state.app for step in self._steps), app
+        check_apps_fit_one_tx(
+            [SimulatedApp(self._wallet.simulation, deployed) for deployed in apps]
+        )
+
+    def use(self, action: Any, /, *args: object, **kwargs: object) -> SimulatedPreview:
+        """Add an action, given as for `wallet.use`, and return its preview."""
+        return self._add_step(action, args, kwargs, warns_of_size=not self._limits.wants_gain)
+
+    @explain_missing_arguments
+    def swap(
+        self,
+        /,
+        pool: Pool | Sequence[Pool] | Route | HasRoute,
+        give: Token | None = None,
+        amount: int | str | None = None,
+        *,
+        get: Token | Sequence[Token] | None = None,
+        min_out: int | str | None = None,
+        buy: int | str | None = None,
+        max_in: int | str | None = None,
+        **options: object,
+    ) -> SwapPreview:
+        """Add a swap, given as for `wallet.swap`, and return its preview."""
+        reject_swap_options(options)
+        self._check_open()
+        world = self._world
+        order = read_swap_order(world.labels, pool, give, amount, buy, min_out, max_in, None, get)
+        swap = SwapSteps(self, world.labels, order, amount)
+        states = [get_exchange_state(world, contract) for contract in order.pools]
+        markets = [build_market(world, state, self._wallet.number) for state in states]
+        calls = swap.iter_calls(markets, [state.app.outline for state in states])
+        step_count = len(self._steps)
+        try:
+            for state, (name, arguments) in zip(states, calls, strict=True):
+                action = SimulatedApp(self._wallet.simulation, state.app).action(name)
+                swap.previews.append(self._add_step(action, (), arguments, warns_of_size=False))
+            if not is_repeat(self._wallet, self._once):
+                self._limits = swap.check_quote(markets, world.height, self._limits)
+        except BaseException:
+            del self._steps[step_count:]
+            raise
+        self._limits = swap.add_limits(self._limits, len(self._steps) - 1)
+        return swap.summarize()
+
+    def add_liquidity(
+        self,
+        /,
+        pool: Pool | LiquidityQuote,
+        a: int | str | None = None,
+        b: int | str | None = None,
+        *,
+        prices: Prices = None,
+        position: Position = None,
+        min_out: int | str | None = None,
+        **options: object,
+    ) -> SimulatedPreview:
+        """Add a deposit, given as for `wallet.add_liquidity`, and return its preview."""
+        request = Request(ADD, (a, b), prices, position)
+        return self._add_liquidity_step(pool, request, min_out, options)
+
+    def remove_liquidity(
+        self,
+        /,
+        pool: Pool | LiquidityQuote,
+        shares: int | str | None = None,
+        *,
+        position: Position = None,
+        min_out: tuple[int | str, int | str] | None = None,
+        **options: object,
+    ) -> SimulatedPreview:
+        """Add a removal, given as for `wallet.remove_liquidity`, and return its preview."""
+        request = Request(REMOVE, (shares,), position=position)
+        return self._add_liquidity_step(pool, request, min_out, options)
+
+    def _add_liquidity_step(
+        self, pool: Any, request: Request, min_out: Any, options: Mapping[str, object]
+    ) -> SimulatedPreview:
+        self._check_open()
+        world = self._world
+        call = LiquidityStep(
+            self,
+            world.labels,
+            pool,
+            request,
+            min_out=min_out,
+            total_limits=self._limits,
+            options=options,
+        )
+        state = get_exchange_state(world, world.labels.contract(call.pool))
+        self._check_app_unused(state.app)
+        provider = read_provider(world, state, self._wallet.number)
+        if (plan := self._find_repeated_plan((state.app.key, call.words))) is None:
+            earlier = [step.liquidity for step in self._steps]
+            quote = run_now(call.plan(provider, partial(plan_request, provider), earlier))
+            plan = _plan_quote(world, state, quote, self._wallet)
+        step = _Step(plan, liquidity=call)
+        _check_steps_compatible([planned_step.plan for planned_step in (*self._steps, step)])
+        preview = self._append_step(step)
+        gets = call.link_pair(provider, preview.gets, len(self._steps) - 1)
+        preview.gets = Views(world, state).named(gets)
+        return preview
+
+    def _find_repeated_plan(self, identity: object) -> Plan | None:
+        """Return the next step's call in the transaction that has paid under this block's key."""
+        if self._once is None:
+            return None
+        index = len(self._steps)
+        identities = find_earlier_identity(self._wallet, self._once)
+        if not isinstance(identities, list) or identities[index : index + 1] != [identity]:
+            return None
+        receipt = find_earlier_result(self._wallet, self._once).steps[index]
+        plan: Plan | None = vars(receipt).get("plan")  # a pickle has none
+        return plan
+
+    def _add_step(
+        self,
+        action: Any,
+        args: Sequence[object],
+        kwargs: Mapping[str, object],
+        *,
+        warns_of_size: bool,
+    ) -> SimulatedPreview:
+        self._check_open()
+        world = self._world
+        sender = self._wallet.number
+        if isinstance(action, SimulatedPreview):
+            self._check_app_unused(action.plan.state.app)
+            plan = action.again(world, sender, args, kwargs, shows=False, keeps_max=True)
+            step = _Step(plan, shown=replace(quote_plan(action.plan), risks=action._risks))  # noqa: SLF001
+        else:
+            target, arguments, keywords = unpack_call(self._wallet, action, args, kwargs)
+            links = self._collect_links(target.method, arguments, keywords)
+            parsed_arguments = target.parameters.read(world, arguments, keywords)
+            state = world.state_of(target.deployed)
+            self._check_app_unused(state.app)
+            plan = Plan(world, state, target.name, parsed_arguments, sender, show_prints=False)
+            values = {**dict(zip(target.method.parameters, arguments, strict=False)), **keywords}
+            step = _Step(plan, target, values, links)
+        _check_steps_compatible([planned_step.plan for planned_step in (*self._steps, step)])
+        if warns_of_size and step.shown is None:
+            paid_tokens = (token for token, units in _list_gains([plan])[0][0].items() if units < 0)
+            if message := format_size_warning(plan, self._limits.find_accepted_loss(paid_tokens)):
+                warn(UserWarning(message))
+        return self._append_step(step)
+
+    def _append_step(self, step: _Step) -> SimulatedPreview:
+        world = self._world
+        plan = step.plan
+        preview = SimulatedPreview(plan)
+        gets, preview.returned = self._link_results(preview.gets, preview.returned, world.labels)
+        preview.gets = Views(world, plan.state).named(gets)
+        self._steps.append(step)
+        self._planned_at.add((world, world.count, world.height))
+        self._limits = replace(self._limits, previewed=None)
+        return preview
+
+    def _replan_steps(self) -> list[Plan]:
+        """Return the steps' plans for the present state. Linked amounts follow their steps."""
+        self._check_ready_to_send()
+        world = self._world
+        plans = list[Plan]()
+        has_same_prices = all(
+            renew_prices(world, plan.state.app, plan.name, plan.arguments) == plan.arguments
+            for plan in (step.plan for step in self._steps)
+        )
+        if has_same_prices and self._planned_at == {(world, world.count, world.height)}:
+            return [step.plan for step in self._steps]
+
+        def read_step_output(source: Source) -> int:
+            result = SimulatedReceipt(plans[source.step])
+            if source.token == RESULT:
+                return source.extract_from_result(result.returned)
+            return int(result.gets.get(source.token, 0))
+
+        for step in self._steps:
+            old_plan = step.plan
+            state = world.state_of(old_plan.state.app)
+            if (call := step.liquidity) is not None and call.is_planned:
+                provider = read_provider(world, state, old_plan.sender)
+                quote = call.resize(provider, call.read_linked_amounts(read_step_output))
+                plans.append(_plan_quote(world, state, quote, self._wallet))
+                continue
+            arguments = step.plan.arguments
+            if step.action is not None and step.links:
+                linked_values = evaluate_links(
+                    old_plan.app_name, step.action.method, step.links, read_step_output
+                )
+                arguments = step.action.parameters.read(world, (), {**step.values, **linked_values})
+            arguments = renew_prices(world, state.app, old_plan.name, arguments)
+            plans.append(
+                Plan(world, state, old_plan.name, arguments, old_plan.sender, show_prints=False)
+            )
+        return plans
+
+    def _check_limits(self, plans: Sequence[Plan]) -> None:
+        original_plans = [step.plan for step in self._steps]
+        limits = self._limits
+        gains = _list_gains(plans)
+        limits.check_minimums(gains, self._world.labels)
+        limits.check_minimum_scales(gains, self._world.labels)
+        previews = [
+            (f"{plan.app_name}: {plan.name}", step.shown, quote_plan(plan))
+            for step, plan in zip(self._steps, plans, strict=True)
+            if step.shown is not None
+        ]
+        if previews or plans != original_plans:
+            expected = replace(_quote_plans(self._steps, original_plans), written={})
+            replace(limits, expected=expected).check_against_previews(
+                _quote_plans(self._steps, plans), OPERATION_NAME, previews
+            )
+
+    def _iter_leaks(self, plans: Sequence[Plan]) -> Iterator[PrivacyWarning]:
+        for step, plan in zip(self._steps, plans, strict=True):
+            other_steps = [other for other in plans if other is not plan]
+            yield from iter_leaks(plan, step.values.values(), other_steps)
+
+    def preview(self) -> SimulatedPlans:
+        """What the steps so far would do now. `send` then requires this, within `slippage`."""
+        plans = self._replan_steps()
+        _check_transaction(plans, OPERATION_NAME)
+        self._limits.check_minimums(_list_gains(plans), self._world.labels)
+        risks = check_leaks(self._iter_leaks(plans), None)
+        previewed = replace(_quote_plans(self._steps, plans), risks=risks)
+        self._limits = replace(self._limits, previewed=previewed)
+        steps = _add_carrier_sats([*map(SimulatedPreview, plans)])
+        return SimulatedPlans(gets=_sum_gets(steps), steps=steps)
+
+    def send(self) -> SimulatedSum:
+        """Execute all steps as one transaction. The end of a `with` block calls this."""
+
+        def pay() -> SimulatedSum:
+            self._check_limits(plans := self._replan_steps())
+            accepted = collect_accepted_risks(self._limits, (step.shown for step in self._steps))
+            check_leaks(self._iter_leaks(plans), accepted)
+            return SimulatedSum(**execute_plans(plans, OPERATION_NAME))
+
+        self._check_ready_to_send()
+        identity = [step.identity() for step in self._steps]
+        self._receipt = pay_once(self._wallet, self._once, identity, pay)
+        return self._receipt
+
+    def __enter__(self) -> Self:
+        self._wallet.simulation.open_blocks.enter(self, (self._world, self._wallet.number))
+        return self
+
+    def _leave(self, error: object) -> AbstractContextManager[None]:
+        blocks: OpenBlocks = self._wallet.simulation.open_blocks
+        return blocks.leave(self, error)
+
+    def __exit__(self, kind: type[BaseException] | None, error: object = None, *_: object) -> None:
+        with self._leave(error):
+            if self._is_due and kind is None:
+                self.send()
+            elif self._is_due:
+                self.cancel()
+
+    def _title(self) -> str:
+        return f"{OPERATION_NAME}, simulated: {self._state()}"
+
+    def _rows(self) -> Sequence[Sequence[Cell]]:
+        steps = self._receipt.steps if self._receipt else self._build_step_receipts()
+        return [*step_rows(steps), ("total", f"the sender {flow_told(self.gets)}")]

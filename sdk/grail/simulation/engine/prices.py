@@ -1,0 +1,101 @@
+"""The standing prices of a simulated app."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from grail.client.prices.records import PriceChange, StandingPrice, find_prices_at
+from grail.client.prices.signing import KEY_PURPOSE, derive_signer, sign_standing_price
+from grail.client.prices.trades import SignedPrices
+from grail.contract.compiled.description import Description
+from grail.contract.execution.price import Signer
+from grail.errors import InvalidInput
+from grail.simulation.engine.log import Log
+from grail.simulation.engine.signers import derive_signing_secret
+from grail.simulation.engine.world import Deployed, World
+
+
+class StandingParts(dict[str, int]):
+    """The numbers of a signed price that the caller has omitted, as a call's argument."""
+
+
+def mark_as_standing(prices: SignedPrices) -> dict[str, StandingParts]:
+    """Return a trade's prices as the arguments of a simulated call."""
+    return {name: StandingParts(parts) for name, parts in prices.items()}
+
+
+def rewind_prices(world: World, app: Deployed, state_number: int, height: int) -> World:
+    """Return the world after an action's block, with the prices that stood at the action."""
+    past = world.at(height + 1)
+    if changes := SimulatedPrices(world, app).list_changes():
+        past.prices = {}
+        SimulatedPrices(past, app).append(0, find_prices_at(changes, state_number, height))
+    return past
+
+
+class _LoggedChanges(Sequence[PriceChange]):
+    """The changes in a log, which has only plain values."""
+
+    def __init__(self, log: Log) -> None:
+        self._log = log
+
+    def __len__(self) -> int:
+        return len(self._log)
+
+    def __getitem__(self, index: Any) -> Any:
+        selection = range(len(self))[index]
+        if isinstance(selection, range):
+            return [self[position] for position in selection]
+        actions, height, prices = self._log[selection]
+        return PriceChange(actions, height, tuple(map(StandingPrice._make, prices)))
+
+
+class SimulatedPrices:
+    """The `FeedBackend` of a simulated app."""
+
+    def __init__(self, world: World, app: Deployed) -> None:
+        self._world = world
+        self._app = app
+
+    def list_changes(self) -> Sequence[PriceChange]:
+        """See `FeedBackend`."""
+        log = self._world.prices.get(self._app.key)
+        return () if log is None else _LoggedChanges(log)
+
+    def read_standing(self) -> Sequence[StandingPrice]:
+        """See `FeedBackend`."""
+        changes = self.list_changes()
+        return changes[-1].prices if changes else ()
+
+    def append(self, actions: int, prices: Sequence[StandingPrice]) -> None:
+        """Replace the app's prices, after this number of its actions."""
+        world = self._world
+        log = world.prices.get(self._app.key, Log())
+        log.put(len(log), (actions, world.height, tuple(map(tuple, prices))))
+        world.prices = {**world.prices, self._app.key: log}
+
+    def derive_signer(self, wallet: str, app: Description) -> Signer:
+        """See `FeedBackend`."""
+        return derive_signer(self._world.directory.oracle_cache, self._derive_secret(wallet), app)
+
+    def _derive_secret(self, wallet: str) -> bytes:
+        world = self._world
+        if wallet in world.wallets or wallet in world.directory.scripts:
+            with suppress(InvalidInput):
+                return derive_signing_secret(world, wallet, KEY_PURPOSE)
+        raise InvalidInput(
+            f"signing a price needs the key of {wallet}, which this simulation does not have",
+            hint="make a new wallet the oracle, with sim.set(app, oracle=sim.wallet(name)), "
+            "and set the prices with it",
+        )
+
+    def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
+        """See `FeedBackend`."""
+        secret = self._derive_secret(price.wallet)
+        height = self._world.height
+        cache = self._world.directory.oracle_cache
+        return sign_standing_price(
+            cache, secret, price, height, self._app.scope, names_token=names_token
+        )

@@ -1,0 +1,1 @@
+"""Gathers the facts of a simulated call for the checks in `grail.client.guards`."""

@@ -1,0 +1,193 @@
+"""Gathers the data for a simulated call's warnings, which the real client's code then gives."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from grail.calls.user_warnings import PrivacyWarning, warn
+from grail.client.arguments.escrows import LIMIT
+from grail.client.exchanges.sizes import check_order
+from grail.client.guards import privacy
+from grail.client.guards.call_risks import AcceptedRisks
+from grail.client.guards.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
+from grail.client.maps.secret_trials import list_plain_results
+from grail.contract.app_class.escrow import escrows_of
+from grail.contract.compiled.private_calls import CallerPrivacy
+from grail.contract.datatypes.abi.composites import NoteType
+from grail.contract.datatypes.abi.scalars import HASH, SEAL
+from grail.contract.datatypes.abi.types import AbiType
+from grail.contract.datatypes.maps.hashes import Note
+from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
+from grail.errors import GrailError, Unsatisfied
+from grail.simulation.engine.arguments import Coins
+from grail.simulation.engine.plans import Plan, QuotePlan
+from grail.simulation.engine.private_calls import classify_plain_call, vary_secret_arguments
+from grail.simulation.engine.world import SATS_NUMBER, AppState, Deployed, Order, World
+from grail.simulation.guards.used_addresses import is_address_used
+from grail.simulation.reading.views import Views
+from grail.simulation.receipts import format_size_warning
+from grail.types import OutPoint, Txid
+
+_PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
+
+
+def warn_of_large_trade(plan: Plan, slippage: int = 0) -> None:
+    """Warn of a large trade. This costs a run, so payments below 1 % of a reserve skip it."""
+    for units, reserve in zip(plan.gets, plan.tx.main_utxo_after.holds):  # noqa: B905 -- faster
+        if units < 0 and -100 * units > reserve:
+            if message := format_size_warning(plan, slippage):
+                plan.balances()  # an error comes before a warning
+                warn(UserWarning(message))
+            return
+
+
+def check_order_limit(world: World, state: AppState, order: Order, written_minimum: object) -> None:
+    """Check a new order that has a minimum. See `check_order`."""
+    escrow = state.app.outline.escrow
+    views = Views(world, state)
+    fields = order.coin.fields
+    assert escrow is not None
+    if LIMIT not in (names := [name for name, _ in escrow.fields]):
+        return
+    limit_index = names.index(LIMIT)
+    *units, sats = order.coin.holds
+
+    def quote_payout(holds: dict[str, int]) -> Mapping[str, int]:
+        holdings = (*(holds.get(name, 0) for name in views.token_names[:-1]), sats)
+        unlimited_order = order._replace(
+            coin=Coin(
+                order.coin.kind, (*fields[:limit_index], 1, *fields[limit_index + 1 :]), holdings
+            )
+        )
+        trial_state = replace(state, orders={_PLACEHOLDER_OUTPOINT: unlimited_order})
+        rejection = None
+        for name, method in state.app.plain.methods.items():
+            if [(escrows_of(hint) or (None, 1))[1] > 1 for hint in method.types.values()] == [True]:
+                escrows = Coins([_PLACEHOLDER_OUTPOINT], are_escrows=True, is_one=False)
+                try:
+                    trial = QuotePlan(
+                        world, trial_state, name, [escrows], order.owner, show_prints=False
+                    )
+                    return views.units([*trial.tx.payouts[0].holds[:-1], 0])
+                except Unsatisfied as exc:
+                    rejection = exc
+        if rejection:
+            raise rejection
+        return {}
+
+    check_order(
+        escrow.name,
+        fields[limit_index],
+        views.units([*units, 0]),
+        sats,
+        quote_payout,
+        tokens=world.labels.denominations,
+        written_minimum=written_minimum,
+    )
+
+
+def can_leak_secret(app: Deployed, action: str) -> bool:
+    """Whether an action takes a note, a seal or a private value, and so needs `check_leaks`."""
+    method = app.outline.method(action)
+    return bool(method.private) or any(map(_has_secret, method.types.values()))
+
+
+def _has_secret(type_: AbiType) -> bool:
+    if type_ is SEAL or isinstance(type_, NoteType):
+        return True
+    return any(map(_has_secret, type_.children.values()))
+
+
+def check_leaks(leaks: Iterable[PrivacyWarning], accepted: AcceptedRisks | None) -> tuple[str, ...]:
+    """Reject a leak that is not `accepted`; None accepts all. Warns, and returns the messages."""
+    risks = [*leaks]
+    if accepted is not None:
+        accepted.check(risks)
+    for risk in risks:
+        warn(risk)
+    return tuple(map(str, risks))
+
+
+def iter_leaks(
+    plan: Plan, user_values: Iterable[object] = (), other_steps: Sequence[Plan] = ()
+) -> Iterator[PrivacyWarning]:
+    """Yield how this call, given `user_values`, would reveal a secret or its caller on a chain."""
+    state = plan.state
+    if not can_leak_secret(state.app, plan.name):
+        return
+    if any(
+        isinstance(value, Note) and value.app not in (None, bytes(state.app.contract))
+        for value in user_values
+    ):
+        yield privacy.describe_foreign_note(plan.what())
+    if seals := set(collect_numbers(plan.iter_argument_leaves(), SEAL)):
+        kinds = set()
+        for coin in (state.pool, *(position.coin for position in state.coins.values())):
+            leaves = iter_field_leaves(state.app.outline.coins[coin.kind], coin.fields)
+            if not seals.isdisjoint(collect_numbers(leaves, SEAL)):
+                kinds.add(coin.kind)
+        for kind in sorted(kinds):
+            yield privacy.describe_reused_seal(plan.what(), state.app.outline.coins[kind].name)
+    caller = classify_plain_call(state.app, plan.name, plan.tx)
+    leak = _describe_leak(plan, caller, other_steps) if caller.is_private else ""
+    if leak and (_reads_existing_hash_key(plan) or not _accepts_other_secrets(plan)):
+        yield privacy.describe_leak(plan.what(), leak)
+
+
+def _describe_leak(plan: Plan, caller: CallerPrivacy, other_steps: Sequence[Plan]) -> str:
+    pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < plan.carrier
+    if pays_in and not (caller.has_private_path or _reads_existing_hash_key(plan)):
+        return ""  # a deposit, which has no earlier call to hide
+    has_coins = any(plan.world.balances.get(plan.sender, {}).values())
+    prefers_coin = has_coins and not caller.avoids_coins
+    if other_steps:
+        if prefers_coin or _needs_coin([plan, *other_steps]):
+            return privacy.SHARED_TRANSACTION_LEAK
+    elif prefers_coin or not plan.pays_own_fee:
+        return privacy.format_coin_leak(
+            pays_in=pays_in, pays_others=bool(plan.tx.paid), avoids_coins=caller.avoids_coins
+        )
+    return privacy.ADDRESS_LEAK if is_address_used(plan.world, plan.sender) else ""
+
+
+def _needs_coin(steps: Sequence[Plan]) -> bool:
+    """Whether a step names its sender, or the steps' payouts do not cover their costs and a fee."""
+    gains = Counter[int]()
+    for step in steps:
+        for token, units in zip(step.state.tokens, step.gets, strict=True):
+            gains[token] += units
+    uses_sender = any(step.tx.reads_sender for step in steps)
+    return uses_sender or min(gains.values()) < 0 or gains[SATS_NUMBER] <= 0
+
+
+def _reads_existing_hash_key(plan: Plan) -> bool:
+    return any(
+        value is not None
+        and key not in get_map_writes(entries)
+        and collect_numbers(iter_row_leaves(declared_map.shape.keys, key), HASH)
+        for declared_map, entries in zip(plan.state.app.plain.maps, plan.tx.maps, strict=False)
+        for key, value in get_map_reads(entries).items()
+    )
+
+
+def _accepts_other_secrets(plan: Plan) -> bool:
+    arguments = vary_secret_arguments(plan.state.app, plan.name, plan.arguments)
+    try:
+        trial = QuotePlan(
+            plan.world, plan.state, plan.name, arguments, plan.sender, show_prints=False
+        )
+    except GrailError:
+        return False
+    return _summarize_results(trial) == _summarize_results(plan)
+
+
+def _summarize_results(plan: Plan) -> object:
+    app = plan.state.app
+    leaves = list(iter_field_leaves(app.outline.coins[0], plan.tx.main_utxo_after.fields))
+    for declared_map, entries in zip(app.plain.maps, plan.tx.maps, strict=False):
+        for value in get_map_writes(entries).values():
+            leaves += iter_row_leaves(declared_map.shape.values, value)
+    return list_plain_results(leaves), plan.gets

@@ -1,0 +1,1 @@
+"""Reads a simulation for its user: views, histories, markets, metrics and cards."""

@@ -1,0 +1,59 @@
+"""Describes each step of a simulation in one line, for the report of a failed test."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from grail.client.together.receipts import flow_told
+from grail.contract.app_class.call import DEPLOY
+from grail.display import amount
+from grail.simulation.engine.log import Row
+from grail.simulation.engine.rows import KIND, DeployStep
+from grail.simulation.engine.world import CHEAT, AppState, World
+from grail.simulation.reading.history import LoggedRows
+from grail.simulation.reading.views import get_owner_name
+
+
+def summarize_steps(world: World, first: int) -> Iterator[str]:
+    """Yield a line for each row of `World.steps`, from the index `first` on."""
+    call_counts = Counter[bytes]()  # a step names only its apps, whose logs have the calls
+    for index, step in enumerate(world.steps):
+        called_keys = []
+        if step[KIND] == DEPLOY:
+            called_keys = [DeployStep.from_row(step).key]
+        elif step[KIND] == "use":
+            called_keys = [part for part in step if type(part) is bytes]
+            call_counts.update(key for part in step if type(part) is tuple for key in part)
+        if index >= first:
+            calls = [_describe_call(world, world.apps[k], call_counts[k]) for k in called_keys]
+            yield ", and ".join(calls) or _describe_other_step(world, step)
+        call_counts.update(called_keys)
+
+
+def _describe_call(world: World, state: AppState, index: int) -> str:
+    call = LoggedRows(world, state)[index]
+    app = world.app_name(state.app)
+    action = f"deployed {app}" if call.action == DEPLOY else f"called {app}.{call.action}"
+    return f"{call.sender or 'somebody'} {action}: {flow_told(call.gets, ('paid', 'got'))}"
+
+
+def _describe_other_step(world: World, step: Row) -> str:
+    if step[KIND] == CHEAT:
+        _kind, summary, *_ = step
+        return str(summary)
+    kind, _height, owner, *arguments = step
+    wallet = get_owner_name(world, owner)
+    match kind, arguments:
+        case "wallet", _:
+            return f"{wallet} is a new wallet"
+        case "faucet", [sats, *_]:
+            return f"the faucet paid {amount(sats)} to {wallet}"
+        case "issue", [token, units, *_]:
+            return f"{wallet} issued {amount(units, world.denomination(token))}"
+        case (("payment" | "transfer"), [token, units, payee, *_]):
+            paid = amount(units, world.denomination(token))
+            return f"{wallet} paid {paid} to {get_owner_name(world, payee)}"
+        case "deposit", [_, sats, *_]:
+            return f"{wallet} deposited {amount(sats)}"
+    return f"{wallet}: {kind}"

@@ -1,0 +1,1 @@
+"""Sends the steps of `sim.replay(net)` to a network."""

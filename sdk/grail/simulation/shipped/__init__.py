@@ -1,1 +1,0 @@
-"""The calls for the apps that every network has, zkBTC and the pool, and for exchanges."""

@@ -1,0 +1,78 @@
+"""Reads what people paste: txids, outpoints and addresses, with quotes and invisible characters."""
+
+from __future__ import annotations
+
+import re
+
+from grail.errors import InvalidInput
+from grail.types import OutPoint, Txid
+from grail.user_input.short_repr import SHOWN
+
+_TXID = re.compile(r"(?:0x)?([0-9a-f]{64})(?::(\d{1,10}))?", re.IGNORECASE)
+_QUOTES = "\"'`\u201c\u201d\u2018\u2019\u00ab\u00bb"
+_INVISIBLE_CHARACTERS = dict.fromkeys(map(ord, "\ufeff\u200b\u200c\u200d\u2060\u00ad\u200e\u200f"))
+"""Invisible characters, which come with text that was copied from web pages, PDFs and chats."""
+
+
+# ------------------------------------------------------------------------- what is pasted
+
+
+def pasted(text: str) -> str:
+    """Remove invisible characters from a text, and the white space and quotes around it."""
+    return text.translate(_INVISIBLE_CHARACTERS).strip().strip(_QUOTES).strip()
+
+
+def joined(text: str) -> str:
+    """As `pasted`, but also remove the white space inside the text, such as line breaks."""
+    return "".join(pasted(text).split())
+
+
+def txid(text: str) -> Txid:
+    """Read a txid as other tools show it, also `0x...` and `TXID:0`. Raises `InvalidInput`."""
+    return _parse_txid_and_vout(text, "a txid of 64 hexadecimal digits")[0]
+
+
+def is_txid(text: str) -> bool:
+    """Whether a text looks like a txid."""
+    return _TXID.fullmatch(joined(text)) is not None
+
+
+def outpoint(text: str) -> OutPoint:
+    """Read an outpoint, `TXID:VOUT`. Raises `InvalidInput`."""
+    parsed_txid, vout = _parse_txid_and_vout(text, "TXID:VOUT")
+    if vout is None:
+        raise InvalidInput(
+            f"got the txid {parsed_txid} alone, expected TXID:VOUT",
+            hint=f"add the output's index, such as {parsed_txid}:0",
+        )
+    return OutPoint(parsed_txid, vout)
+
+
+def _parse_txid_and_vout(text: str, expected: str) -> tuple[Txid, int | None]:
+    match = _TXID.fullmatch(joined(text))
+    if match is None:
+        raise InvalidInput(
+            f"got {text[:SHOWN]!r}, expected {expected}",
+            hint="copy all of it, as a receipt or `grail` shows it",
+        )
+    return Txid.from_hex(match[1]), None if match[2] is None else int(match[2])
+
+
+def address(text: str) -> str:
+    """Read an address, or the address in a `bitcoin:` link (BIP 21).
+
+    `parse_bip21_amount` reads the link's amount. Raises `InvalidInput` if the link has a `req-`
+    parameter, because BIP 21 forbids ignoring such parameters.
+    """
+    target = joined(text)
+    if target[:8].lower() != "bitcoin:":
+        return target
+    target, _, query = target[8:].partition("?")
+    target = target.strip("/")  # Windows adds a slash at the end
+    if any(parameter.lower().startswith("req-") for parameter in query.split("&")):
+        raise InvalidInput(
+            f"unsupported payment link: got {text[:SHOWN]!r}, "
+            "expected a link to an address and no more",
+            hint="the link has an unsupported required parameter: ask the receiver before you pay",
+        )
+    return target
