@@ -23,6 +23,7 @@ from typing import Any, Final
 
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.storage.private_files import private_folder, write_private
+from grail.user_input.text_files import decode_text
 
 FILES: Final = Path("/opt/grail/files")
 RDS_CA_BUNDLE: Final = Path("/opt/grail/rds.pem")
@@ -103,7 +104,7 @@ def configure_machine() -> None:
     keys = [os.environ["GRAIL_KEY"]]
     keys_file = FILES / "kms-keys"
     if keys_file.exists():
-        keys = parse_key_arns(keys_file.read_text("utf-8-sig", errors="replace"))
+        keys = parse_key_arns(decode_text(keys_file.read_bytes(), str(keys_file)))
     settings = build_host_settings(os.environ, zone, keys) | _read_extra_settings(
         UPLOADED_HOME / "settings.json"
     )

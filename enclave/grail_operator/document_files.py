@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import codecs
 from pathlib import Path
 from typing import TypeVar
 
 from grail.commands.input_files import prefix_errors_with_path, read_file
 from grail.errors import GrailError
 from grail.protocol.founding.text import MAX_TEXT, Document, kind_of
+from grail.user_input.text_files import decode_text
 
 D = TypeVar("D", bound=Document)
 
@@ -17,9 +17,7 @@ def read_document_text(source: Path | str) -> str:
     """Return a file's text, or `source` if that is a document itself. Raises `InvalidInput`."""
     if kind_of(str(source)) is not None:
         return str(source)
-    raw = read_file(Path(source), 2 * MAX_TEXT)
-    is_utf16 = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell saves
-    return raw.decode("utf-16" if is_utf16 else "utf-8", errors="replace")
+    return decode_text(read_file(Path(source), 2 * MAX_TEXT), str(source))
 
 
 def read_document(kind: type[D], source: Path | str, text: str | None = None) -> D:

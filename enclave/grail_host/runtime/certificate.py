@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from grail.errors import InvalidInput
+from grail.user_input.text_files import decode_text
 
 NOT_BEFORE = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
 NOT_AFTER = dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC)
@@ -69,7 +70,7 @@ def _encode_idna(name: str) -> str:
 def read_certificate(path: Path) -> bytes:
     """The DER of the certificate in a PEM file. Raises `InvalidInput`."""
     try:
-        return ssl.PEM_cert_to_DER_cert(path.read_text("utf-8-sig").strip())
+        return ssl.PEM_cert_to_DER_cert(decode_text(path.read_bytes(), "the file").strip())
     except OSError as exc:
         raise InvalidInput(f"certificate {path}: {exc.strerror}") from exc
     except ValueError as exc:

@@ -13,6 +13,7 @@ from typer.core import TyperCommand
 from grail.commands.input_files import prefix_errors_with_path, read_file
 from grail.errors import InvalidInput
 from grail.user_input.saved_files import decode_json_file
+from grail.user_input.text_files import decode_text
 
 if TYPE_CHECKING:
     from grail.contract.compiled.description import Method
@@ -138,8 +139,7 @@ def is_file_reference(text: str) -> bool:
 
 def _read_text_file(path: Path) -> str:
     raw = read_file(path, MAX_FILE, "pass the path of a file with a signed message after the @")
-    is_utf16 = raw.startswith((b"\xff\xfe", b"\xfe\xff"))  # as PowerShell's `>` writes
-    return raw.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
+    return decode_text(raw, str(path))
 
 
 def _read_json_object(path: Path) -> object:

@@ -15,7 +15,8 @@ from grail.commands.terminal import LOCAL_EXITS, READ_EXITS, Json, emit
 from grail.errors import InvalidInput
 from grail.storage.output_files import check_distinct_files, write_files_atomically
 from grail.user_input.pasted_text import joined
-from grail.user_input.saved_files import saved_base64, saved_hex, saved_text
+from grail.user_input.saved_files import saved_base64, saved_hex
+from grail.user_input.text_files import decode_text
 
 MAX_PEM = 16_384
 """Maximum number of bytes in a file with one certificate."""
@@ -108,7 +109,7 @@ def verify(
 
     pem = read_file(root, MAX_PEM)
     with prefix_errors_with_path(root):
-        trusted_root = Root.from_pem(saved_text(pem).encode())
+        trusted_root = Root.from_pem(decode_text(pem, "the file").encode())
     document = read_file(file, 3 * MAX_DOCUMENT)
     with prefix_errors_with_path(file):
         document = _decode_attestation_file(document)
@@ -144,7 +145,7 @@ def _decode_attestation_file(raw: bytes) -> bytes:
     """
     if not raw.startswith(COSE_PREFIXES):
         try:
-            text = joined(saved_text(raw))
+            text = joined(decode_text(raw, "the file"))
             is_hex = HEX_COSE_PREFIX.match(text) is not None
             raw = saved_hex(text.encode()) if is_hex else saved_base64(text)
         except InvalidInput:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import codecs
 import importlib
 import importlib.util
 import sys
+import tokenize
 import traceback
 from contextlib import AbstractContextManager, redirect_stdout
 from importlib.machinery import SourceFileLoader
@@ -86,12 +86,14 @@ def import_user_module(location: str) -> ModuleType:
 def _import_from_file(path: Path) -> ModuleType:
     if not path.is_file():
         raise InvalidInput(f"{path}: no such file", hint="pass the path of a Python file")
-    with path.open("rb") as file:
-        if file.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
-            raise InvalidInput(
-                f"{path}: the file is saved as UTF-16, which Python does not read",
-                hint="save it as UTF-8",
-            )
+    try:
+        with tokenize.open(path) as file:
+            file.read()
+    except (SyntaxError, UnicodeDecodeError) as exc:
+        raise InvalidInput(
+            f"{path}: Python cannot decode the file",
+            hint="save it as UTF-8, not as UTF-16 or ANSI",
+        ) from exc
     _add_to_sys_path(path.resolve().parent)
     is_name_taken = path.stem in sys.modules or path.stem in sys.stdlib_module_names
     name = f"_app_{path.stem}" if is_name_taken else path.stem  # types.py must not hide `types`

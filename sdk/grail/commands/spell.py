@@ -17,8 +17,9 @@ from grail.commands.shared_options import Network, format_epilog, open_network, 
 from grail.commands.terminal import READ_EXITS, Json, emit
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.user_input.pasted_text import is_txid
-from grail.user_input.saved_files import decode_json_file, saved_hex, saved_text
+from grail.user_input.saved_files import decode_json_file, saved_hex
 from grail.user_input.short_repr import as_given
+from grail.user_input.text_files import decode_text
 
 if TYPE_CHECKING:
     from grail.bitcoin.tx import Tx
@@ -146,7 +147,7 @@ def _read_transactions(path: str) -> tuple[list[Tx], bool]:
 
     content = read_file(Path(path), MAX_FILE, TX_INPUT_HINT)
     try:
-        text = saved_text(content)
+        text = decode_text(content, "the file")
         document = decode_json_file(content) if text.lstrip().startswith(("{", "[")) else text
         raw_txs = [
             _decode_tx_hex(item)

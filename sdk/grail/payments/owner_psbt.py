@@ -21,13 +21,11 @@ from grail.payments.records import Outgoing
 from grail.protocol.requests.evidence import SigningRequest
 from grail.types import XOnlyKey
 from grail.user_input.saved_files import decode_json_file
+from grail.user_input.text_files import decode_text
 from grail.wallet.account import WatchOnlyAccount
 from grail.wallet.descriptors import SEPARATE_ADDRESS_ADVICE
 
 _SIGHASH_ALL = b"\x01"
-
-_JSON_STARTS = (b"{", b"\xef\xbb\xbf{", b"\xff\xfe{\x00")
-"""The first bytes of a JSON object in UTF-8, after a BOM, and as PowerShell saves it."""
 
 
 def list_owner_inputs(spends: Sequence[Spend], account: WatchOnlyAccount) -> list[int]:
@@ -97,10 +95,8 @@ def read_signed_psbt(answer: object) -> Psbt:
     """
     if isinstance(answer, bytearray | memoryview):
         answer = bytes(answer)
-    if isinstance(answer, str) and answer.lstrip("\ufeff \t\r\n").startswith("{"):
-        answer = answer.encode(errors="replace").lstrip()
-    if isinstance(answer, bytes) and answer.lstrip().startswith(_JSON_STARTS):
-        answer = decode_json_file(answer)
+    if isinstance(answer, str | bytes):
+        answer = _parse_if_json(answer)
     hint = "pass the signed PSBT in base64, hexadecimal or bytes; for a file, its content"
     if isinstance(answer, Mapping) and "psbt" not in answer:
         answer = answer.get("result") or answer  # JSON-RPC's envelope
@@ -112,6 +108,16 @@ def read_signed_psbt(answer: object) -> Psbt:
             f"got {type(answer).__name__}, expected a signed PSBT: nothing was sent", hint=hint
         )
     return psbt_file.read(answer)
+
+
+def _parse_if_json(answer: str | bytes) -> object:
+    """Return the JSON object that an answer holds, or else the answer itself."""
+    try:
+        text = answer if isinstance(answer, str) else decode_text(answer, "the PSBT")
+    except InvalidInput:  # a binary PSBT
+        return answer
+    text = text.lstrip("\ufeff \t\r\n")
+    return decode_json_file(text.encode(errors="replace")) if text.startswith("{") else answer
 
 
 def extract_witnesses(asked: Psbt, signed: Psbt) -> dict[int, Witness]:

@@ -1,37 +1,20 @@
-"""Decodes the files that people save: text, JSON, hex and Base64."""
+"""Decodes the files that people save: JSON, hex and Base64."""
 
 from __future__ import annotations
 
 import binascii
+import json
 from collections import Counter
 from collections.abc import Callable
 
 from grail.errors import InvalidInput
 from grail.user_input.pasted_text import joined
 from grail.user_input.short_repr import SHOWN, as_given
-
-# --------------------------------------------------------------------------- what is saved
-
-
-def saved_text(raw: bytes) -> str:
-    """Decode a text file as editors and shells save it: UTF-8 or UTF-16, with or without a BOM.
-
-    Raises `InvalidInput` if the bytes are not text.
-    """
-    import json
-
-    try:
-        return raw.decode(json.detect_encoding(raw))
-    except UnicodeDecodeError as exc:
-        raise InvalidInput(
-            f"got bytes that are not text ({raw[:8].hex(' ')} ...), expected UTF-8 or UTF-16",
-            hint="is it the right file?",
-        ) from exc
+from grail.user_input.text_files import decode_text
 
 
 def decode_json_file(raw: bytes, parse_float: Callable[[str], object] = float) -> object:
-    """Decode a JSON file in any encoding of `saved_text`. Raises `InvalidInput`."""
-    import json
+    """Decode a JSON file in any encoding of `decode_text`. Raises `InvalidInput`."""
 
     def reject_duplicate_keys(pairs: list[tuple[str, object]]) -> dict[str, object]:
         if len(mapping := dict(pairs)) < len(pairs):
@@ -41,7 +24,7 @@ def decode_json_file(raw: bytes, parse_float: Callable[[str], object] = float) -
             )
         return mapping
 
-    text = saved_text(raw)
+    text = decode_text(raw, "the file")
     try:
         return json.loads(text, object_pairs_hook=reject_duplicate_keys, parse_float=parse_float)
     except json.JSONDecodeError as exc:
@@ -57,7 +40,7 @@ def decode_json_file(raw: bytes, parse_float: Callable[[str], object] = float) -
 
 def saved_hex(raw: bytes) -> bytes:
     """Decode a file with hexadecimal text. Raises `InvalidInput`."""
-    text = joined(saved_text(raw))
+    text = joined(decode_text(raw, "the file"))
     try:
         return binascii.unhexlify(text.removeprefix("0x").removeprefix("0X"))
     except ValueError as exc:

@@ -31,7 +31,7 @@ from typing import Any, TypeGuard
 
 from grail import native
 from grail.errors import DecodeError, InvalidInput, NotCanonical, Truncated
-from grail.user_input.saved_files import saved_text
+from grail.user_input.text_files import decode_text
 from grail.zk.groth16 import Proved, check_key
 from grail.zk.r1cs import Constraint, R1cs, Terms
 
@@ -150,7 +150,7 @@ def _load_json(text: str | bytes, label: str) -> Any:
     if len(text) > MAX_JSON:
         raise DecodeError(f"{label}: got {len(text)} bytes of JSON, expected at most {MAX_JSON}")
     try:
-        text = saved_text(text) if isinstance(text, bytes) else text
+        text = decode_text(text, "the file") if isinstance(text, bytes) else text
         return json.loads(text.lstrip("\ufeff"), parse_float=_parse_int_or_float)
     except json.JSONDecodeError as exc:
         reason = f"{exc.msg}, line {exc.lineno}" if text.strip() else "it is empty"

@@ -89,3 +89,6 @@ def test_a_class_file_as_windows_saves_it(tmp_path):
     (tmp_path / "wide.py").write_text(source, "utf-16")
     with pytest.raises(InvalidInput, match="UTF-16"):
         load_app_class(f"{tmp_path / 'wide.py'}:Saved")
+    (tmp_path / "ansi.py").write_text(source + "# grün\r\n", "cp1252")
+    with pytest.raises(InvalidInput, match="UTF-8"):
+        load_app_class(f"{tmp_path / 'ansi.py'}:Saved")

@@ -174,6 +174,13 @@ def test_a_login_file_is_read_as_editors_save_it(tmp_path, encoding) -> None:
     assert anyio.run(check_node_requirements, node(handler, URL, tmp_path / "login")) == OURS
 
 
+def test_a_login_file_in_a_code_page_is_rejected_without_showing_the_password(tmp_path) -> None:
+    (login := tmp_path / "login").write_bytes(f"me:{SECRET}ö".encode("cp1252"))
+    message = refusal(Unavailable, node(answering(FIT), URL, login))
+    assert "UTF-8" in message
+    assert SECRET not in message
+
+
 @given(st.sampled_from(["http://", "", "//", "http:/"]), *[st.text("/?#@:[]% 1a", max_size=3)] * 2)
 def test_no_password_in_a_url_is_shown(scheme, before, after) -> None:
     try:

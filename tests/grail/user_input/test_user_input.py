@@ -15,7 +15,8 @@ from grail.types import OutPoint, Txid
 from grail.user_input.name_checks import at_a_glance, nearest
 from grail.user_input.pasted_text import address, outpoint, pasted, txid
 from grail.user_input.quantities import advice, at_least, parse_payment, whole
-from grail.user_input.saved_files import decode_json_file, saved_base64, saved_hex, saved_text
+from grail.user_input.saved_files import decode_json_file, saved_base64, saved_hex
+from grail.user_input.text_files import decode_text
 
 TXID = "0c143dc24f21ede1d1d9fc2a7ec2de30ccc36cf150942253009a9c00b80d8c03"
 ADDRESS = "bcrt1pewg03wppv79kg4zz3m5hveuehpef4ukrydn3yuzwrlfqq7dvrsjqhxtz78"
@@ -136,14 +137,35 @@ SAVED = {
 @pytest.mark.parametrize("kind", SAVED)
 def test_a_text_file_is_read_however_it_was_saved(kind: str) -> None:
     save = SAVED[kind]
-    assert json.loads(saved_text(save('{"TOK":\n "5"}'))) == {"TOK": "5"}
+    assert json.loads(decode_text(save('{"TOK":\n "5"}'), "the file")) == {"TOK": "5"}
     for text in ("00ff7a", "00ff7a\n", "0x00FF7A\n", '"00ff7a"', "00ff\n7a\n"):
         assert saved_hex(save(text)) == b"\x00\xff\x7a"
 
 
-def test_what_is_no_text_or_no_hexadecimal_is_named() -> None:
-    with pytest.raises(InvalidInput, match="bytes that are not text"):
-        saved_text(b"\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR")
+@pytest.mark.parametrize(
+    "raw",
+    [
+        "hunter2\nb\ngr\xfcn".encode("cp1252"),
+        b"\xef\xbb\xbfhunter2\nb\n\xfc",
+        "hunter2\nb\nc".encode("utf-16")[:-1],
+        b"\xfe\xff" + "hunter2\nb\nc".encode("utf-16-be")[:-1],
+    ],
+)
+def test_invalid_bytes_are_located_and_never_quoted(raw: bytes) -> None:
+    with pytest.raises(InvalidInput, match=r"^login\.txt .*line 3") as caught:
+        decode_text(raw, "login.txt")
+    assert "hunter2" not in repr(caught.value)
+    assert caught.value.__context__ is None
+    assert decode_text(raw, "login.txt", errors="replace").startswith("hunter2\nb\n")
+
+
+@given(st.text(st.characters(codec="utf-8", exclude_characters="\0\ufeff")))
+def test_any_text_is_decoded_as_it_was_saved(text: str) -> None:
+    for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-32"):
+        assert decode_text(text.encode(encoding), "the file") == text
+
+
+def test_what_is_not_hexadecimal_is_rejected() -> None:
     for raw in (b"xyz", b"012", b"00 zz"):
         with pytest.raises(InvalidInput, match="expected hexadecimal digits"):
             saved_hex(raw)
