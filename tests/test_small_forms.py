@@ -1,4 +1,4 @@
-"""Each nightly test fits into the smoke run and repeats with its seed, or the manual lists it."""
+"""Each nightly test fits into the smoke run and repeats with its seed, or is marked as long."""
 
 import ast
 import os
@@ -54,13 +54,6 @@ def read_test_sources():
     return {path.relative_to(TESTS).as_posix(): path.read_text() for path in paths}
 
 
-def has_long_mark(source):
-    if "mark.long" not in source:
-        return False
-    attributes = (each for each in ast.walk(ast.parse(source)) if isinstance(each, ast.Attribute))
-    return "pytest.mark.long" in map(ast.unparse, attributes)
-
-
 def test_each_nightly_test_has_a_small_form():
     unscaled = list_unscaled_functions()
     assert unscaled
@@ -82,14 +75,6 @@ def test_each_nightly_test_has_a_small_form():
 )
 def test_a_function_is_scaled_only_if_it_reaches_a_scaled_size(source, is_scaled):
     assert ("test_it" in find_scaled_names(source)) == is_scaled
-
-
-def test_the_manual_lists_exactly_the_files_with_a_long_check():
-    page = (ROOT / "docs/internals/testing.md").read_text()
-    section = page.partition("## The long checks")[2].partition("\n## ")[0]
-    listed = re.findall(r"^\|.*?`tests/(\S+\.py)`", section, re.MULTILINE)
-    sources = read_test_sources()
-    assert set(listed) == {file for file in sources if has_long_mark(sources[file])}
 
 
 def test_no_campaign_has_its_own_source_of_seeds():

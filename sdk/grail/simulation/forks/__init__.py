@@ -1,10 +1,5 @@
 """`grail.simulate(fork=net)`: a simulation that starts with the state of a network.
 
 Tokens, apps and owners keep their ids, so that hashes of them stay valid. The network's id is new,
-so that the network rejects each price and message that is signed for the fork.
-
-- `source.py`: what a fork remembers about its network.
-- `classes.py`: finds the Python class of each app.
-- `apps.py`: converts an app's state on the chain.
-- `loading.py`: builds the world, with its tokens, owners and balances.
+so that the network rejects each price and message that is signed for the fork. Start at `loading`.
 """
