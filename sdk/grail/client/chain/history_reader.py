@@ -71,7 +71,7 @@ async def history(
     rows = [*islice(iter_actions_at(app, iter_new_outpoints()), 1 if most == 0 else most)]
     height = next((row.height for row in rows if row.height is not None), None)
     result = AppHistory(reversed(rows[:most]))
-    result._bookmark = bookmark._replace(  # noqa: SLF001 -- a class of this module
+    result._bookmark = bookmark._replace(  # noqa: SLF001 -- hidden from users, who pass the history as `since`
         read=next(iter_new_outpoints(), bookmark.read),
         action=rows[0].txid if rows else bookmark.action,
         block=bookmark.block if height is None else (height, ledger.block(height)[0]),

@@ -1,4 +1,4 @@
-"""Runs a pool's action by its class, without sending it. `on_chain` can also run its circuits."""
+"""Runs a pool's action by its class, without sending it. A chain can also run its circuits."""
 
 from __future__ import annotations
 
