@@ -20,7 +20,7 @@ from reference_models import unique_apps
 
 from grail.contract.checks import sample_runs
 from grail.contract.checks.samples import MockAppResolver, Sample, SampledApp
-from grail.contract.execution import branches
+from grail.contract.execution import branches, class_strategies
 from grail.contract.execution.merging.plan import plans_by_layout
 from grail.contract.execution.plain.around import CallContext
 from grail.contract.execution.plain.outline import describe_without_circuits
@@ -206,7 +206,7 @@ def judge(seed, *, calls=12, unique=False, body=None):
     has_enums, merged = seed % 3 == 2, seed % 3 == 1
     module, random = module_of(seed, has_enums, body), Random(seed)
     if merged:
-        branches._merging_all.add(module.App)
+        class_strategies._merging_all.add(module.App)
     try:
         with warnings.catch_warnings(action="ignore"):
             traced = pooled_compiler._trace_app(module.App)
@@ -269,7 +269,7 @@ def judge_with_fallback(seed):
     trace = branches.find_execution_paths
 
     def trace_with_fallback(layout, name, **options):
-        fallback = branches._make_fallback_plan(layout)
+        fallback = branches._make_fallback_plan(layout, name)
         plans_by_layout.setdefault(layout, {}).setdefault(name, fallback)
         return trace(layout, name, **options)
 

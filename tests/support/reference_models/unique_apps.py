@@ -12,7 +12,7 @@ import uniqueness
 
 from grail.contract.app_class.utxo_classes import defaults_of, fields_of
 from grail.contract.circuits import zkapp
-from grail.contract.execution import branches
+from grail.contract.execution import class_strategies
 from grail.contract.pipeline import pooled_compiler
 
 GIVEN = re.compile(
@@ -67,8 +67,8 @@ def circuits(app, *, merged=False):
         warnings.simplefilter("ignore")
         if merged:
             app = type(app.__name__, (app,), {"__module__": app.__module__})
-            branches._merging_all.add(app)
-        rules = (compiling if merged else branches.retry_merged_if_too_large(compiling))(
+            class_strategies._merging_all.add(app)
+        rules = (compiling if merged else class_strategies.retry_on_failure(compiling))(
             app
         )._build_zkapp()
     fields = {*fields_of(app), "__own_address", "__own_token"} - {*defaults_of(app)}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import typing
 import warnings
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from types import MappingProxyType
 from typing import Any
@@ -52,6 +52,7 @@ from grail.contract.datatypes.values import (
     misused,
 )
 from grail.contract.language.powers import PowerSearch
+from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import OWN, FieldRef
 from grail.user_input.name_checks import check_alphabet
@@ -73,6 +74,8 @@ class Layout:
     """Set only for `sim.check()`, and only if the dependencies of all methods are known."""
     formats_values = False
     """Whether a trace has formatted a runtime value as a string."""
+    ignores_unused_enums = False
+    """Whether a method that uses none of `enums` is traced as in a class without them."""
     observed: list[tuple[object, object]] | None = None
     """The log of `tracer_checks.observations`, while its trace runs."""
 
@@ -153,17 +156,36 @@ class Layout:
         )
         return own_enums.union(*(Layout(app).enums for app in other_apps))
 
+    def may_use_enums(self, method: str) -> bool:
+        """Return whether a method, or `before`, may get a symbolic member of one of `enums`."""
+        if self.code.has_dynamic_lookup or self.is_open:
+            return True
+        functions = self.code.find_called_functions(method, "before")
+        names = {name for each in functions for name in summarize_bytecode(each.__code__).names}
+        other_apps = get_app_fields(self.app)
+        if any(Layout(other_apps[name]).enums for name in names & other_apps.keys()):
+            return True
+        prefixes = tuple(f"{name}_" for name in names)  # the items of a list are fields
+        types = self._list_types(
+            [getattr(self.app, method)], lambda name: f"{name}_".startswith(prefixes)
+        )
+        return any(hasattr(type_, "ENUM") for type_ in types)
+
     @cached_property
     def _types(self) -> list[Any]:
         methods = (self.app.start, *actions_of(self.app).values(), *questions_of(self.app).values())
+        return self._list_types(methods, lambda _: True)
+
+    def _list_types(self, methods: Iterable[Any], is_used: Callable[[str], bool]) -> list[Any]:
+        """Return the types of these methods' parameters and of the used fields, at any depth."""
         hints = [hint for method in methods for _, hint in parameters(method, self.app)]
         composites = [hint for hint in hints if isinstance(hint, ListType | messages.MessageType)]
         hints += [part for hint in composites for part in hint.parts]
-        hints += [hint for coin_class in self.classes for hint in fields_of(coin_class).values()]
-        for coin_class in self.classes:
-            hints += resolve_type_hints(coin_class).values()
-        for declared_map in maps_of(self.app).values():
-            hints += [*declared_map.keys, *declared_map.values, declared_map.form]
+        for fields in (*map(fields_of, self.classes), *map(resolve_type_hints, self.classes)):
+            hints += [hint for name, hint in fields.items() if is_used(name)]
+        for name, declared_map in maps_of(self.app).items():
+            if is_used(name):
+                hints += [*declared_map.keys, *declared_map.values, declared_map.form]
         with_arguments = (part for hint in hints for part in (hint, *typing.get_args(hint)))
         return list(iter_nested_types(with_arguments))
 

@@ -177,11 +177,11 @@ def test_a_deploy_after_a_check_forks_and_samples_for_itself(load):
     check_class(app := load())
     with (
         patch.object(MethodCache, "load", side_effect=AssertionError),
-        spy(branches, "_fork_or_else_merge") as forks,
+        spy(branches.TracedCall, "run") as runs,
         spy(same_meaning, "run_on_circuits") as samples,
     ):
         describe(app)
-    assert "count" in {call.args[1] for call in forks.mock_calls}
+    assert "count" in {call.args[1] for call in runs.mock_calls if call.args[0].plan is None}
     assert {call.args[1].name for call in samples.mock_calls} == {"deploy", "add", "count"}
 
 

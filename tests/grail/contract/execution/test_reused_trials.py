@@ -47,7 +47,7 @@ def compile_anew(monkeypatch):
 @pytest.mark.parametrize("name", BODIES)
 def test_the_id_is_that_of_a_new_trace(compile_anew, name):
     vk, merge_count = compile_anew(BODIES[name])
-    with patch.object(branches, "_keep_trial"):
+    with patch.object(branches, "_take_kept_trial", return_value=None):
         expected_vk, full_count = compile_anew(BODIES[name])
     assert vk == expected_vk
     if name in {"plain", "forks in a merged method", "removes keys"}:
