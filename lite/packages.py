@@ -25,7 +25,7 @@ KERNEL = ["micropip", "piplite", "ipykernel", "comm", "pyodide-kernel", "jedi", 
 """What JupyterLite's kernel needs. Pyodide loads it faster than the kernel's own installer."""
 
 DEPENDS = {
-    "grail-pro": "anyio bytecode cbor2 cloudpickle httpx mnemonic msgspec sniffio",
+    "grail-pro": "anyio bytecode cbor2 cloudpickle httpx mnemonic msgspec sniffio wcwidth",
     "anyio": "idna typing-extensions",
     "ipython": "decorator ipython-pygments-lexers matplotlib-inline prompt-toolkit pygments "
     "stack-data traitlets",

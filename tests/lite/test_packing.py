@@ -87,7 +87,7 @@ def test_no_lesson_leads_into_what_a_browser_lacks():
 
 NOT_IN_A_BROWSER = (
     "backports.zstd bip39-slip39 bitcoin-core-rpc btclib btclib-wallet cryptography ecc filelock "
-    "prometheus-client psutil segno starlette tqdm typer uvicorn"
+    "prometheus-client psutil pyelftools segno starlette tqdm typer uvicorn"
 )
 
 

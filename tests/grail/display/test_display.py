@@ -482,3 +482,20 @@ def test_a_result_shows_the_id_of_a_token_without_a_name_only_once():
     assert str(result).endswith(f"[1] {child}")
     assert "2 [1]" in result._repr_html_()
     assert f"[1] {markup(Id(child))}" in result._repr_html_()
+
+
+@pytest.mark.parametrize("name", ["東京都", "🚀🚀🚀", "Ko\u0308lner", "서울시"])
+def test_columns_line_up_by_the_width_of_their_characters(name: str) -> None:
+    """Each name takes six columns, as Lisbon does."""
+
+    def format_with(city: str) -> str:
+        return text_table([city, "votes", "note"], [[city, 1, "007"], ["Rio", 1_000, city]])
+
+    assert format_with(name) == format_with("Lisbon").replace("Lisbon", name)
+
+
+def test_sentences_of_wide_characters_are_wrapped_to_a_terminal() -> None:
+    def format_with(word: str) -> str:
+        return text_table(["", ""], [["note", " ".join([word] * 30)]])
+
+    assert format_with("서울시") == format_with("Lisbon").replace("Lisbon", "서울시")
