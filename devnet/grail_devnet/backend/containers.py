@@ -32,6 +32,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+import psutil
+
 from grail.storage.network_file import start_time
 from grail_devnet.aws import kms_service as key_service
 from grail_devnet.backend import bitcoind_process, relay, seccomp_filter
@@ -361,14 +363,13 @@ class ContainerBackend(ProcessBackend):
         self._unlearned.discard(name)
         relay_process = self._children[name]
         deadline = time.monotonic() + KILL_SECONDS
-        children_file = Path(f"/proc/{relay_process.pid}/task/{relay_process.pid}/children")
         while relay_process.poll() is None and time.monotonic() < deadline:
             try:
-                child_pids = children_file.read_text().split()
-            except OSError:
+                children = psutil.Process(relay_process.pid).children()
+            except psutil.NoSuchProcess:
                 continue
-            if child_pids:
-                pid = int(child_pids[0])
+            if children:
+                pid = children[0].pid
                 self._processes[name] = replace(
                     self._processes[name], pid=pid, started=start_time(pid) or 0
                 )

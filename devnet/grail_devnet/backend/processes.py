@@ -33,7 +33,6 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import resource
 import shutil
 import signal
 import socket
@@ -46,6 +45,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any, BinaryIO
+
+import psutil
 
 from grail.errors import InvalidInput, Unavailable
 from grail.storage.devnet_processes import PROCESSES_FILE as PROCESSES_FILE  # noqa: PLC0414
@@ -131,16 +132,16 @@ class Process:
     @property
     def memory(self) -> int:
         """The process's own memory and its part of shared memory, in bytes."""
-        with contextlib.suppress(OSError, ValueError, IndexError):
-            for line in Path(f"/proc/{self.pid}/smaps_rollup").read_text().splitlines():
-                if line.startswith("Pss:"):
-                    return int(line.split()[1]) * 1024
-        # An enclave without a sandbox forbids reading its memory map. So count its memory apart
-        # from files. Such an enclave is not forked, and shares none of that memory.
-        with contextlib.suppress(OSError, ValueError):
-            _size, resident, shared = Path(f"/proc/{self.pid}/statm").read_text().split()[:3]
-            return (int(resident) - int(shared)) * resource.getpagesize()
-        return 0
+        try:
+            process = psutil.Process(self.pid)
+            with contextlib.suppress(psutil.AccessDenied):
+                return int(process.memory_full_info().pss)
+            # An enclave without a sandbox forbids reading its memory map. So count its memory apart
+            # from files. Such an enclave is not forked, and shares none of that memory.
+            memory = process.memory_info()
+        except psutil.Error:
+            return 0
+        return int(memory.rss - memory.shared)
 
     def signal(self, number: signal.Signals) -> bool:
         """Send a signal to the process. Returns False if the process has ended.
@@ -673,8 +674,8 @@ def appended(log: Path) -> BinaryIO:
 def _read_program_name(pid: int) -> str:
     """Return the name of the program that a process runs, or an empty string if it has ended."""
     try:
-        return Path(f"/proc/{pid}/comm").read_text()
-    except OSError:
+        return str(psutil.Process(pid).name())
+    except psutil.Error:
         return ""
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -53,12 +52,15 @@ def read_manager(folder: Path) -> Manager | None:
 
 def read_process_state(pid: int, started: int) -> ProcessState:
     """Return the state of the process with this id and start time. A zombie is dead."""
-    is_paused = False
-    with suppress(OSError):
-        is_paused = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0] == b"T"
     if system.read_start_time(pid) != started:
         return "dead"
-    return "paused" if is_paused else "running"
+    import psutil  # a browser has neither psutil nor a devnet's processes
+
+    try:
+        status = psutil.Process(pid).status()
+    except psutil.NoSuchProcess:
+        return "dead"
+    return "paused" if status == psutil.STATUS_STOPPED else "running"
 
 
 def read_process_states(folder: Path) -> dict[str, ProcessState]:

@@ -128,7 +128,8 @@ def close_in_children(file: BinaryIO) -> None:
 def read_start_time(pid: int) -> int | None:
     """Return when a process started, in clock ticks since boot. None if it has ended.
 
-    On macOS, the result is 0 for every running process.
+    On macOS, the result is 0 for every running process. psutil's `create_time` cannot identify a
+    process here, since it changes when the system's clock is set.
     """
     if sys.platform != "linux":
         return 0 if pid > 0 and _is_process_alive(pid) else None
