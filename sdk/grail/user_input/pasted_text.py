@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
+from typing import TypeGuard
+from urllib.parse import parse_qsl
 
 from grail.errors import InvalidInput
 from grail.types import OutPoint, Txid
 from grail.user_input.short_repr import SHOWN
 
+_LINK_SCHEME = "bitcoin:"
 _TXID = re.compile(r"(?:0x)?([0-9a-f]{64})(?::(\d{1,10}))?", re.IGNORECASE)
 _QUOTES = "\"'`\u201c\u201d\u2018\u2019\u00ab\u00bb"
 _INVISIBLE_CHARACTERS = dict.fromkeys(map(ord, "\ufeff\u200b\u200c\u200d\u2060\u00ad\u200e\u200f"))
 """Invisible characters, which come with text that was copied from web pages, PDFs and chats."""
-
-
-# ------------------------------------------------------------------------- what is pasted
 
 
 def pasted(text: str) -> str:
@@ -58,18 +58,32 @@ def _parse_txid_and_vout(text: str, expected: str) -> tuple[Txid, int | None]:
     return Txid.from_hex(match[1]), None if match[2] is None else int(match[2])
 
 
+def is_payment_link(value: object) -> TypeGuard[str]:
+    """Whether a value is a `bitcoin:` link (BIP 21)."""
+    return isinstance(value, str) and joined(value).lower().startswith(_LINK_SCHEME)
+
+
+def split_payment_link(link: str) -> tuple[str, list[tuple[str, str]]]:
+    """Return the address of a `bitcoin:` link, and its parameters with names in lower case."""
+    target, _, query = joined(link)[len(_LINK_SCHEME) :].partition("?")
+    # A link that was copied from a page's HTML has &amp; between its parameters.
+    parameters = [
+        (name.lower().removeprefix("amp;"), value)
+        for name, value in parse_qsl(query, keep_blank_values=True)
+    ]
+    return target.strip("/"), parameters  # Windows adds a slash at the end
+
+
 def address(text: str) -> str:
     """Read an address, or the address in a `bitcoin:` link (BIP 21).
 
     `parse_bip21_amount` reads the link's amount. Raises `InvalidInput` if the link has a `req-`
     parameter, because BIP 21 forbids ignoring such parameters.
     """
-    target = joined(text)
-    if target[:8].lower() != "bitcoin:":
-        return target
-    target, _, query = target[8:].partition("?")
-    target = target.strip("/")  # Windows adds a slash at the end
-    if any(parameter.lower().startswith("req-") for parameter in query.split("&")):
+    if not is_payment_link(text):
+        return joined(text)
+    target, parameters = split_payment_link(text)
+    if any(name.startswith("req-") for name, _ in parameters):
         raise InvalidInput(
             f"unsupported payment link: got {text[:SHOWN]!r}, "
             "expected a link to an address and no more",

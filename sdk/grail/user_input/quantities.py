@@ -20,7 +20,12 @@ from grail.user_input.number_formats import (
     read_typed_number,
     remove_ambiguous_comma,
 )
-from grail.user_input.pasted_text import address, joined, pasted
+from grail.user_input.pasted_text import (
+    address,
+    is_payment_link,
+    pasted,
+    split_payment_link,
+)
 from grail.user_input.short_repr import MAX_PRINTED_BITS, SHOWN, as_given
 
 T = TypeVar("T")
@@ -254,11 +259,10 @@ def parse_bip21_amount(text: object) -> int | None:
 
     Raises `InvalidInput` unless the link has one amount, in BTC with a decimal point (BIP 21).
     """
-    link = joined(text) if isinstance(text, str) else ""
-    if link[:8].lower() != "bitcoin:":
+    if not is_payment_link(text):
         return None
-    pairs = (parameter.partition("=") for parameter in link.partition("?")[2].split("&"))
-    amounts = [value for key, _, value in pairs if key.lower().removeprefix("amp;") == "amount"]
+    _, parameters = split_payment_link(text)
+    amounts = [value for name, value in parameters if name == "amount"]
     if not amounts:
         return None
     if len(amounts) > 1 or not re.fullmatch(
@@ -283,7 +287,7 @@ def parse_payment(sats: object, to: T | str | None) -> tuple[int, T | str]:
     Raises `InvalidInput` if the amount differs from the link's, and `WrongArguments` if the amount
     or the payee is missing.
     """
-    if to is None and isinstance(sats, str) and joined(sats)[:8].lower() == "bitcoin:":
+    if to is None and is_payment_link(sats):
         sats, to = None, sats
     link_amount = parse_bip21_amount(to)
     if to is None or (sats is None and link_amount is None):

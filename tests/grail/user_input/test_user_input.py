@@ -118,6 +118,19 @@ def test_an_address_as_it_is_pasted(text: str) -> None:
     assert address(text) == ADDRESS
 
 
+@pytest.mark.parametrize("query", ["%72eq-x=1", "label=a&amp;req-x=1", "label=#1&REQ-x"])
+def test_a_required_parameter_is_found_however_it_is_escaped(query: str) -> None:
+    with pytest.raises(InvalidInput, match="unsupported"):
+        address(f"bitcoin:{ADDRESS}?{query}")
+
+
+@pytest.mark.parametrize(
+    "query", ["amount=0%2E5", "label=#1&amount=0.5", "a=%26amount=9&amount=.5"]
+)
+def test_the_amount_of_a_link_is_read_as_in_any_uri(query: str) -> None:
+    assert parse_payment(None, f"bitcoin:{ADDRESS}?{query}")[0] == 50_000_000
+
+
 def test_a_link_that_wants_more_than_an_address_says_is_refused() -> None:
     with pytest.raises(InvalidInput, match="a link to an address and no more"):
         address(f"bitcoin:{ADDRESS}?req-somethingyoudontunderstand=50")  # BIP 21's own example
