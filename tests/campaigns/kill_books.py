@@ -97,7 +97,7 @@ async def _books(net: Connection, wallets: Iterable[object]) -> Books:
 
 
 def _charmed(session: Session) -> list[Coin]:
-    view = session.ledger._view
+    view = session.ledger._mempool_view
     found = [session.ledger.coin(outpoint) for outpoint, coin in view.unspent() if coin.charms]
     return [coin for coin in found if coin is not None]
 

@@ -141,7 +141,9 @@ def test_a_list_reads_all_coins_once_and_describes_only_its_own_transactions(net
         bob.pay(sats, "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080")
     ledger = net.session.ledger
     with (
-        patch.object(ledger, "beside", wraps=ledger.beside) as scan,
+        patch.object(
+            ledger, "find_scripts_after_coins", wraps=ledger.find_scripts_after_coins
+        ) as scan,
         patch.object(summaries, "flow_of", wraps=summaries.flow_of) as describe,
     ):
         assert len(bob.history()) == 5

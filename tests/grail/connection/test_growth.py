@@ -123,7 +123,7 @@ def test_a_wallet_in_a_queue_watches_only_the_pool(
 def test_an_app_with_two_pools_is_refused(local: LocalConnection, app: Any) -> None:
     ledger = local.session.ledger
     [pool] = ledger.holders(app.contract.nft, kind=0)
-    coins = ledger._view.coins
+    coins = ledger._mempool_view.coins
     coins.add(replace(pool.outpoint, vout=99), coins.all[pool.outpoint])
     made = ledger._transactions[pool.outpoint.txid]
     ledger._transactions[made.txid] = replace(made, outputs=(pool.output,) * 100)
@@ -285,9 +285,9 @@ def test_other_wallets_are_not_read_to_create_or_to_pay_one(local: LocalConnecti
 def test_a_known_owner_is_found_without_reading_new_transactions(local: LocalConnection) -> None:
     alice, ledger = local.wallet("alice"), local.session.ledger
     assert ledger.owner_script(script_fe(alice.script)) == alice.script
-    bob, read = local.wallet("bob"), len(ledger._owners_of)
+    bob, read = local.wallet("bob"), len(ledger._owner_indexed_txids)
     assert ledger.owner_script(script_fe(alice.script)) == alice.script
-    assert len(ledger._owners_of) == read
+    assert len(ledger._owner_indexed_txids) == read
     assert ledger.owner_script(script_fe(bob.script)) == bob.script
 
 

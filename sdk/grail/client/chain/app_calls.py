@@ -578,7 +578,7 @@ async def _deploy_minter(
     vk = minter.compiled.vk
     local_trust.record_deploy(session, minter, OwnTokenMinter)
     owner = session.context().guard(Contract(identity_of(origin), app_vk)).script_pubkey
-    session.ledger.meet(owner)
+    session.ledger.add_owner_script(owner)
     app = AsyncDeployedApp(session, minter, Contract(bytes(32), vk))
     arguments = Arguments((), {"owner": script_fe(owner)})
     operation = await app.call(wallet, DEPLOY, arguments, fee_limit=fee_limit, slippage=0)

@@ -89,7 +89,7 @@ class AppReader:
             description,
             self.labels,
             self._resolve_payee_script,
-            session.ledger.meet,
+            session.ledger.add_owner_script,
             is_token,
             list_tokens=self.list_amount_tokens,
             read_state=self._read_stored_state,
@@ -176,7 +176,7 @@ class AppReader:
             self.session, owners.find_app_by_name(self.session, payee) or payee
         )
         script = app_script or self.session.payee(cast(Payee, payee))
-        self.session.ledger.meet(script)
+        self.session.ledger.add_owner_script(script)
         return script
 
     # ---- state on the chain

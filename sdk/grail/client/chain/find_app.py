@@ -86,7 +86,7 @@ async def find_app(
     with suppress(InvalidInput):
         related_apps.warn_of_old_callees(session, handle.now())
     for script in session.known_apps.owners(contract.vk):
-        session.ledger.meet(script)
+        session.ledger.add_owner_script(script)
     if await anyio.to_thread.run_sync(hides_public_seed, handle.description.compiled):
         warn_once(UserWarning(broken_apps.explain_forgeable_proofs(handle.name)), stacklevel=2)
     elif app is not None and lookalikes.has_unchecked_keys(session, handle.description, contract):

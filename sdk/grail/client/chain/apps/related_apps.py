@@ -112,7 +112,7 @@ async def fetch_description(
     if session.known_apps.get_description(contract.vk) is None:
         await session.known_apps.fetch_description(bundle, hosts)
     for script in session.known_apps.owners(contract.vk):
-        session.ledger.meet(script)
+        session.ledger.add_owner_script(script)
     return await anyio.to_thread.run_sync(load_description, session, contract)
 
 
