@@ -24,7 +24,7 @@ def soname(raw: bytes) -> str | None:
         for segment in library.iter_segments():
             if isinstance(segment, DynamicSegment):
                 for tag in segment.iter_tags("DT_SONAME"):
-                    return str(tag.soname)
+                    return str(tag.soname)  # type: ignore[attr-defined]  # set at run time
     except ELFError as exc:
         raise DecodeError(f"shared library: corrupt: {exc}") from exc
     return None
