@@ -200,7 +200,7 @@ class Traced:
             branches.enable_merging(layout, "run")
             found = branches.find_execution_paths(layout, "run", trial=not proven)
         else:
-            with mock.patch.object(branches, "MAX_WAYS", MOST_FORKED):
+            with mock.patch.object(branches, "MAX_PATHS", MOST_FORKED):
                 found = branches._trace_all_list_lengths(layout, "run", trial=True)
         shapes = [each.shape for each in maps_of(app).values()]
         runs = [("run", call.recorder) for call in branches.list_successful_calls(found)]
@@ -221,7 +221,7 @@ class Traced:
         }
         if proven:
             ways = [replace(w, action="run") if w.answers in self.circuits else w for w in ways]
-        self.run = replace(whole.methods["run"], ways=tuple(ways))
+        self.run = replace(whole.methods["run"], paths=tuple(ways))
         self.whole = replace(whole, journal=layout.journal, coins=coins, methods={"run": self.run})
 
     @cached_property
@@ -238,7 +238,7 @@ class Traced:
         if failed is None:
             return ending, outcome
         # A path that refuses all calls has no circuit, so its fork gets the blame.
-        return ending, None if failed in outcome.way.questions else outcome.way.claim_at(
+        return ending, None if failed in outcome.way.branch_constraints else outcome.way.claim_at(
             failed
         ).line
 
@@ -275,7 +275,7 @@ def compare(app, counts, *, proven=False, calls=CALLS, searched=1, seed=0, given
     try:
         merged = Traced(app, merged=True, proven=proven)
     except InvalidInput as error:
-        if forked is not None and len(forked.circuits) <= branches.MAX_WAYS:
+        if forked is not None and len(forked.circuits) <= branches.MAX_PATHS:
             raise AssertionError(f"only forked: {error}") from None
         counts["methods that do not compile"] += 1
         return None

@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 from reference_models import serial_judge
 
 import grail
-from grail.contract.execution.branches import TooManyWays
+from grail.contract.execution.branches import TooManyPaths
 from grail.draft import other_apps
 from grail.errors import InvalidInput, Refused, TooLarge, Unsatisfied
 
@@ -324,7 +324,7 @@ def play(seed, transactions, *, simulated_too=True, interfaces=False):
         classes = _imported(source, folder)
         try:
             networks = [Played(net, classes, wiring)]
-        except (TooManyWays, TooLarge):
+        except (TooManyPaths, TooLarge):
             return Counter(["a system that is too large"])
         networks += [Played(grail.simulate(), classes, wiring)] if simulated_too else []
         for _ in range(transactions):

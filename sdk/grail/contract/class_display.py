@@ -18,11 +18,11 @@ from typing import Annotated, Any, get_args, get_origin
 
 from grail.contract.app_class.utxo_classes import (
     KEPT,
-    Pooled,
+    MainUtxo,
     actions_of,
     is_static,
     is_undeployed,
-    questions_of,
+    view_methods_of,
 )
 from grail.contract.datatypes.declarations.class_signature import iter_field_parameters
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
@@ -41,10 +41,10 @@ _PUBLIC_TYPE_NAMES: dict[object, str] = {U64: "U64", U128: "U128", I64: "I64"}
 class ClassCard:
     """The `_repr_html_` of apps. IPython calls it on a class only if it is a bound method."""
 
-    def __get__(self, instance: Pooled | None, app: type[Pooled]) -> Callable[[], str]:
+    def __get__(self, instance: MainUtxo | None, app: type[MainUtxo]) -> Callable[[], str]:
         """Return the card's method, unless a mixin that follows `PooledApp` has its own."""
         subject = app if instance is None else instance
-        return getattr(super(Pooled, subject), "_repr_html_", MethodType(_render_card, subject))
+        return getattr(super(MainUtxo, subject), "_repr_html_", MethodType(_render_card, subject))
 
 
 class _ValueFormatter(reprlib.Repr):
@@ -78,13 +78,13 @@ class _ValueFormatter(reprlib.Repr):
 _format_value = _ValueFormatter().repr
 
 
-def format_undeployed_app(app: Pooled) -> str:
+def format_undeployed_app(app: MainUtxo) -> str:
     """Return a text such as `Exchange(btc=zkBTC, fee=30)`."""
     values = ", ".join(f"{name}={text}" for name, text in _format_given_values(app).items())
     return f"{type(app).__name__}({values})"
 
 
-def _format_given_values(app: Pooled) -> dict[str, str]:
+def _format_given_values(app: MainUtxo) -> dict[str, str]:
     """Format what an instance was given. Seals and arguments of `start` may be secret."""
     fields = _list_fields(type(app))
     values = dict(vars(app)["_given"]) if is_undeployed(app) else {}
@@ -98,7 +98,7 @@ def _format_given_values(app: Pooled) -> dict[str, str]:
     }
 
 
-def _list_fields(app: type[Pooled]) -> dict[str, inspect.Parameter]:
+def _list_fields(app: type[MainUtxo]) -> dict[str, inspect.Parameter]:
     hidden_names = {*KEPT, *source.APP_HOOKS}
     fields = {field.name: field for field in iter_field_parameters(app, hidden_names)}
     with suppress(Exception):  # an annotation with a mistake can raise anything
@@ -134,11 +134,11 @@ def _describe_method(name: str, method: Callable[..., object], skipped: int) -> 
     return MethodHelp(name, types, method.__doc__ or "")
 
 
-def _render_card(app: Pooled | type[Pooled]) -> str:
+def _render_card(app: MainUtxo | type[MainUtxo]) -> str:
     return card.render("app", partial(_iter_card_parts, app))
 
 
-def _iter_card_parts(app: Pooled | type[Pooled]) -> Iterator[Html]:
+def _iter_card_parts(app: MainUtxo | type[MainUtxo]) -> Iterator[Html]:
     app_class = app if isinstance(app, type) else type(app)
     name = app_class.__name__
     badge = card.badge("app class") if app is app_class else card.badge("not deployed", "warn")
@@ -154,7 +154,7 @@ def _iter_card_parts(app: Pooled | type[Pooled]) -> Iterator[Html]:
     yield render_methods("Actions", actions)
     views = [
         _describe_method(name, method, skipped=0 if is_static(app_class, name) else 1)
-        for name, method in questions_of(app_class).items()
+        for name, method in view_methods_of(app_class).items()
     ]
     yield render_methods("View methods", views)
     yield _render_deploy(app_class)
@@ -184,7 +184,7 @@ def _render_field(field: inspect.Parameter, given: str | None) -> tuple[Html, st
     return label, join(text, tag("small", "default"), separator=" ")
 
 
-def _render_deploy(app: type[Pooled]) -> Html:
+def _render_deploy(app: type[MainUtxo]) -> Html:
     names = [name for name, field in _list_fields(app).items() if _is_required(field)]
     constructor = source.unwrap_function(inspect.getattr_static(app, "__init__"))
     if constructor and source.is_outside_sdk(constructor) and not source.is_generated(constructor):

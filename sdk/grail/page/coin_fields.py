@@ -87,7 +87,7 @@ class CoinChoices:
 
 def _is_open(method: Method) -> bool:
     return method.is_action and not any(
-        isinstance(path, ExecutionPath) and Name.SIGNER in path.reads for path in method.ways
+        isinstance(path, ExecutionPath) and Name.SIGNER in path.reads for path in method.paths
     )
 
 

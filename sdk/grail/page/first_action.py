@@ -25,5 +25,5 @@ def _collect_coin_kinds(action: Method) -> set[str]:
 
 
 def _has_coin_output(action: Method) -> bool:
-    paths = (path for path in action.ways if isinstance(path, ExecutionPath))
+    paths = (path for path in action.paths if isinstance(path, ExecutionPath))
     return any(coin.kind for path in paths for coin in path.coins)  # 0 is the main UTXO

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from grail.contract.app_class.interfaces.signatures import find_child_classes
-from grail.contract.app_class.utxo_classes import Pooled, get_app_fields
+from grail.contract.app_class.utxo_classes import MainUtxo, get_app_fields
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.own_tokens.fields import MINTER
 from grail.protocol.charms.app import Contract
@@ -92,7 +92,7 @@ def _iter_direct_members(
                 yield FamilyMember(role, (*parent.path, name), vk, contract, parent, index)
 
 
-def list_family_classes(app: type[Pooled]) -> list[type[Pooled]]:
+def list_family_classes(app: type[MainUtxo]) -> list[type[MainUtxo]]:
     """Return an app's class, and then those of its family, each once and after its parent."""
     queue = [app]
     for app_class in queue:
@@ -103,7 +103,7 @@ def list_family_classes(app: type[Pooled]) -> list[type[Pooled]]:
     return queue
 
 
-def find_member_classes(app: type[Pooled], member: FamilyMember) -> list[type[Pooled]]:
+def find_member_classes(app: type[MainUtxo], member: FamilyMember) -> list[type[MainUtxo]]:
     """Return the classes that a member should have. Two children may have the same name."""
     if member.parent is None:
         return [app]

@@ -49,9 +49,9 @@ def test_an_id_does_not_depend_on_an_earlier_search(monkeypatch, is_hidden):
         monkeypatch.setattr(pooled_compiler, "summarize_version", lambda _: None)
     limits = [1, 2, 3, 4]
     app = define_tiers(limits)
-    assert len(describe(app).methods["add"].ways) == 1
+    assert len(describe(app).methods["add"].paths) == 1
     del limits[1:]
-    assert len(describe(app).methods["add"].ways) == 2
+    assert len(describe(app).methods["add"].paths) == 2
     assert describe(app).compiled.vk == describe(define_tiers([1])).compiled.vk
 
 

@@ -249,4 +249,4 @@ def test_more_orders_than_there_are_ways_are_refused_by_their_number() -> None:
     method = Compiled(f"{ORDERS}        for order in orders:\n            self.x += 1\n")
     ends = [way.message for way in method.found if isinstance(way, FailingPath)]
     assert ends == ["8 of Order at once, at most"]
-    assert len(method.ways) == 8
+    assert len(method.paths) == 8

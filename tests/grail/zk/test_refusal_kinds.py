@@ -138,7 +138,7 @@ def test_an_overdraft_keeps_its_kind_and_is_explained_in_the_hint():
 
 
 def test_the_shipped_pool_has_no_range_check_without_a_kind():
-    ways = (way for method in describe(grail.Pool).methods.values() for way in method.ways)
+    ways = (way for method in describe(grail.Pool).methods.values() for way in method.paths)
     claims = [claim for way in ways for claim in getattr(way, "claims", ())]
     checks = [c for c in claims if re.search("does not fit|below zero|division", c.message)]
     assert {c.kind for c in checks} == {"overflow", "underflow", "division"}

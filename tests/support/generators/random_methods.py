@@ -32,7 +32,7 @@ class Written:
                 self.method = Compiled(self.head + source)
             except InvalidInput:  # such as a division by nothing, or too many ways
                 continue
-            if self.method.ways:
+            if self.method.paths:
                 return
 
     def call(self, random: Random, calls: int) -> Counter[str]:

@@ -210,7 +210,7 @@ def judge(seed, *, calls=12, unique=False, body=None):
     try:
         with warnings.catch_warnings(action="ignore"):
             traced = pooled_compiler._trace_app(module.App)
-    except branches.TooManyWays:
+    except branches.TooManyPaths:
         return "too many paths"
     except InvalidInput as error:
         if not any(limit in str(error) for limit in ("has room for", "writes maps more than")):
@@ -225,7 +225,7 @@ def judge(seed, *, calls=12, unique=False, body=None):
     ways = tuple(describe_view_paths(layout, traced.action_paths["act"]))
     app, method = (
         SampledApp(CompiledClass(layout, described)),
-        replace(described.methods["act"], ways=ways),
+        replace(described.methods["act"], paths=ways),
     )
     empty = columns(module.Rec())
 

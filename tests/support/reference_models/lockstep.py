@@ -16,7 +16,7 @@ from scenarios.risks import accept_all_risks
 
 import grail
 from grail.contract.app_class.parameters import parameters
-from grail.contract.app_class.utxo_classes import actions_of, coins_of, questions_of
+from grail.contract.app_class.utxo_classes import actions_of, coins_of, view_methods_of
 from grail.contract.datatypes.declarations.list_parameters import ListType
 from grail.errors import GrailError, Unsatisfied
 
@@ -134,7 +134,7 @@ class Lockstep:
     def step(self):
         """Make one call, or ask one question, on both networks."""
         random, actions = self.random, actions_of(self.app_class)
-        methods = actions if random.random() < 0.85 else questions_of(self.app_class) or actions
+        methods = actions if random.random() < 0.85 else view_methods_of(self.app_class) or actions
         name, who = random.choice([*methods]), random.choice(self.people)
         given = [self._argument(*each) for each in parameters(methods[name], self.app_class)]
         blocks, results = random.choice((1, 1, 1, 2, 30)), []

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping
 from typing import Any, Protocol
 
 from grail.client.arguments.amount_tokens import AmountTokens
-from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.composites import SignedMessageType
 from grail.contract.datatypes.abi.flat_fields import flatten_value
@@ -39,7 +39,7 @@ class FieldReader(Protocol):
 
 def get_app_class_name(app: object) -> str | None:
     """Return the name of an app's class, or None for anything else, such as a deployed app."""
-    return app.__name__ if isinstance(app, type) and issubclass(app, Pooled) else None
+    return app.__name__ if isinstance(app, type) and issubclass(app, MainUtxo) else None
 
 
 def derive_public_key(secret: bytes) -> str:

@@ -472,7 +472,7 @@ class AppReader:
         except Unsatisfied as exc:
             reads_sender = any(
                 isinstance(path, ExecutionPath) and Name.SIGNER in path.reads
-                for path in method.ways
+                for path in method.paths
             )
             circumstance = (
                 "without a sender" if reads_sender else "now, so the app refuses every action"
@@ -520,7 +520,7 @@ class AppReader:
         views = self.views(chain)
         for name, method in self.description.methods.items():
             takes_coin = method.is_about(coin.handle.kind)
-            returns_value = any(getattr(path, "answer", None) is not None for path in method.ways)
+            returns_value = any(getattr(path, "answer", None) is not None for path in method.paths)
             if takes_coin and returns_value and name not in coin.fields:
                 results[name] = None
                 with suppress(Unsatisfied):

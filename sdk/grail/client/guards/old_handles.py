@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sys
 
-from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.execution.plain.summary import summarize_class
 from grail.display import notebook
 
@@ -19,7 +19,7 @@ LastNote = tuple[int, str]
 class DeployedClass:
     """A class as it was when it was deployed."""
 
-    def __init__(self, app: type[Pooled]) -> None:
+    def __init__(self, app: type[MainUtxo]) -> None:
         self._app = app
         self.summary = summarize_class(app)
         self._was_named = self._look_up_by_name() is app

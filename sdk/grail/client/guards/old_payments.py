@@ -79,7 +79,7 @@ def find_unconstrained_actions(
 
 
 def _iter_action_paths(app: Description) -> Iterable[ExecutionPath]:
-    paths = (path for method in app.methods.values() for path in method.ways)
+    paths = (path for method in app.methods.values() for path in method.paths)
     return (path for path in paths if isinstance(path, ExecutionPath) and path.action)
 
 

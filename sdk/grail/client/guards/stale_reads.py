@@ -51,7 +51,9 @@ def _find_compiler_bugs(app: AppOnChain) -> Iterator[str]:
 
 
 def _list_paths(app: AppOnChain, method: str) -> list[ExecutionPath]:
-    return [path for path in app.description.method(method).ways if isinstance(path, ExecutionPath)]
+    return [
+        path for path in app.description.method(method).paths if isinstance(path, ExecutionPath)
+    ]
 
 
 class _PathRun(NamedTuple):

@@ -10,7 +10,7 @@ from grail.client.exchanges.market import COARSE_UNITS, Quotes, Run
 from grail.client.orders.fill_size import count_fill_values
 from grail.client.orders.reader import TOKEN_FIELDS
 from grail.contract.app_class.interfaces.signatures import uses_app_values
-from grail.contract.execution.merging.running import TooManyWays
+from grail.contract.execution.merging.running import TooManyPaths
 from grail.contract.language.over_limit import OverLimit
 from grail.contract.pooled_app import PooledApp
 from grail.errors import GrailError, InvalidInput
@@ -86,7 +86,7 @@ def explain_compile_error(app: type, error: InvalidInput) -> InvalidInput:
     """Reword the error of a desk's class, whose source the user cannot edit. Others stay."""
     if not isinstance(app, DeskClass):
         return error
-    if isinstance(error, TooManyWays):
+    if isinstance(error, TooManyPaths):
         reason = "its trade has too many execution paths, and a fill needs a circuit for each"
     elif uses_app_values(app.exchange_class):
         reason = _INTERFACE_REASON

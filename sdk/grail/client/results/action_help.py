@@ -83,7 +83,7 @@ def _format_docstring(method: Method, example: str) -> str:
 def _list_require_messages(method: Method) -> list[str]:
     """Return the messages of the app's own rules, without those of the compiler's checks."""
     messages = []
-    for path in method.ways:
+    for path in method.paths:
         if isinstance(path, FailingPath):
             messages.append(path.message)
         else:

@@ -23,7 +23,7 @@ from typing import NoReturn
 
 from grail.contract.app_class.utxo_classes import (
     Held,
-    Pooled,
+    MainUtxo,
     classes_in,
     current_traced_call,
     fields_of,
@@ -69,7 +69,7 @@ class Escrow(Held):
         )
 
 
-def escrow_class(app: type[Pooled]) -> type[Escrow] | None:
+def escrow_class(app: type[MainUtxo]) -> type[Escrow] | None:
     """Return the app's class of escrows, or None.
 
     An app has at most one such class. An escrow's address does not depend on its class, so an

@@ -13,19 +13,19 @@ from types import CodeType
 from weakref import WeakKeyDictionary
 
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import Pooled, collect_app_code, maps_of
+from grail.contract.app_class.utxo_classes import MainUtxo, collect_app_code, maps_of
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.maps.declared import Declared
 from grail.contract.datatypes.maps.recorder import Recorder
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection.instructions import summarize_bytecode
 
-_trace_results: WeakKeyDictionary[type[Pooled], tuple[list[CodeType], Collection[str]]] = (
+_trace_results: WeakKeyDictionary[type[MainUtxo], tuple[list[CodeType], Collection[str]]] = (
     WeakKeyDictionary()
 )
 """For each class, its code at its last trace, and the maps that must remove keys."""
 
-_soft_deletes: WeakKeyDictionary[type[Pooled], dict[str, tuple[str, int]]] = WeakKeyDictionary()
+_soft_deletes: WeakKeyDictionary[type[MainUtxo], dict[str, tuple[str, int]]] = WeakKeyDictionary()
 """For each class, the maps in which a deleted key stays, each with a line that deletes."""
 
 _maps_by_layout: WeakKeyDictionary[Layout, dict[str, Declared]] = WeakKeyDictionary()
@@ -68,14 +68,14 @@ def resolve_maps(layout: Layout, removing: Collection[str] | None = None) -> dic
     return resolved
 
 
-def list_plain_maps(app: type[Pooled]) -> list[str]:
+def list_plain_maps(app: type[MainUtxo]) -> list[str]:
     """Return the maps for which only a trace tells whether they remove keys."""
     shapes = (declaration.shape for declaration in maps_of(app).values())
     return [shape.name for shape in shapes if not shape.is_set and not shape.removes]
 
 
 def record_trace(
-    app: type[Pooled], runs: Sequence[Recorder], undecided: Collection[str] = ()
+    app: type[MainUtxo], runs: Sequence[Recorder], undecided: Collection[str] = ()
 ) -> None:
     """Remember the result of a trace. The maps that it has left `undecided` remove keys."""
     if maps_of(app):
@@ -87,12 +87,12 @@ def record_trace(
         }
 
 
-def list_removing_maps(app: type[Pooled]) -> list[str]:
+def list_removing_maps(app: type[MainUtxo]) -> list[str]:
     """Return the maps that must remove keys, by the last trace of a class."""
     return sorted(_trace_results.get(app, ([], ()))[1])
 
 
-def restore_removing_maps(app: type[Pooled], removing: Collection[str]) -> None:
+def restore_removing_maps(app: type[MainUtxo], removing: Collection[str]) -> None:
     """Adopt what another process has traced. A simulation still traces the class itself."""
     if list_removing_maps(app) != sorted(removing):
         _trace_results[app] = [], frozenset(removing)
@@ -109,7 +109,7 @@ def find_soft_deletes(code: AppCode) -> Iterator[Doubt]:
         )
 
 
-def trace_if_deleting(app: type[Pooled], trace: Callable[[type[Pooled]], object]) -> None:
+def trace_if_deleting(app: type[MainUtxo], trace: Callable[[type[MainUtxo]], object]) -> None:
     """Have a class traced if it may delete from a map, unless this code has been traced before.
 
     If the compiler refuses the class, it has no id to keep, and all its maps remove keys.
@@ -128,7 +128,7 @@ def trace_if_deleting(app: type[Pooled], trace: Callable[[type[Pooled]], object]
             _soft_deletes[app] = {}
 
 
-def _list_code_objects(app: type[Pooled]) -> list[CodeType]:
+def _list_code_objects(app: type[MainUtxo]) -> list[CodeType]:
     return [function.__code__ for function in collect_app_code(app).reachable]
 
 

@@ -16,7 +16,7 @@ from grail.contract.app_class.utxo_classes import (
     PRIVATE_NAMES,
     Guarded,
     Held,
-    Pooled,
+    MainUtxo,
     actions_of,
     coins_in,
     collect_app_code,
@@ -26,8 +26,8 @@ from grail.contract.app_class.utxo_classes import (
     get_stored_types,
     get_unused_token_names,
     maps_of,
-    questions_of,
     refresh_class_caches,
+    view_methods_of,
 )
 from grail.contract.circuits.action_spec import FieldType, Kind
 from grail.contract.datatypes.composites.packed import (
@@ -80,7 +80,10 @@ class Layout:
     """The log of `tracer_checks.observations`, while its trace runs."""
 
     def __init__(
-        self, app: type[Pooled], journal: Journal | None = None, own: Collection[str] | None = None
+        self,
+        app: type[MainUtxo],
+        journal: Journal | None = None,
+        own: Collection[str] | None = None,
     ) -> None:
         """`own` and `journal` add hidden fields. Raises `InvalidInput` for a reserved name."""
         refresh_class_caches(app)
@@ -173,7 +176,11 @@ class Layout:
 
     @cached_property
     def _types(self) -> list[Any]:
-        methods = (self.app.start, *actions_of(self.app).values(), *questions_of(self.app).values())
+        methods = (
+            self.app.start,
+            *actions_of(self.app).values(),
+            *view_methods_of(self.app).values(),
+        )
         return self._list_types(methods, lambda _: True)
 
     def _list_types(self, methods: Iterable[Any], is_used: Callable[[str], bool]) -> list[Any]:
@@ -213,8 +220,8 @@ TAKEN = frozenset(
 """Attributes of every deployed app, such as `market.state`. The app's methods need other names."""
 
 
-def _check_names(app: type[Pooled]) -> None:
-    methods = {**actions_of(app), **questions_of(app)}
+def _check_names(app: type[MainUtxo]) -> None:
+    methods = {**actions_of(app), **view_methods_of(app)}
     classes = (app, *coins_in(app))
     names = [*methods, *(name for method in methods.values() for name in names_of(method))]
     for coin_class in classes:
@@ -233,21 +240,21 @@ def find_reserved_names(coin_class: type[Held]) -> Iterator[tuple[type, str, Inv
     """Yield each member with a reserved name: its declaring class, its name and an error."""
     hint = "choose another name"
     for base in coin_class.__mro__:
-        if base in {Held, Guarded, Pooled}:
+        if base in {Held, Guarded, MainUtxo}:
             break
         fields = get_own_annotations(base).keys()
         redefined = (KEPT | PRIVATE_NAMES | {"holds"}) & {*vars(base), *fields}
         for name in sorted(redefined):
             message = f"{base.__name__}.{name} is maintained by the SDK"
             yield base, name, InvalidInput(message, hint=hint)
-    if not issubclass(coin_class, Pooled):
+    if not issubclass(coin_class, MainUtxo):
         return
     for name in ("start", "before"):
         owner = next((base for base in coin_class.__mro__ if name in vars(base)), None)
         if owner and not callable(getattr(owner, name)) and name not in get_own_annotations(owner):
             message = f"{owner.__name__}.{name}: this constant would hide a built-in method"
             yield owner, name, InvalidInput(message, hint=hint)
-    methods = (*actions_of(coin_class), *questions_of(coin_class))
+    methods = (*actions_of(coin_class), *view_methods_of(coin_class))
     for name in sorted(TAKEN.intersection(methods)):
         message = (
             f"{coin_class.__name__}.{name}: every deployed app already has an attribute {name!r}"

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 from grail.contract.app_class.utxo_classes import (
     Guarded,
     Held,
-    Pooled,
+    MainUtxo,
     attributes_of,
     coins_in,
     coins_of,
@@ -60,7 +60,7 @@ class ParameterGroup(NamedTuple):
 
 
 def find_parameter_groups(
-    method: Callable[..., object], app: type[Pooled], flat_names: Collection[str]
+    method: Callable[..., object], app: type[MainUtxo], flat_names: Collection[str]
 ) -> dict[str, ParameterGroup]:
     """Return a method's groups by name. `flat_names` has the names of its `parameters`."""
     declared = names_of(method)
@@ -102,7 +102,7 @@ def _is_coin_type(hint: object) -> bool:
     return all(isinstance(t, type) and issubclass(t, Held) and not is_app_type(t) for t in types)
 
 
-def parameters(method: Callable[..., object], app: type[Pooled]) -> Iterator[tuple[str, Any]]:
+def parameters(method: Callable[..., object], app: type[MainUtxo]) -> Iterator[tuple[str, Any]]:
     """Yield the parameters that a caller gives, with their types. `self` and `tx` are left out.
 
     The type of a list of values is a `ListType`, and that of a signed message a `MessageType`.
@@ -123,7 +123,7 @@ def parameters(method: Callable[..., object], app: type[Pooled]) -> Iterator[tup
         yield from items.items()
 
 
-def list_parameter_names(method: Callable[..., object], app: type[Pooled]) -> Sequence[str]:
+def list_parameter_names(method: Callable[..., object], app: type[MainUtxo]) -> Sequence[str]:
     """Return the names of a method's `parameters`. Raises `InvalidInput` if it lacks `tx`."""
     names = names_of(method)
     types = get_own_annotations(method)
@@ -139,7 +139,7 @@ def list_parameter_names(method: Callable[..., object], app: type[Pooled]) -> Se
     return names[implicit_count:]
 
 
-def find_private_parameters(method: Callable[..., object], app: type[Pooled]) -> list[str]:
+def find_private_parameters(method: Callable[..., object], app: type[MainUtxo]) -> list[str]:
     """Return the names of the `parameters` that are declared `Private`."""
     names: list[str] = []
     for name in list_parameter_names(method, app):
@@ -154,7 +154,7 @@ def find_private_parameters(method: Callable[..., object], app: type[Pooled]) ->
     return names
 
 
-def is_declared_private(function: Callable[..., object], app: type[Pooled], name: str) -> bool:
+def is_declared_private(function: Callable[..., object], app: type[MainUtxo], name: str) -> bool:
     """Return whether the annotation of a parameter has `Private`. Raises `InvalidInput`."""
     if isinstance(get_own_annotations(function).get(name), type):  # the usual case, and quick
         return False
@@ -162,7 +162,7 @@ def is_declared_private(function: Callable[..., object], app: type[Pooled], name
 
 
 def _evaluate_annotation(
-    method: Callable[..., object], app: type[Pooled], name: str, *, include_extras: bool = False
+    method: Callable[..., object], app: type[MainUtxo], name: str, *, include_extras: bool = False
 ) -> Any:
     types = get_own_annotations(method)
     if name not in types:
@@ -177,7 +177,7 @@ def _evaluate_annotation(
     return resolve_type_hints(holder, *namespaces, include_extras=include_extras)[name]
 
 
-def resolve_parameter_type(method: Callable[..., object], app: type[Pooled], name: str) -> Any:
+def resolve_parameter_type(method: Callable[..., object], app: type[MainUtxo], name: str) -> Any:
     """Return the type of one of a method's `parameters`. Raises `InvalidInput`."""
     label = f"{place(method)}: parameter {name}"
     evaluate = partial(_evaluate_annotation, method, app, name)
@@ -248,7 +248,7 @@ def _resolve_group(label: str, hint: Any, lengths: Sequence[Length]) -> Paramete
     return ParameterGroup(container, tuple(_resolve_value_type(label, item) for item in items))
 
 
-def _check_coin_parameter(label: str, hint: object, app: type[Pooled]) -> None:
+def _check_coin_parameter(label: str, hint: object, app: type[MainUtxo]) -> None:
     """Raise `InvalidInput` if a parameter's type is a coin of another app."""
     if find_app_field_for_coin(app, hint):
         return

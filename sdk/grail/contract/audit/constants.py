@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from types import FunctionType
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import Pooled, collect_app_code
+from grail.contract.app_class.utxo_classes import MainUtxo, collect_app_code
 from grail.contract.datatypes.values import MAX_AMOUNT
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
@@ -25,17 +25,17 @@ _OPERATORS: dict[type, Callable[[int, int], int]] = {
 MAX_EXPONENT = 256
 
 
-def find_constants(app: type[Pooled]) -> Iterator[int]:
+def find_constants(app: type[MainUtxo]) -> Iterator[int]:
     """Yield the integers in the app's code, and the values of the constants that it uses."""
     return _find_amounts(app, (ast.Constant, ast.Name, ast.Attribute))
 
 
-def find_computed_constants(app: type[Pooled]) -> Iterator[int]:
+def find_computed_constants(app: type[MainUtxo]) -> Iterator[int]:
     """Yield the values of expressions such as `1_000 * USD` and `10**12`."""
     return _find_amounts(app, (ast.BinOp,))
 
 
-def _find_amounts(app: type[Pooled], node_types: tuple[type[ast.AST], ...]) -> Iterator[int]:
+def _find_amounts(app: type[MainUtxo], node_types: tuple[type[ast.AST], ...]) -> Iterator[int]:
     for function in collect_app_code(app).functions:
         tree = source.parse_function(function)
         for node in () if tree is None else ast.walk(tree):
@@ -44,7 +44,7 @@ def _find_amounts(app: type[Pooled], node_types: tuple[type[ast.AST], ...]) -> I
                 yield value
 
 
-def _evaluate(node: ast.AST, app: type[Pooled], function: FunctionType) -> object:
+def _evaluate(node: ast.AST, app: type[MainUtxo], function: FunctionType) -> object:
     """Return the value of a constant expression, or None."""
     match node:
         case ast.Constant(value=value):

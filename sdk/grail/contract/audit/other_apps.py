@@ -15,7 +15,7 @@ from typing import Any, cast
 from grail.contract.app_class.interfaces.signatures import uses_app_values
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import (
-    Pooled,
+    MainUtxo,
     collect_app_code,
     fields_of,
     get_app_fields,
@@ -59,7 +59,7 @@ def omit_waiting_payments(step: StepInput) -> StepInput:
     return CallWithoutPayments(step.sender, step.action, step.args, late=step.late)
 
 
-def create_chain(app: type[Pooled], original: AuditChain | None = None) -> AuditChain:
+def create_chain(app: type[MainUtxo], original: AuditChain | None = None) -> AuditChain:
     """Return the chain for an app. See `AuditChain` for `original`."""
     has_others = (
         get_app_fields(app) or collect_app_code(app).uses("collect") or uses_app_values(app)
@@ -84,7 +84,7 @@ class ChainOfApps(AuditChain):
 
     def __init__(
         self,
-        app: type[Pooled],
+        app: type[MainUtxo],
         original: AuditChain | None = None,
         tokens: Sequence[NamedId] | None = None,
         own: NamedId = OWN_TOKEN,

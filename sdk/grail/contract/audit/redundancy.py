@@ -18,7 +18,12 @@ from random import Random
 from typing import Any
 
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.app_class.utxo_classes import Pooled, actions_of, collect_app_code, questions_of
+from grail.contract.app_class.utxo_classes import (
+    MainUtxo,
+    actions_of,
+    collect_app_code,
+    view_methods_of,
+)
 from grail.contract.audit.boundaries import find_rejection
 from grail.contract.audit.extreme_samples import ExtremeSampler
 from grail.contract.audit.mutants import MutantSearch
@@ -193,7 +198,7 @@ class RedundancyFinder:
                     return f"it has an effect only in {base.__name__}"
         return ""
 
-    def _play_base(self, base: type[Pooled], seed: int) -> Search:
+    def _play_base(self, base: type[MainUtxo], seed: int) -> Search:
         if (base, seed) not in self._base_searches:
             search = Search(base, seed)
             while violation := next(filter(None, search.play()), None):
@@ -202,7 +207,7 @@ class RedundancyFinder:
         return self._base_searches[base, seed]
 
 
-def _is_inherited(app: type[Pooled], rule: Rule) -> bool:
+def _is_inherited(app: type[MainUtxo], rule: Rule) -> bool:
     """Return whether a rule comes from a base. A helper that no base uses is the class's own."""
     if _is_in_class(app, rule):
         return False
@@ -213,7 +218,7 @@ def _is_inherited(app: type[Pooled], rule: Rule) -> bool:
 
 
 def _is_in_app_code(class_: type, codes: CodeReplacements) -> bool:
-    if not issubclass(class_, Pooled):
+    if not issubclass(class_, MainUtxo):
         return False
     return not codes.keys().isdisjoint(collect_app_code(class_).functions)
 
@@ -227,7 +232,7 @@ def _is_in_class(class_: type, rule: Rule) -> bool:
 
 
 def _is_never_called(chain: AuditChain, rule: Rule) -> bool:
-    methods = (*source.APP_HOOKS, *actions_of(chain.app), *questions_of(chain.app))
+    methods = (*source.APP_HOOKS, *actions_of(chain.app), *view_methods_of(chain.app))
     return rule.without[0].keys().isdisjoint(chain.layout.code.find_called_functions(*methods))
 
 

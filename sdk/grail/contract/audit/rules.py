@@ -17,11 +17,11 @@ from types import CodeType, FunctionType
 from typing import Any, NamedTuple, TypeVar
 
 from grail.contract.app_class.utxo_classes import (
-    Pooled,
+    MainUtxo,
     actions_of,
     collect_app_code,
     maps_of,
-    questions_of,
+    view_methods_of,
 )
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.execution.debug import printing
@@ -74,7 +74,7 @@ class Rule:
         return f"{PurePath(self.file).name}:{self.line}"
 
 
-def find_rules(app: type[Pooled]) -> list[Rule]:
+def find_rules(app: type[MainUtxo]) -> list[Rule]:
     """Return all rules of an app and of the functions that it calls, sorted by file and line."""
     code = collect_app_code(app)
     maps = maps_of(app)
@@ -82,7 +82,7 @@ def find_rules(app: type[Pooled]) -> list[Rule]:
         name: code.find_called_functions(name) for name in (*source.APP_HOOKS, *actions_of(app))
     }
     # an invariant may ask these after any step
-    view_functions = code.find_called_functions(*questions_of(app))
+    view_functions = code.find_called_functions(*view_methods_of(app))
     copies: dict[tuple[str, CodeType], list[FunctionType]] = {}  # a decorator makes several
     for function in _find_rule_functions(code):
         own = printing.get_original_code(function.__code__)
@@ -100,7 +100,7 @@ def _find_rule_functions(code: AppCode) -> Iterator[FunctionType]:
     printing.install_print_guards(code)
     printed = printing.find_debug_only_functions(code.named)
     app: Any = code.app
-    called = code.find_called_functions(*source.APP_HOOKS, *actions_of(app), *questions_of(app))
+    called = code.find_called_functions(*source.APP_HOOKS, *actions_of(app), *view_methods_of(app))
     methods = [
         f
         for f, owner in code.named.items()

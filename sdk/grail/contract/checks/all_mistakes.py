@@ -18,13 +18,13 @@ from grail.contract.app_class.parameters import list_parameter_names, resolve_pa
 from grail.contract.app_class.utxo_classes import (
     Guarded,
     Held,
-    Pooled,
+    MainUtxo,
     actions_of,
     attributes_of,
     classes_in,
     collect_app_code,
     given_defaults,
-    questions_of,
+    view_methods_of,
 )
 from grail.contract.checks import ignored_code, limits
 from grail.contract.datatypes.list_fields import Several, get_own_annotations
@@ -38,12 +38,12 @@ from grail.zk import location
 MAX_SHOWN = 50
 """Maximum number of mistakes in one message."""
 
-TraceClass = Callable[[type[Pooled], Collection[str]], object]
+TraceClass = Callable[[type[MainUtxo], Collection[str]], object]
 """Traces a class without some of its methods. It raises inside `attribute_errors_to_method`."""
 
 
 @contextmanager
-def attribute_errors_to_method(app: type[Pooled], name: str) -> Iterator[None]:
+def attribute_errors_to_method(app: type[MainUtxo], name: str) -> Iterator[None]:
     """Record on each `InvalidInput` raised in this block which method it belongs to."""
     try:
         yield
@@ -53,7 +53,9 @@ def attribute_errors_to_method(app: type[Pooled], name: str) -> Iterator[None]:
         raise
 
 
-def append_other_mistakes(first_error: InvalidInput, app: type[Pooled], trace: TraceClass) -> None:
+def append_other_mistakes(
+    first_error: InvalidInput, app: type[MainUtxo], trace: TraceClass
+) -> None:
     """Add the other mistakes of a class to an error's message, each with its hint."""
     search = _MistakeCollector(first_error, app)
     try:
@@ -65,7 +67,7 @@ def append_other_mistakes(first_error: InvalidInput, app: type[Pooled], trace: T
 
 
 class _MistakeCollector:
-    def __init__(self, first_error: InvalidInput, app: type[Pooled]) -> None:
+    def __init__(self, first_error: InvalidInput, app: type[MainUtxo]) -> None:
         self._first_error = first_error
         self._app = app
         self._errors = {str(first_error): first_error}
@@ -104,7 +106,7 @@ class _MistakeCollector:
     def _check_classes(self) -> None:
         app = self._app
         for utxo_class in (app, *classes_in(app, Held)):
-            if utxo_class is not app and issubclass(utxo_class, Pooled):
+            if utxo_class is not app and issubclass(utxo_class, MainUtxo):
                 continue
             errors = [*_find_field_errors(utxo_class), *find_reserved_names(utxo_class)]
             for base, name, error in errors:
@@ -118,7 +120,7 @@ class _MistakeCollector:
                 else:
                     self._invalid_members.add(name)
 
-    def _check_parameters(self, app: type[Pooled]) -> None:
+    def _check_parameters(self, app: type[MainUtxo]) -> None:
         for name, method in _collect_methods(app).items():
             for error in _find_parameter_errors(method, app):
                 self._invalid_members.add(name)
@@ -137,7 +139,7 @@ class _MistakeCollector:
             return has_valid_syntax and invalid_names.isdisjoint(used_names)
 
         app = self._build_valid_subclass() if invalid_names else self._app
-        names = {*actions_of(app), *questions_of(app)}
+        names = {*actions_of(app), *view_methods_of(app)}
         pending = {name for name in names if can_trace(name, "before")}
         if app.start in code.named and can_trace("start"):
             pending.add(DEPLOY)
@@ -177,8 +179,8 @@ def _empty_start(_pool: object, _tx: object) -> None:
     """Do nothing, in place of a `start` whose parameters are invalid."""
 
 
-def _collect_methods(app: type[Pooled]) -> dict[str, Callable[..., object]]:
-    methods = {"start": app.start, **actions_of(app), **questions_of(app)}
+def _collect_methods(app: type[MainUtxo]) -> dict[str, Callable[..., object]]:
+    methods = {"start": app.start, **actions_of(app), **view_methods_of(app)}
     return {name: method for name, method in methods.items() if callable(method)}
 
 
@@ -195,14 +197,14 @@ def _find_field_errors(utxo_class: type[Held]) -> Iterator[tuple[type, str, Inva
             members[name] = list(value.start[:1]) if isinstance(value, Several) else value
         members |= {"__annotations__": {name: hint}, "__module__": base.__module__}
         try:
-            sdk_base = Pooled if issubclass(utxo_class, Pooled) else Guarded
+            sdk_base = MainUtxo if issubclass(utxo_class, MainUtxo) else Guarded
             limits.check_fields(type(utxo_class.__name__, (sdk_base,), members))
         except InvalidInput as error:
             yield base, name, error
 
 
 def _find_parameter_errors(
-    method: Callable[..., object], app: type[Pooled]
+    method: Callable[..., object], app: type[MainUtxo]
 ) -> Iterator[InvalidInput]:
     try:
         names = list_parameter_names(method, app)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from types import FrameType
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import Pooled, collect_app_code
+from grail.contract.app_class.utxo_classes import MainUtxo, collect_app_code
 from grail.contract.execution.tracer_checks.endless_loops import find_unbounded_loops
 from grail.contract.reflection import debuggers, source
 from grail.contract.reflection.instructions import summarize_bytecode
@@ -37,7 +37,7 @@ class Work:
 
 
 @contextmanager
-def limit_work(app: type[Pooled], budget: int, *, counts_steps: bool = True) -> Iterator[Work]:
+def limit_work(app: type[MainUtxo], budget: int, *, counts_steps: bool = True) -> Iterator[Work]:
     """Raise `OutOfBudget` once a block has traced too much, or the app's loops run too long.
 
     Counting the steps of loops needs a trace function, which doubles the time of the SDK's code.
@@ -86,7 +86,7 @@ def limit_work(app: type[Pooled], budget: int, *, counts_steps: bool = True) -> 
         size_check.reset(token)
 
 
-def may_loop_forever(app: type[Pooled]) -> bool:
+def may_loop_forever(app: type[MainUtxo]) -> bool:
     """Return whether an app has a loop that only `counts_steps` is sure to stop."""
     return any(
         source.parse_function(function) is None or find_unbounded_loops([function])

@@ -11,7 +11,7 @@ from grail.contract.app_class.any_token.rejections import make_escrow_error
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import (
     Held,
-    Pooled,
+    MainUtxo,
     coins_in,
     defaults_of,
     fields_of,
@@ -38,7 +38,7 @@ from grail.protocol.charms.public_inputs import MAX_PAYS
 from grail.zk import location
 
 
-def check_classes(app: type[Pooled]) -> None:
+def check_classes(app: type[MainUtxo]) -> None:
     """Raise `InvalidInput` for too many coins or fields, and for a default that does not fit."""
     coins = coins_in(app)
     if len(coins) >= MAX_KINDS:
@@ -54,7 +54,7 @@ def check_fields(utxo_class: type[Held]) -> None:
     """As `check_classes`, for the fields of one class."""
     _check_field_count(utxo_class)
     _check_field_names(utxo_class)
-    if issubclass(utxo_class, Pooled):
+    if issubclass(utxo_class, MainUtxo):
         _check_field_defaults(utxo_class)
 
 
@@ -67,7 +67,7 @@ def _check_field_count(utxo_class: type[Held]) -> None:
     count = len(get_stored_types(utxo_class)) if longest <= MAX_FIELDS else None
     if count is None or count > MAX_FIELDS:
         count_text = "too many" if count is None else f"{count}"
-        sdk_field_count = 3 if issubclass(utxo_class, Pooled) else 1
+        sdk_field_count = 3 if issubclass(utxo_class, MainUtxo) else 1
         parts = [f"{name} takes {length:,}" for name, length in list_lengths.items()]
         raise OverLimit(
             f"{utxo_class.__name__} has {count_text} fields, expected at most {MAX_FIELDS}: "
@@ -90,7 +90,7 @@ def _check_field_names(utxo_class: type[Held]) -> None:
             )
 
 
-def _check_field_defaults(utxo_class: type[Pooled]) -> None:
+def _check_field_defaults(utxo_class: type[MainUtxo]) -> None:
     fields = fields_of(utxo_class)
     for name, value in defaults_of(utxo_class).items():
         try:
@@ -115,7 +115,7 @@ def check_identity_capacity(layout: Layout) -> None:
 
 
 def check_execution_paths(
-    app: type[Pooled],
+    app: type[MainUtxo],
     actions: Mapping[str, Callable[..., object]],
     runs: Mapping[str, Sequence[TracedCall]],
 ) -> None:
@@ -138,7 +138,7 @@ def check_execution_paths(
     check_path_count(app, {name: len(calls) for name, calls in runs.items()})
 
 
-def check_path_count(app: type[Pooled], counts: Mapping[str, int]) -> None:
+def check_path_count(app: type[MainUtxo], counts: Mapping[str, int]) -> None:
     """Raise `InvalidInput` if an app's actions have too many execution paths together."""
     path_count = sum(counts.values())
     if path_count > MAX_ACTIONS:

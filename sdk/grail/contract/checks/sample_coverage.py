@@ -54,7 +54,7 @@ class SampleCoverage:
         self.branch_goals = 0
         """`branch_goals` has the goals that only a circuit shows: branches and paths."""
         self.has_merged_branches = False
-        paths = (path for path in method.ways if isinstance(path, ExecutionPath))
+        paths = (path for path in method.paths if isinstance(path, ExecutionPath))
         self._points = {
             path.answers: list(self._find_decision_points(path, log))
             for path, log in zip(paths, logs, strict=True)
@@ -78,7 +78,7 @@ class SampleCoverage:
                 or constraint in request_starts
             ):
                 continue  # a callee has its own comparison
-            if claim.message == BRANCH_MESSAGE or constraint in path.questions:
+            if claim.message == BRANCH_MESSAGE or constraint in path.branch_constraints:
                 branch_counts[line] += 1
                 sides = self._register_branch(path, claim, branch_counts[line])
                 yield _DecisionPoint(claim, sides, previous_claim)
@@ -104,7 +104,10 @@ class SampleCoverage:
         if claim.message == BRANCH_MESSAGE:
             self.has_merged_branches = True
         # On a path that takes the False side, the claim holds if the condition does not.
-        if claim.first in path.questions and not path.answers[path.questions.index(claim.first)]:
+        if (
+            claim.first in path.branch_constraints
+            and not path.answers[path.branch_constraints.index(claim.first)]
+        ):
             return false_bit, true_bit
         return true_bit, false_bit
 

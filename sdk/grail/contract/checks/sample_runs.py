@@ -145,7 +145,7 @@ def _summarize_rejection(rejection: Refusal) -> PythonRun:
 def run_on_circuits(app: SampledApp, method: Method, sample: Sample) -> CircuitRun:
     """Run a sample on the circuits, reusing the callees' results from its Python run."""
     inputs = _CircuitInputs(app, method, sample)
-    paths = method.ways
+    paths = method.paths
     outcome: Outcome | None = None
     failed_constraint: int | None = None
     while path := _find_execution_path(paths):
@@ -154,11 +154,11 @@ def run_on_circuits(app: SampledApp, method: Method, sample: Sample) -> CircuitR
         )
         if failed_constraint is None or failed_constraint >= path.own:
             return CircuitRun(inputs.summarize_outcome(outcome), outcome)
-        if failed_constraint not in path.questions:
+        if failed_constraint not in path.branch_constraints:
             message = path.claim_at(failed_constraint).message
             return CircuitRun({REJECTED: True}, outcome, failed_constraint, message)
         # A branch condition failed, not a rule: the sample takes the other side of that branch.
-        index = path.questions.index(failed_constraint)
+        index = path.branch_constraints.index(failed_constraint)
         answers = *path.answers[:index], not path.answers[index]
         paths = tuple(candidate for candidate in paths if candidate.answers[: index + 1] == answers)
     # Any path that remains always fails, so it has no circuit to run.
@@ -277,7 +277,7 @@ class _CircuitInputs:
         main_utxo: Coin = self._resolved_apps[route].pool
         names = self._apps[route].plain.main_kind.names
         fields = dict(zip(names, main_utxo.fields, strict=True))
-        is_proven = any(getattr(path, "action", "") for path in self._method.ways)
+        is_proven = any(getattr(path, "action", "") for path in self._method.paths)
         for tree in self.trees[route]:
             # Hashing a root takes longer than running a trial, so a trial gets a placeholder.
             fields[tree.shape.root_field] = tree.root if is_proven else 1

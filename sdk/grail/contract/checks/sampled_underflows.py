@@ -71,7 +71,7 @@ class UnderflowSearch:
         self._app = app
         self._method = method
         self._samples = samples
-        paths = (path for path in method.ways if isinstance(path, ExecutionPath))
+        paths = (path for path in method.paths if isinstance(path, ExecutionPath))
         claims = (claim for path in paths for claim in path.claims)
         self._lines = [(claim.file, claim.line) for claim in claims if claim.message == BELOW_ZERO]
         self._underflows = defaultdict[SourceLine, list[_Underflow]](list)

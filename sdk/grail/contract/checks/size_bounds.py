@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import NamedTuple
 
-from grail.contract.app_class.utxo_classes import Pooled, place
+from grail.contract.app_class.utxo_classes import MainUtxo, place
 from grail.contract.checks.size_limits import SHOWN_LINES
 from grail.contract.circuits import compact
 from grail.contract.compiled import compression
@@ -78,7 +78,7 @@ def describe_excess(size: CircuitSize, *, is_short: bool) -> str:
 
 
 def check_trial_sizes(
-    app: type[Pooled],
+    app: type[MainUtxo],
     actions: Mapping[str, Callable[..., object]],
     paths: Mapping[str, TracedPaths],
 ) -> None:
@@ -88,7 +88,7 @@ def check_trial_sizes(
 
 
 def check_sizes(
-    app: type[Pooled],
+    app: type[MainUtxo],
     actions: Mapping[str, Callable[..., object]],
     sizes: Mapping[str, CircuitSize],
     *,

@@ -14,7 +14,7 @@ from functools import cache, cached_property
 from itertools import pairwise
 
 from grail import codec
-from grail.contract.app_class.utxo_classes import Pooled, collect_app_code
+from grail.contract.app_class.utxo_classes import MainUtxo, collect_app_code
 from grail.contract.circuits import compact
 from grail.contract.compiled import compression
 from grail.contract.compiled.app_bytes import MIN_CLAIM_ITEMS
@@ -75,7 +75,7 @@ class CircuitSizeLimiter:
     """
 
     def __init__(
-        self, app: type[Pooled], *, is_short: bool, can_merge: Callable[[], bool] = bool
+        self, app: type[MainUtxo], *, is_short: bool, can_merge: Callable[[], bool] = bool
     ) -> None:
         self._app = app
         self._is_short = is_short

@@ -119,7 +119,7 @@ def list_execution_paths(description: Description) -> list[ExecutionPath]:
     return [
         path
         for method in description.methods.values()
-        for path in method.ways
+        for path in method.paths
         if isinstance(path, ExecutionPath)
     ]
 
@@ -394,7 +394,7 @@ def _decode_description(
         raise DecodeError("a field that refers to an app does not have the type id")
     methods_by_name = {method[0]: reader.method(method) for method in methods}
     class_shapes = {(kind, len(coin.fields)) for kind, coin in enumerate(classes)}
-    all_paths = [path for method in methods_by_name.values() for path in method.ways]
+    all_paths = [path for method in methods_by_name.values() for path in method.paths]
     for path in all_paths:
         if not isinstance(path, ExecutionPath):
             continue
@@ -442,7 +442,7 @@ def _encode_token_ref(ref: Any) -> Any:
 
 def _encode_method(method: Method, encoder: _CircuitEncoder) -> list[Any]:
     paths: list[list[Any]] = []
-    for path in method.ways:
+    for path in method.paths:
         if isinstance(path, FailingPath):
             paths.append([path.answers, path.message])
         else:
@@ -498,7 +498,7 @@ def _encode_path(path: ExecutionPath, encoder: _CircuitEncoder) -> list[Any]:
         path.action,
         inputs,
         path.own,
-        path.questions,
+        path.branch_constraints,
         claims,
         coins,
         payments,
@@ -658,7 +658,7 @@ class _MethodReader:
             action=action,
             inputs=tuple(map(_read_input, inputs)),
             own=own_constraints,
-            questions=tuple(branch_constraints),
+            branch_constraints=tuple(branch_constraints),
             claims=tuple(map(read_claim, claims)),
             coins=tuple(map(read_coin, coins)),
             payments=tuple(map(read_payment, payments)),

@@ -90,7 +90,7 @@ class Method:
     parameters: Mapping[str, str]
     counts: Mapping[str, AppRef]
     """Maps the name of an amount to its token, or to "sats" for bitcoin."""
-    ways: tuple[ExecutionPath | FailingPath, ...]
+    paths: tuple[ExecutionPath | FailingPath, ...]
     defaults: Mapping[str, int] = field(default_factory=dict)
     """The default values of parameters."""
     scope: parsing.Scope = field(default=parsing.NO_SCOPE, repr=False, compare=False, kw_only=True)
@@ -102,7 +102,7 @@ class Method:
     def types(self) -> Mapping[str, AbiType]:
         """The type of each parameter."""
         parts: dict[str, list[str]] = {}
-        for path in self.ways:
+        for path in self.paths:
             for input_name in getattr(path, "inputs", ()):
                 if isinstance(input_name, str) and "." in input_name:
                     parameter, _, part = input_name.partition(".")
@@ -130,7 +130,7 @@ class Method:
         token = self.counts.get(name)
         if token is None or not name.isidentifier():  # a holding, such as "usd in the pool"
             return token
-        paths = (path for path in self.ways if isinstance(path, ExecutionPath))
+        paths = (path for path in self.paths if isinstance(path, ExecutionPath))
         moved = {ref for path in paths for ref in path.find_tokens_moved_by(name)}
         return token if moved == {token} else None
 
@@ -197,13 +197,13 @@ class Method:
                 return outcome
             claim = path.claim_at(failed)
             wires = outcome.wires
-            if failed not in path.questions:
+            if failed not in path.branch_constraints:
                 unit = get_shares_unit if claim.message == TOO_MANY_SHARES else get_unit
                 error = self._mask_operands(claim).refusal(
                     wires, _format_overflow_message(claim, path, coins), unit, secrets=secrets
                 )
                 raise annotate_error(path.add_call_stack(error, failed), claim)
-            index = path.questions.index(failed)
+            index = path.branch_constraints.index(failed)
             if index < len(decisions):  # a malicious description could loop for ever
                 raise InvalidInput(f"{self.name}: the app's description contradicts itself")
             decision = not path.answers[index]
@@ -217,26 +217,26 @@ class Method:
     @cached_property
     def routes(self) -> tuple[tuple[int, ...], ...]:
         """The app fields that lead to each app that any execution path calls or reads."""
-        paths = (path for path in self.ways if isinstance(path, ExecutionPath))
+        paths = (path for path in self.paths if isinstance(path, ExecutionPath))
         return tuple(dict.fromkeys(use.route for path in paths for use in path.links.uses))
 
     @cached_property
     def has_requests(self) -> bool:
         """Whether any execution path calls through an interface or deploys, at any depth."""
-        return any(path.links.requests for path in self.ways if isinstance(path, ExecutionPath))
+        return any(path.links.requests for path in self.paths if isinstance(path, ExecutionPath))
 
     @cached_property
     def sketch(self) -> Method:
         """The method with each path's `sketch`. It is fast, but accepts some invalid calls."""
-        paths = tuple(path if isinstance(path, FailingPath) else path.sketch for path in self.ways)
-        is_same = all(new is old for new, old in zip(paths, self.ways, strict=True))
-        return self if is_same else replace(self, ways=paths)
+        paths = tuple(path if isinstance(path, FailingPath) else path.sketch for path in self.paths)
+        is_same = all(new is old for new, old in zip(paths, self.paths, strict=True))
+        return self if is_same else replace(self, paths=paths)
 
     def _predict_path(
         self, facts: Mapping[FactKey, int], private: Mapping[str, int], trees: Sequence[Tree]
     ) -> ExecutionPath | None:
         """Return the path that the sketch takes, unless `follow` would try it first anyway."""
-        if len(self.ways) > 1 and self.sketch is not self:
+        if len(self.paths) > 1 and self.sketch is not self:
             with suppress(Unsatisfied):
                 predicted = self.sketch.follow(facts, private, trees=trees)
                 path = self._find_path_by_prefix(predicted.way.answers)
@@ -250,7 +250,7 @@ class Method:
         A path that ends in a refusal is returned only if there is no other path. The later branches
         of the path are a guess, which `follow` checks by running it.
         """
-        candidates = [path for path in self.ways if path.answers[: len(decisions)] == decisions]
+        candidates = [path for path in self.paths if path.answers[: len(decisions)] == decisions]
         if not candidates:
             raise InvalidInput(f"{self.name}: the app's description is missing an execution path")
         return next((path for path in candidates if isinstance(path, ExecutionPath)), candidates[0])
@@ -373,7 +373,7 @@ class Description(Immutable):
         paths = (
             path
             for method in self.methods.values()
-            for path in method.ways
+            for path in method.paths
             if isinstance(path, ExecutionPath)
         )
         return any(
@@ -389,7 +389,7 @@ class Description(Immutable):
         paths = (
             (method, path)
             for method in self.methods.values()
-            for path in method.ways
+            for path in method.paths
             if isinstance(path, ExecutionPath)
         )
         return {path.links.offers: method for method, path in paths if path.links.offers}
@@ -406,7 +406,7 @@ class Description(Immutable):
     def answer_types(self) -> dict[str, list[str]]:
         """Return the `answer_type` of each method's execution paths."""
         return {
-            name: [getattr(path, "answer_type", "") for path in method.ways]
+            name: [getattr(path, "answer_type", "") for path in method.paths]
             for name, method in self.methods.items()
         }
 
@@ -425,9 +425,9 @@ class Description(Immutable):
 
         methods = {}
         for name, method in self.methods.items():
-            pairs = zip(method.ways, types[name], strict=True)
+            pairs = zip(method.paths, types[name], strict=True)
             paths = tuple(add_result_type(path, type_) for path, type_ in pairs)
-            methods[name] = replace(method, ways=paths)
+            methods[name] = replace(method, paths=paths)
         return replace(self, methods=methods)
 
 

@@ -92,7 +92,7 @@ class ExecutionPath:
 
     - `answers`: the result of each branch (such as an `if`) on this path.
     - `own`: number of constraints that the method adds. The compiler's constraints follow them.
-    - `questions`: for each branch, the index of the constraint that enforces its result.
+    - `branch_constraints`: for each branch, the index of the constraint that enforces its result.
     - `payouts`: payments for the escrows that the method takes, in order.
     - `answer_type`: the type of the return value `answer`, such as `Owner`. Empty if unknown.
     - `more_answers`: if the method returns a tuple, its values after the first.
@@ -105,7 +105,7 @@ class ExecutionPath:
     action: str
     inputs: tuple[Input, ...]
     own: int
-    questions: tuple[int, ...]
+    branch_constraints: tuple[int, ...]
     claims: tuple[Claim, ...] = field(repr=False)
     coins: tuple[CoinAfter, ...]
     payments: tuple[PaymentOut, ...]
@@ -126,7 +126,7 @@ class ExecutionPath:
         action: str,
         inputs: tuple[Input, ...],
         own: int,
-        questions: tuple[int, ...],
+        branch_constraints: tuple[int, ...],
         claims: tuple[Claim, ...],
         coins: tuple[CoinAfter, ...],
         payments: tuple[PaymentOut, ...],
@@ -277,7 +277,9 @@ class ExecutionPath:
         values += [output.sats for output in outputs] + [payment.to for payment in self.payments]
         values += [terms for coin in coins for terms in coin.fields]
         values += [terms for access in self.accesses for terms in access.numbers]
-        raw = SlicedBytes(self.raw, {wire for terms in values for wire, _ in terms}, self.questions)
+        raw = SlicedBytes(
+            self.raw, {wire for terms in values for wire, _ in terms}, self.branch_constraints
+        )
         return replace(self, coins=coins, answer=None, raw=raw)
 
     def run_once(self, facts: Mapping[FactKey, int], private: Mapping[str, int]) -> CircuitRun:

@@ -106,7 +106,7 @@ def _find_owners(name: str, type_: Scalar) -> Iterator[tuple[str, int]]:
 
 def _list_paths(app: Description) -> Iterator[tuple[str, ExecutionPath]]:
     for method in app.methods.values():
-        for path in method.ways:
+        for path in method.paths:
             if method.is_action and isinstance(path, ExecutionPath):
                 yield method.name, path
 

@@ -50,7 +50,7 @@ from grail.runtime.code_origin import (
 from grail.zk.circuit import Circuit
 
 if TYPE_CHECKING:  # every connection loads this module, and few need the tracer
-    from grail.contract.execution.merging.plan import Plan
+    from grail.contract.execution.merging.plan import MergePlan
     from grail.contract.execution.plain.summary import ClassSummary
     from grail.contract.execution.traced.call import TracedCall
 
@@ -160,7 +160,7 @@ class SearchResult:
     version: object
     removing_maps: frozenset[str]
     identity_fields: Collection[str] | None
-    plans: Mapping[str, Plan]
+    plans: Mapping[str, MergePlan]
     used_method_cache: bool
 
 
@@ -177,7 +177,7 @@ class CachedApp:
     packed: bytes | None = None
     fits_by_estimate: bool = False
     last_attempt_methods: Collection[str] = ()
-    """The methods that have `Plan.is_last_attempt`. Only a whole compilation can tell."""
+    """The methods that have `MergePlan.is_last_attempt`. Only a whole compilation can tell."""
     warned_classes: WeakKeyDictionary[type, ClassSummary] = field(default_factory=WeakKeyDictionary)
     """Each class as it was when it got its warnings. An edit may leave the trace unchanged."""
     flaws: WeakKeyDictionary[type, list[Flaw]] = field(default_factory=WeakKeyDictionary)

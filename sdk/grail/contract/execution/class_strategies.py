@@ -13,7 +13,7 @@ from functools import wraps
 from typing import Any, TypeVar
 from weakref import WeakKeyDictionary, WeakSet
 
-from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.execution.tracer_checks.endless_loops import LoopTooLong
 from grail.errors import InvalidInput, TooLarge
 from grail.protocol.charms.bundle import MAX_ACTIONS
@@ -25,12 +25,12 @@ _Result = TypeVar("_Result")
 class CompileAttempt:
     """One attempt to compile a class: its options, and what its traces have found."""
 
-    app: type[Pooled]
+    app: type[MainUtxo]
     merges_all: bool = False
     is_last: bool = False
-    """Whether methods get `Plan.is_last_attempt`."""
+    """Whether methods get `MergePlan.is_last_attempt`."""
     forks_more: bool = False
-    """Whether methods get `Plan.forks_formatted_operands`, and ignore enums that they never use."""
+    """Whether methods get `MergePlan.forks_formatted_operands`, and ignore unused enums."""
     has_forked: bool = False
     circuits: dict[str, int] = field(default_factory=dict)
     """The number of circuits of each action."""
@@ -70,7 +70,7 @@ def _merge_all(failed: CompileAttempt, error: InvalidInput) -> CompileAttempt | 
 
 
 def _merge_with_all_options(failed: CompileAttempt, error: InvalidInput) -> CompileAttempt | None:
-    """Also merge what only `Plan.is_last_attempt` merges."""
+    """Also merge what only `MergePlan.is_last_attempt` merges."""
     if isinstance(error, LoopTooLong) or failed.is_last or not failed.last_attempt_may_help:
         return None
     exceeds_limit = failed.is_too_large(error) or failed.has_too_many_paths
@@ -96,14 +96,14 @@ Add a strategy only at the end: a class that compiled before must keep its id.
 
 _attempt: ContextVar[CompileAttempt | None] = ContextVar("attempt", default=None)
 
-_merging_all: WeakSet[type[Pooled]] = WeakSet()
+_merging_all: WeakSet[type[MainUtxo]] = WeakSet()
 """The classes whose last compilation merged all methods. Tools that trace them do the same."""
 
-_forks_more: WeakKeyDictionary[type[Pooled], bool] = WeakKeyDictionary()
+_forks_more: WeakKeyDictionary[type[MainUtxo], bool] = WeakKeyDictionary()
 """For each class that has had an attempt, whether it needed `CompileAttempt.forks_more`."""
 
 
-def get_attempt(app: type[Pooled]) -> CompileAttempt:
+def get_attempt(app: type[MainUtxo]) -> CompileAttempt:
     """Return the running attempt. A tool that traces single methods gets one like the latest."""
     attempt = _attempt.get()
     if attempt is not None and attempt.app is app:
@@ -111,28 +111,28 @@ def get_attempt(app: type[Pooled]) -> CompileAttempt:
     return CompileAttempt(app, app in _merging_all, forks_more=_forks_more.get(app, False))
 
 
-def is_compiling(app: type[Pooled]) -> bool:
+def is_compiling(app: type[MainUtxo]) -> bool:
     """Return whether an attempt to compile this class is running."""
     return get_attempt(app) is _attempt.get()
 
 
-def has_no_circuits(app: type[Pooled]) -> bool:
+def has_no_circuits(app: type[MainUtxo]) -> bool:
     """Return whether a trace of this class need not match the circuits of a compilation."""
     return not is_compiling(app) and app not in _forks_more
 
 
-def can_merge(app: type[Pooled]) -> bool:
+def can_merge(app: type[MainUtxo]) -> bool:
     """Return whether `TooLarge` would now lead to another attempt, with all methods merged."""
     return get_attempt(app).can_merge
 
 
 def retry_on_failure(
-    compile_: Callable[[type[Pooled]], _Result],
-) -> Callable[[type[Pooled]], _Result]:
+    compile_: Callable[[type[MainUtxo]], _Result],
+) -> Callable[[type[MainUtxo]], _Result]:
     """Return a function that compiles a class with the first strategy that works."""
 
     @wraps(compile_)
-    def compile_with_strategies(app: type[Pooled]) -> _Result:
+    def compile_with_strategies(app: type[MainUtxo]) -> _Result:
         attempt = CompileAttempt(app)
         strategies = iter(CLASS_STRATEGIES)
         while True:
@@ -149,7 +149,7 @@ def retry_on_failure(
     return compile_with_strategies
 
 
-def _run_attempt(attempt: CompileAttempt, compile_: Callable[[type[Pooled]], _Result]) -> _Result:
+def _run_attempt(attempt: CompileAttempt, compile_: Callable[[type[MainUtxo]], _Result]) -> _Result:
     (_merging_all.add if attempt.merges_all else _merging_all.discard)(attempt.app)
     has_needed_forks = _forks_more.setdefault(attempt.app, False)
     token = _attempt.set(attempt)

@@ -190,7 +190,7 @@ def measure_costs(
     with showing(f"costs of {app.__name__}", len(methods), shown=progress and timed) as step:
         for name, method in methods.items():
             step(name)
-            paths = [path for path in method.ways if isinstance(path, ExecutionPath)]
+            paths = [path for path in method.paths if isinstance(path, ExecutionPath)]
             sizes = [
                 sizer.estimate_vbytes(c, p.action) for c, p in zip(runs[name], paths, strict=True)
             ]

@@ -236,7 +236,7 @@ def _measure_method_coverage(
             outcome_counts.get(outcome, 0)
         )
 
-    for path in method.ways:
+    for path in method.paths:
         if isinstance(path, ExecutionPath):
             for claim in path.claims:
                 if (claim.file, claim.line, claim.message) in explicit_rules:
@@ -332,7 +332,7 @@ def _describe_path(trace: Trace, paths: Sequence[Branches]) -> str:
     """Name a path by the branches at which another path leaves it."""
     parts = []
     for index, ((_, line), condition_text) in trace.conditions.items():
-        other_branch = (*trace.went[:index], not trace.went[index])
+        other_branch = (*trace.decisions[:index], not trace.decisions[index])
         if any(other[: index + 1] == other_branch for other in paths):
             parts.append(f"{condition_text} (line {line})")
     if trace.places.exact:

@@ -47,8 +47,8 @@ def iter_used_apps(call: TracedCall, *, include_children: bool = True) -> Iterat
 def _describe_callee(field: str, description: Description, run: TracedCall, method: str) -> UsedApp:
     [path] = [
         candidate
-        for candidate in description.method(method).ways
-        if candidate.answers == tuple(run.went)
+        for candidate in description.method(method).paths
+        if candidate.answers == tuple(run.decisions)
     ]
     assert isinstance(path, ExecutionPath)
     moved_tokens = [ref for ref in description.tokens if compute_sender_amount(run, ref).terms]
@@ -75,7 +75,9 @@ def find_callee_rejections(app: Any, outcomes: Iterable[CallOutcome]) -> Iterato
         if circuits[1:] != rules:
             continue
         [path] = [
-            candidate for candidate in description.method(name).ways if candidate.answers == answers
+            candidate
+            for candidate in description.method(name).paths
+            if candidate.answers == answers
         ]
         if isinstance(path, FailingPath):  # such as an `assert`: only its line says whose it is
             yield from list(_find_rule_rejections(app, "", (path.file, path.line, path.message)))[
@@ -99,7 +101,7 @@ def _find_rule_rejections(
         description = describe(other)
         circuits = format_class_origin(other), *fingerprint_app(description)[1:]
         for name, other_method in description.methods.items():
-            for path in other_method.ways if method in ("", name) else ():
+            for path in other_method.paths if method in ("", name) else ():
                 if isinstance(path, FailingPath):
                     if (path.file, path.line, path.message) == rule:
                         yield circuits, name, path.answers, None

@@ -11,7 +11,7 @@ from typing import Any
 
 from grail.contract.app_class.escrow import Escrow
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import Pooled, TokenRef, units_of
+from grail.contract.app_class.utxo_classes import MainUtxo, TokenRef, units_of
 from grail.contract.compiled.description import OPPOSITE, Description
 from grail.contract.datatypes.values import Condition, Number
 from grail.contract.execution import branches
@@ -33,7 +33,7 @@ class Trace(TracedCall):
     - `lines`: the app's lines that it ran.
     - `required`: the place and message of each `tx.require` that the app's own code called.
     - `guards`: for each of those lines and rules, the guards under which it ran.
-    - `conditions`: for each position in `went`, the branch's line and its result in words.
+    - `conditions`: for each position in `decisions`, the branch's line and its result in words.
     - `escrowed`: what each escrow held before the run.
     """
 
@@ -43,7 +43,7 @@ class Trace(TracedCall):
         super().__init__(
             layout,
             branches.Trial(),
-            tuple(original_run.went),
+            tuple(original_run.decisions),
             trial=True,
             places=original_run.places,
         )
@@ -96,10 +96,10 @@ class Trace(TracedCall):
         return escrows
 
     def _decide_branch(self, condition: Condition) -> bool:
-        index = len(self.went)
+        index = len(self.decisions)
         answer = super()._decide_branch(condition)
-        if len(self.went) > index:
-            self.conditions[index] = self.asked[-1], _describe_condition(condition, answer)
+        if len(self.decisions) > index:
+            self.conditions[index] = self.branch_sites[-1], _describe_condition(condition, answer)
         return answer
 
 
@@ -120,7 +120,7 @@ def _describe_condition(condition: Condition, answer: bool) -> str:
 class PathTracer:
     """The source of an app's class, and the traces of its methods."""
 
-    def __init__(self, app: type[Pooled], description: Description) -> None:
+    def __init__(self, app: type[MainUtxo], description: Description) -> None:
         self._layout = Layout(app, description.journal, description.identity)
         self._layout.any_token = description.any_token or self._layout.passes_tokens
         branches.use_last_plans(self._layout, get_last_attempt_methods(description))
@@ -146,6 +146,6 @@ class PathTracer:
         for run in branches.list_successful_calls(
             branches.find_execution_paths(self._layout, name, trial=True)
         ):
-            trace = traces[tuple(run.went)] = Trace(self._layout, run, self._codes)
+            trace = traces[tuple(run.decisions)] = Trace(self._layout, run, self._codes)
             trace.run(name)
         return traces

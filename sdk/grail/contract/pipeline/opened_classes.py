@@ -23,7 +23,7 @@ from grail.contract.app_class.call import check_asserts
 from grail.contract.app_class.interfaces.signatures import find_child_classes
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import (
-    Pooled,
+    MainUtxo,
     get_app_fields,
     get_unused_token_names,
     refresh_class_caches,
@@ -54,14 +54,14 @@ _Path = ExecutionPath | FailingPath
 class OpenedClass:
     """The cache entry for one version of a class and one vk."""
 
-    family: Sequence[type[Pooled]]
+    family: Sequence[type[MainUtxo]]
     """The class, and then those that it calls or deploys."""
     files: Sequence[str]
     """Their files. An entry has the files' numbers, because a new kernel renames its cells."""
     entry: CacheEntry
 
     @classmethod
-    def of(cls, app: type[Pooled], vk: bytes) -> OpenedClass | None:
+    def of(cls, app: type[MainUtxo], vk: bytes) -> OpenedClass | None:
         """Return None if anything is unknown on which the class's id or warnings may depend."""
         # Any other error is a bug in the class, which the compiler reports better.
         with suppress(Exception), warnings.catch_warnings(action="ignore"):
@@ -98,7 +98,7 @@ class OpenedClass:
         """Record that `compile` has just given the deployed app."""
         with suppress(ValueError):  # a rule is in an unknown file
             paths = {
-                name: list(map(self._encode_path, method.ways))
+                name: list(map(self._encode_path, method.paths))
                 for name, method in compiled.methods.items()
             }
             if _strip_circuits(self._add_class_data(deployed, paths)) == _strip_circuits(compiled):
@@ -148,7 +148,7 @@ class OpenedClass:
             return replace(app_cache.replace_source_lines(path, lines), answer_type=answer_type)
 
         methods = {
-            name: replace(method, ways=tuple(map(add_to_path, method.ways, paths[name])))
+            name: replace(method, paths=tuple(map(add_to_path, method.paths, paths[name])))
             for name, method in deployed.methods.items()
         }
         # A deployed `Trades` lacks the options that no id covers, such as the fee.
@@ -156,7 +156,7 @@ class OpenedClass:
         return attach_trades(replace(deployed, methods=methods), find_declared_trades(app), app)
 
 
-def _lay_out_family(app: type[Pooled]) -> list[Layout]:
+def _lay_out_family(app: type[MainUtxo]) -> list[Layout]:
     """Return the layouts of a class and of all that it names. The compiler's hash covers ours."""
     family = [app]
     layouts = []
@@ -170,7 +170,7 @@ def _lay_out_family(app: type[Pooled]) -> list[Layout]:
         )
         for other in dict.fromkeys(named):
             is_ours = find_origin(other.__module__) in SDK
-            if issubclass(other, Pooled) and not is_ours and other not in family:
+            if issubclass(other, MainUtxo) and not is_ours and other not in family:
                 family.append(other)
     return layouts
 
@@ -192,15 +192,15 @@ def _strip_circuits(description: Description) -> object:
     paths = [
         [getattr(path, field.name) for field in fields(path) if field.name != "raw"]
         for method in description.methods.values()
-        for path in method.ways
+        for path in method.paths
     ]
-    signatures = {name: replace(method, ways=()) for name, method in description.methods.items()}
+    signatures = {name: replace(method, paths=()) for name, method in description.methods.items()}
     no_circuits: Any = None
     rest = replace(description, methods=signatures, compiled=no_circuits)
     return description.compiled.vk, paths, rest
 
 
-def _retrace(app: type[Pooled], action: str) -> TracedAction:
+def _retrace(app: type[MainUtxo], action: str) -> TracedAction:
     circuits = describe(app, warns=False).compiled.circuits
     if action not in circuits:
         raise InvalidInput(f"{action} has changed since it was compiled", hint="compile it again")

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from grail.contract.app_class.interfaces.signatures import check_app_offers, get_app_value_fields
-from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.own_tokens.fields import MINTER, list_own_token_fields
 from grail.contract.execution.plain.app import PlainApp
@@ -163,7 +163,7 @@ def _can_stand_for(callee: Deployed, declared: PlainApp, *, caller: Deployed) ->
         *main_kind.lists,
         *(declared_map.name for declared_map in declared.maps),
     }
-    outside_id = set(dir(declared.layout.app)) - in_id - set(dir(Pooled))
+    outside_id = set(dir(declared.layout.app)) - in_id - set(dir(MainUtxo))
     if caller.plain.layout.code.uses(*outside_id):
         return callee.plain.summary == declared.summary
     return has_same_rules(callee.plain, declared)

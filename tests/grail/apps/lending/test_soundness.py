@@ -80,7 +80,7 @@ def test_Z1_only_what_the_method_computes_can_be_proven(lending: Description, na
         try:
             outcome = method.follow(facts, private)
         except Unsatisfied:
-            [way] = [each for each in method.ways if isinstance(each, ExecutionPath)]
+            [way] = [each for each in method.paths if isinstance(each, ExecutionPath)]
             ordered = after(lending, as_a_cheat(way, facts, private), facts)
             assert not holds(lending, name, ordered, private)
             refused += 1

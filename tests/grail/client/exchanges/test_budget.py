@@ -63,7 +63,7 @@ def either(request):
 
 def runs_of(app, monkeypatch):
     """Count the runs of an exchange's circuit, and return the work of one."""
-    ways, runs, run = app.inner.description.methods["sell"].ways, [], ExecutionPath.run_once
+    ways, runs, run = app.inner.description.methods["sell"].paths, [], ExecutionPath.run_once
 
     def counted(way, *given):
         found = run(way, *given)

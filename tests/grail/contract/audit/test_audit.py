@@ -28,7 +28,7 @@ from grail import (
 from grail.apps.lending.bank import Bank
 from grail.apps.lending.rules import Lending
 from grail.apps.pool.rules import Pool
-from grail.contract.app_class.utxo_classes import actions_of, questions_of
+from grail.contract.app_class.utxo_classes import actions_of, view_methods_of
 from grail.contract.audit import report, search
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.search import Search
@@ -576,7 +576,7 @@ def test_an_audit_refuses_what_would_lose_its_meaning() -> None:
 
 
 def test_invariants_are_no_part_of_the_circuits() -> None:
-    assert "debts_add_up" not in {**questions_of(Bank), **actions_of(Bank)}
+    assert "debts_add_up" not in {**view_methods_of(Bank), **actions_of(Bank)}
 
 
 def test_nobody_pays_in_more_units_than_a_token_can_have() -> None:

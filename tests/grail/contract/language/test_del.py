@@ -207,7 +207,7 @@ def test_the_audit_sees_keys_leave():
 
 def test_del_takes_the_constraints_of_the_forms_that_it_stands_for():
     def sizes(line):
-        [(way, _, _)] = Compiled(source(line, head="")).ways
+        [(way, _, _)] = Compiled(source(line, head="")).paths
         return way.own
 
     assert sizes("del self.m[a]; del self.s[b]") == sizes("self.m[a] = 0; self.s.remove(b)")

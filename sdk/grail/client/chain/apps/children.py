@@ -9,12 +9,12 @@ import anyio
 
 from grail.client.apps.amount_declarations import read_declarations, store_declarations
 from grail.contract.app_class.interfaces.signatures import find_child_classes
-from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.compiled.description import Description
 from grail.payments.session import Session
 
 
-def describe_descendants(app: type[Pooled], factory: Description) -> list[Description]:
+def describe_descendants(app: type[MainUtxo], factory: Description) -> list[Description]:
     """Return the descriptions of a factory's descendants, each child before its parent."""
     from grail.contract.pipeline.pooled_compiler import describe
 
@@ -29,7 +29,7 @@ def describe_descendants(app: type[Pooled], factory: Description) -> list[Descri
 
 
 def store_family_declarations(
-    session: Session, app: type[Pooled], description: Description, family: Sequence[Description]
+    session: Session, app: type[MainUtxo], description: Description, family: Sequence[Description]
 ) -> None:
     """Store the `AmountOf` declarations of an app, and of its descendants in `family`."""
     store_declarations(session.store, description.compiled.vk, read_declarations(app, description))

@@ -20,7 +20,7 @@ from grail.client.chain.apps.class_mismatch import format_way_out, make_rejected
 from grail.client.chain.maps.owner_scripts import store_owner_scripts
 from grail.client.keys import folder
 from grail.client.maps import first_entries
-from grail.contract.app_class.utxo_classes import Pooled, get_own_tokens
+from grail.contract.app_class.utxo_classes import MainUtxo, get_own_tokens
 from grail.contract.circuits.keys.zkeys import rekey_app
 from grail.contract.compiled.description import Description
 from grail.errors import GrailError, InvalidInput, WrongArguments
@@ -38,7 +38,7 @@ class DeploySources:
 
 
 async def rebuild_app(
-    session: Session, contract: Contract, app: type[Pooled], sources: DeploySources
+    session: Session, contract: Contract, app: type[MainUtxo], sources: DeploySources
 ) -> None:
     """Rebuild and store an app from its class. Raises `InvalidInput` if its vk differs."""
     from grail.contract.pipeline.pooled_compiler import describe
@@ -102,7 +102,7 @@ async def _add_first_entries(
 
 
 async def _apply_ceremony_keys(
-    app: type[Pooled], description: Description, path: Path
+    app: type[MainUtxo], description: Description, path: Path
 ) -> list[Description]:
     """Return an app, its minters and its children with a folder's keys, as its deploy did."""
     from grail.contract.pipeline.pooled_compiler import describe
@@ -117,7 +117,7 @@ async def _apply_ceremony_keys(
     )
 
 
-async def rebuild_missing_family(session: Session, reader: AppReader, app: type[Pooled]) -> None:
+async def rebuild_missing_family(session: Session, reader: AppReader, app: type[MainUtxo]) -> None:
     """Store an app that was opened by its class, and rebuild what no host has of its family."""
     await store_description(session, reader.description)
     missing = await _find_missing_vks(session, reader.contract)
@@ -177,7 +177,7 @@ async def store_description(session: Session, app: Description) -> None:
         session.known_apps.save_app(app.compiled.bundle, packed)
 
 
-def _compile_classes(classes: Iterable[type[Pooled]]) -> Iterator[Description]:
+def _compile_classes(classes: Iterable[type[MainUtxo]]) -> Iterator[Description]:
     """Yield the description of each class that the compiler accepts."""
     from grail.contract.pipeline.pooled_compiler import describe
 

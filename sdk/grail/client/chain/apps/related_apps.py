@@ -17,7 +17,7 @@ from grail.client.guards import old_payments
 from grail.contract import shipped_cache
 from grail.contract.app_class.interfaces.signatures import check_app_offers, get_app_value_fields
 from grail.contract.app_class.other_apps.rules import MAX_COLLECTED
-from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.compiled.description import Description
 from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
@@ -155,7 +155,7 @@ async def check_app_field_classes(
 
 
 async def check_app_value_interfaces(
-    session: Session, app: type[Pooled], arguments: Mapping[str, int]
+    session: Session, app: type[MainUtxo], arguments: Mapping[str, int]
 ) -> None:
     """Raise `InvalidInput` unless each app value of a deploy offers the actions of its type."""
     for name, interface in get_app_value_fields(app).items():

@@ -101,7 +101,7 @@ async def _parse_and_cache(
         return MAX_PARSED_BYTES // 16
     if description is None:
         return 0
-    paths = (path for method in description.methods.values() for path in method.ways)
+    paths = (path for method in description.methods.values() for path in method.paths)
     size = sum(sum(path.raw.sizes) for path in paths if isinstance(path, ExecutionPath))
     size += sum(len(shape.first) for shape in description.maps)
     if description.trades is None:

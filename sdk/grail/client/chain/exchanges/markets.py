@@ -176,7 +176,7 @@ def build_circuit_market(
         pair = first, second = known_tokens[sales[0].field], known_tokens[sales[1].field]
         run = partial(_simulate_trade, app, chain, sender, trade_prices, sales, pair)
         mints = any(sale.field in minted_fields for sale in sales)
-        paths = (path for sale in sales for path in sale.method.ways)
+        paths = (path for sale in sales for path in sale.method.paths)
         has_other_sources = any(
             _has_other_sources(path) for path in paths if isinstance(path, ExecutionPath)
         )

@@ -16,7 +16,7 @@ from grail.client.keys import folder
 from grail.client.keys.verifying import PUBLIC_SEED_LABEL, Folders, VerifiedApp, VerifiedMember
 from grail.client.maps.first_entries import find_deploy_maps, replace_first_entries
 from grail.client.orders.reader import is_desk
-from grail.contract.app_class.utxo_classes import Pooled, get_own_tokens
+from grail.contract.app_class.utxo_classes import MainUtxo, get_own_tokens
 from grail.contract.circuits.ceremony import layout
 from grail.contract.circuits.ceremony.folder import verify
 from grail.contract.circuits.ceremony.keys import Keys
@@ -88,11 +88,11 @@ async def verify_app(
 class _FamilyVerifier:
     """Compares the members of one family. Each folder is verified once."""
 
-    def __init__(self, app: type[Pooled], keys: Folders) -> None:
+    def __init__(self, app: type[MainUtxo], keys: Folders) -> None:
         paths = keys if isinstance(keys, list | tuple) and keys else [keys] * (keys is not None)
         self._app = app
         self._folders = [*map(folder.read_folder_path, paths)]
-        self._ceremonies: dict[type[Pooled], list[Keys]] = {}
+        self._ceremonies: dict[type[MainUtxo], list[Keys]] = {}
 
     def verify_member(
         self, name: str, member: FamilyMember, deployed: Description
@@ -147,7 +147,7 @@ class _FamilyVerifier:
                 )
         return self._ceremonies[app]
 
-    def _verify_matching_folders(self, app: type[Pooled], errors: list[str]) -> Iterator[Keys]:
+    def _verify_matching_folders(self, app: type[MainUtxo], errors: list[str]) -> Iterator[Keys]:
         """Yield each folder that is for an app's class. Add the others' mismatches to `errors`."""
         groups: list[Sequence[CompiledApp]] = [compile_ceremony_apps([app])]
         if groups[0][0].vk in {network_app.vk for network_app in network_apps()}:
@@ -161,7 +161,7 @@ class _FamilyVerifier:
                 yield verify(path, apps, progress=True)
 
 
-def compile_ceremony_apps(apps: Sequence[type[Pooled]]) -> list[CompiledApp]:
+def compile_ceremony_apps(apps: Sequence[type[MainUtxo]]) -> list[CompiledApp]:
     """Return what one ceremony for these classes covers: them, their minters and their children."""
     minters = {own_token.minter for app in apps for own_token in get_own_tokens(app).values()}
     descriptions = [*map(describe, (*apps, *minters))]

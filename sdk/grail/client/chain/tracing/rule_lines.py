@@ -21,7 +21,7 @@ def store_rule_lines(store: Store, description: Description) -> None:
     locations: dict[tuple[str, int], int] = {}
     paths: dict[str, list[tuple[int, int]]] = {}
     for method in description.methods.values():
-        for path in method.ways:
+        for path in method.paths:
             runs = paths[
                 _make_path_key(method.name, path.answers)
             ] = []  # (first constraint, its place)

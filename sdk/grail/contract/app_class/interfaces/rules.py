@@ -19,7 +19,7 @@ from grail.contract.app_class.other_apps.rules import Pending, bind_arguments, r
 from grail.contract.app_class.parameters import parameters
 from grail.contract.app_class.utxo_classes import (
     FIELD_CLASSES,
-    Pooled,
+    MainUtxo,
     defaults_of,
     fields_of,
     get_app_fields,
@@ -85,7 +85,7 @@ def read_bounds(pay: object, get: object) -> list[TransferBound]:
     return limits
 
 
-def resolve_child_class(child: object, allowed: Collection[type]) -> type[Pooled]:
+def resolve_child_class(child: object, allowed: Collection[type]) -> type[MainUtxo]:
     """Return the class of `tx.deploy`'s first argument. Raises `InvalidInput`."""
     app_class = child if isinstance(child, type) else type(child)
     if app_class not in allowed:
@@ -95,12 +95,12 @@ def resolve_child_class(child: object, allowed: Collection[type]) -> type[Pooled
 
 
 def bind_deploy_arguments(
-    app: type[Pooled], child: object, kwargs: Mapping[str, object]
+    app: type[MainUtxo], child: object, kwargs: Mapping[str, object]
 ) -> tuple[dict[str, tuple[Any, Any]], dict[str, tuple[Any, Any]]]:
     """Return the type and the value of each open field of a child, and of `start`'s parameters."""
     label = f"{DEPLOY} of {app.__name__}"
     arguments = dict(kwargs)
-    initial_values = given_to(child) if isinstance(child, Pooled) else {}
+    initial_values = given_to(child) if isinstance(child, MainUtxo) else {}
     for name, value in initial_values.items():
         if arguments.setdefault(name, value) is not value:
             misused(f"{label}: {name} is given twice", "pass it once")

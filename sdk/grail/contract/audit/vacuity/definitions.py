@@ -10,7 +10,7 @@ from types import FunctionType
 from typing import Any
 
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import Pooled, attributes_of, is_invariant
+from grail.contract.app_class.utxo_classes import MainUtxo, attributes_of, is_invariant
 from grail.contract.audit.vacuity.names import find_reachable_values
 from grail.contract.checks.ignored_code import find_lost_decorators
 from grail.contract.language.doubts import Doubt
@@ -56,7 +56,7 @@ def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
     called = _find_called_names(app, list(filter(is_invariant, members)))
     records = [getattr(form, "RECORD", None) for form in layout.forms]
     for owner in (*members, *records):
-        if not isinstance(owner, type) or issubclass(owner, Pooled):
+        if not isinstance(owner, type) or issubclass(owner, MainUtxo):
             continue
         for name, member in inspect.getmembers_static(owner):
             function = source.unwrap_function(member)
@@ -68,7 +68,7 @@ def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
                 )
 
 
-def _find_hidden_by_siblings(app: type[Pooled]) -> Iterator[Doubt]:
+def _find_hidden_by_siblings(app: type[MainUtxo]) -> Iterator[Doubt]:
     """Find invariants of one name in unrelated bases. A subclass overrides on purpose."""
     for name, member in attributes_of(app).items():
         first, *later = [base for base in app.__mro__ if name in vars(base)]

@@ -7,7 +7,7 @@ import inspect
 from collections.abc import Iterator
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import actions_of, attributes_of, questions_of
+from grail.contract.app_class.utxo_classes import actions_of, attributes_of, view_methods_of
 from grail.contract.checks.departures import elapsed_blocks, quotients
 from grail.contract.checks.departures.operations import (
     Opcode,
@@ -81,7 +81,7 @@ def _apply_rules(code: AppCode, trees: Trees) -> Iterator[Doubt]:
     needs_all_methods = has_inversion or code.uses("blocks_since_last", "buy_shares")
     if not needs_all_methods and not (code.uses("pay_in") and any(map(_is_division, nodes))):
         return
-    views = dict(questions_of(app))
+    views = dict(view_methods_of(app))
     for name, member in attributes_of(app).items():
         if isinstance(member, property) and member.fget and not name.startswith("_"):
             views[name] = member.fget

@@ -25,14 +25,14 @@ def iter_forks(flows: Sequence[Dataflow]) -> Iterator[Fork]:
     """Yield the fork of each two paths, unless they part at the length of a list."""
     for first, second in combinations(flows, 2):
         call = first.call
-        decisions = enumerate(zip(call.went, second.call.went, strict=False))
+        decisions = enumerate(zip(call.decisions, second.call.decisions, strict=False))
         position = next(index for index, (left, right) in decisions if left != right)
         if position in call.fork_conditions:
             index = list(call.fork_conditions).index(position)
             # A rule after the fork may fix the condition on one path, and not on the other.
             sources = first.find_sources(call.fork_conditions[position])
             sources |= second.find_sources(second.call.fork_conditions[position])
-            yield Fork((first, second), call.asked[index], call.causes[index], sources)
+            yield Fork((first, second), call.branch_sites[index], call.causes[index], sources)
 
 
 def find_varying_lists(calls: Sequence[TracedCall], names: Iterable[str]) -> list[str]:

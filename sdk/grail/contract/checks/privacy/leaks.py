@@ -9,7 +9,7 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.parameters import find_private_parameters
 from grail.contract.app_class.utxo_classes import (
-    Pooled,
+    MainUtxo,
     defaults_of,
     fields_of,
     maps_of,
@@ -62,7 +62,7 @@ def _check_declarations(layout: Layout, calls: Sequence[TracedCall], names: Sequ
         )
 
 
-def _find_given_fields(app: type[Pooled]) -> set[str]:
+def _find_given_fields(app: type[MainUtxo]) -> set[str]:
     """Return the fields that take their first values from the arguments of a deploy."""
     given = fields_of(app).keys() - defaults_of(app).keys()
     lists = {name for name, field in several_of(app).items() if given.intersection(field.names)}

@@ -14,7 +14,7 @@ from grail.contract.app_class.parameters import (
     parameters,
 )
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import Pooled, actions_of, collect_app_code
+from grail.contract.app_class.utxo_classes import MainUtxo, actions_of, collect_app_code
 from grail.contract.checks.privacy.dataflow import (
     HASHES,
     SHOWS,
@@ -43,7 +43,7 @@ Finding = tuple[SourceLine, str]
 
 
 def find_likely_leaks(
-    app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]
+    app: type[MainUtxo], runs: Mapping[str, Sequence[TracedCall]]
 ) -> Iterator[Finding]:
     """Yield the line and the text of each `PrivacyWarning` about a class."""
     yield from _find_unchecked_annotations(app)
@@ -58,7 +58,7 @@ def find_likely_leaks(
 
 
 def find_certain_leaks(
-    app: type[Pooled], runs: Mapping[str, Sequence[TracedCall]]
+    app: type[MainUtxo], runs: Mapping[str, Sequence[TracedCall]]
 ) -> Iterator[Leak]:
     """Yield each published hash from which anybody can find a private value or a member."""
     for calls in filter(None, runs.values()):
@@ -83,7 +83,7 @@ def _get_first_line(function: Callable[..., object]) -> SourceLine:
 # ---- a `Private` that nothing checks
 
 
-def _find_unchecked_annotations(app: type[Pooled]) -> Iterator[Finding]:
+def _find_unchecked_annotations(app: type[MainUtxo]) -> Iterator[Finding]:
     """Find the functions with a `Private` parameter that an action without one calls."""
     code = collect_app_code(app)
     annotated = [
@@ -105,7 +105,7 @@ def _find_unchecked_annotations(app: type[Pooled]) -> Iterator[Finding]:
                 yield _get_first_line(function), text
 
 
-def _find_private_constructor_parameters(app: type[Pooled]) -> Iterator[Finding]:
+def _find_private_constructor_parameters(app: type[MainUtxo]) -> Iterator[Finding]:
     """`__init__` runs as plain Python before a deploy, so no trace shows what it stores."""
     for function in _list_definitions(app, "__init__"):
         for name in _list_private_annotations(function, app):
@@ -116,7 +116,7 @@ def _find_private_constructor_parameters(app: type[Pooled]) -> Iterator[Finding]
             yield _get_first_line(function), text
 
 
-def _find_dropped_annotations(app: type[Pooled]) -> Iterator[Finding]:
+def _find_dropped_annotations(app: type[MainUtxo]) -> Iterator[Finding]:
     """Find the parameters that are `Private` in a base or an interface, but not in the override."""
     for action, method in {"start": app.start, **actions_of(app)}.items():
         for overridden in _list_definitions(app, action)[1:]:
@@ -131,13 +131,13 @@ def _find_dropped_annotations(app: type[Pooled]) -> Iterator[Finding]:
                     yield _get_first_line(method), text
 
 
-def _list_definitions(app: type[Pooled], name: str) -> list[Callable[..., object]]:
+def _list_definitions(app: type[MainUtxo], name: str) -> list[Callable[..., object]]:
     """Return a method, and then those that it overrides."""
     members = (vars(base).get(name) for base in app.__mro__)
     return [member for member in members if inspect.isfunction(member)]
 
 
-def _list_private_annotations(function: Callable[..., object], app: type[Pooled]) -> list[str]:
+def _list_private_annotations(function: Callable[..., object], app: type[MainUtxo]) -> list[str]:
     names = []
     with suppress(NameError):  # Python 3.14 evaluates annotations only now
         for name in get_own_annotations(function):

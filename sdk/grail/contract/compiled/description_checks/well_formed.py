@@ -35,7 +35,7 @@ def check_description(app: Description) -> None:
     for method in app.methods.values():
         are_tokens = (ref == SATS or _is_token_ref(app, ref) for ref in method.counts.values())
         _require_valid(all(are_tokens), "a token amount refers to an unknown field")
-        for path in method.ways:
+        for path in method.paths:
             _require_valid(_are_of_type(bool, *path.answers), "a branch's result is not a bool")
             if isinstance(path, ExecutionPath):
                 _check_path(app, method, path)
@@ -64,10 +64,10 @@ def _check_hidden_fields(app: Description) -> None:
 def _check_path(app: Description, method: Method, path: ExecutionPath) -> None:
     claim_starts = [claim.first for claim in path.claims]
     _require_valid(
-        _are_of_type(int, path.own, *path.questions, *claim_starts),
+        _are_of_type(int, path.own, *path.branch_constraints, *claim_starts),
         "a constraint's index is not an integer",
     )
-    _require_valid(len(path.questions) == len(path.answers), "a branch has no constraint")
+    _require_valid(len(path.branch_constraints) == len(path.answers), "a branch has no constraint")
     names = (name for claim in path.claims for side in claim.sides for name in side[:2])
     _require_valid(_are_of_type(str, *names), "a rule's operand names are not strings")
     _require_valid(

@@ -195,7 +195,7 @@ class StaticFlow:
 
     @cached_property
     def _may_skip_sides(self) -> bool:
-        """Whether the compiler may try `Plan.is_fallback`, which skips impossible sides."""
+        """Whether the compiler may try `MergePlan.is_fallback`, which skips impossible sides."""
         bases = (base for each in self._code.classes for base in each.__mro__)
         owners = [base for base in bases if not is_compiler_class(base)]
         hints = [

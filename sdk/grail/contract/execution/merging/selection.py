@@ -36,7 +36,13 @@ from grail.contract.execution.merging.numbers import (
     is_number,
     split_by_kind,
 )
-from grail.contract.execution.merging.plan import LISTS, ExactOption, Plan, Site, get_merge_origins
+from grail.contract.execution.merging.plan import (
+    LISTS,
+    ExactOption,
+    MergePlan,
+    Site,
+    get_merge_origins,
+)
 from grail.contract.execution.merging.states import (
     Contents,
     Heap,
@@ -69,7 +75,7 @@ class HeapMerger:
         if_true: Heap,
         if_false: Heap,
         site: Site,
-        plan: Plan,
+        plan: MergePlan,
         *,
         merges_tokens: bool,
     ) -> None:

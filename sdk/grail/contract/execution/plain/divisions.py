@@ -58,7 +58,7 @@ class Divisions:
     def _find_division_lines(self, method: str) -> tuple[set[Line], set[Line]]:
         """Return the lines with a narrow division, and those with a division of any size."""
         if self.described is not None:
-            paths = self.described.methods[method].ways
+            paths = self.described.methods[method].paths
             return _classify_division_lines(
                 (c, c.sides) for path in paths for c in getattr(path, "claims", ())
             )

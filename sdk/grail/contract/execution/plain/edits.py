@@ -14,7 +14,7 @@ from types import FunctionType
 from typing import NamedTuple
 
 from grail.calls.user_warnings import warn_once
-from grail.contract.app_class.utxo_classes import Pooled
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.circuits.compiler import compiler_digest
 from grail.contract.execution.plain.frozen import Code, Constants
 from grail.contract.execution.plain.summary import ClassSummary
@@ -46,7 +46,7 @@ A subclass's hashes cover its inherited invariants, so our own rename would look
 class Rules(NamedTuple):
     """The class, constants and code hashes that rebuild a `PlainApp` in another process."""
 
-    app: type[Pooled]
+    app: type[MainUtxo]
     constants: Constants
     code: bytes
     python: tuple[int, int] | None = None

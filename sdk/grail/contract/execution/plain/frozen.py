@@ -23,7 +23,7 @@ from types import (
 )
 from typing import Any, NamedTuple, cast
 
-from grail.contract.app_class.utxo_classes import Pooled, collect_app_code
+from grail.contract.app_class.utxo_classes import MainUtxo, collect_app_code
 from grail.contract.datatypes.composites.packed import is_record
 from grail.contract.datatypes.composites.runs import ORIGINAL_CLASS_ATTRIBUTE
 from grail.contract.execution.debug import printing
@@ -73,7 +73,7 @@ class ClassCopier:
         self._originals: list[object] = []  # keeps each `id` in `_copies` unique
         self._saved_constants = constants or {}
         self._has_debug_code = False
-        self._app_and_bases: list[type[Pooled]] = []
+        self._app_and_bases: list[type[MainUtxo]] = []
         self.constants: dict[tuple[str, str], object] = {}
         self.functions: list[FunctionType] = []
         """The copies of the app's functions."""
@@ -253,7 +253,7 @@ class ClassCopier:
             return self._copy_record_class(old)
         if old is object or (not is_user_class and not issubclass(old, self._roots)):
             return cast(type, self._mark_shared(old))
-        if not self.functions and not self._originals and issubclass(old, Pooled):
+        if not self.functions and not self._originals and issubclass(old, MainUtxo):
             # The bases need guards for the summary of a pickle, which has overridden methods too.
             # But a subclass may give an inherited print a check, so its own guards come last.
             self._app_and_bases.append(old)

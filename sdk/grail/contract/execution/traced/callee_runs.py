@@ -18,7 +18,7 @@ from grail.contract.datatypes.bytes32.halves import list_piece_input_names
 from grail.contract.datatypes.bytes32.traced import Split, read_argument
 from grail.contract.datatypes.declarations.list_parameters import ListType
 from grail.contract.datatypes.values import U64, Condition, Token
-from grail.contract.execution.merging.plan import Plan
+from grail.contract.execution.merging.plan import MergePlan
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.changes import Changes
 from grail.contract.execution.traced.protocols import Facts
@@ -127,7 +127,7 @@ class CalleeRun(TracedCall):
         self.changes = Changes(self.pool, self.ever[coin_count:])
         return arguments
 
-    def _get_merge_plan(self, name: str) -> Plan | None:
+    def _get_merge_plan(self, name: str) -> MergePlan | None:
         # An action must go the way of one of its own circuits. A read has no such circuit.
         return self._outer.plan if name == STATE else super()._get_merge_plan(name)
 
@@ -142,14 +142,14 @@ class CalleeRun(TracedCall):
             require_fork("a condition inside a function of Python or the SDK")
             self._answer_if_implied(condition)
         if condition.answer is None:
-            self.went.append(self._outer._decide_branch(condition))
+            self.decisions.append(self._outer._decide_branch(condition))
             self._assume_answer(condition)
         return bool(condition.answer)
 
     def _read_list_argument(self, name: str, list_type: ListType) -> list[object]:
         length = self.lengths[name]
         read_input = self._facts.private_field
-        self.went += [*[False] * list_type.lengths.index(length), True]
+        self.decisions += [*[False] * list_type.lengths.index(length), True]
         return list_type.build_list(
             list_type.list_input_names(name, length), partial(read_argument, private=read_input)
         )

@@ -74,11 +74,11 @@ def describe_execution_path(
         claims.append(Claim(first_constraint, file, line, statement.message, sides))
     result_terms = tuple(map(_to_terms, results.flatten_result(call.answer)))
     return ExecutionPath(
-        answers=tuple(call.went),
+        answers=tuple(call.decisions),
         action=action,
         inputs=tuple(inputs),
         own=len(circuit.constraints),
-        questions=tuple(call.questions),
+        branch_constraints=tuple(call.branch_constraints),
         claims=tuple(claims),
         coins=coins,
         payments=payments,

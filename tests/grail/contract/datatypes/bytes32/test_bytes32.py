@@ -162,7 +162,7 @@ def test_an_unused_parameter_is_named():
 
 
 def test_Z1_a_prover_cannot_give_a_half_beyond_128_bits():
-    [(way, _, _)] = Compiled(source_of("tx.require(a != self.w)")).ways
+    [(way, _, _)] = Compiled(source_of("tx.require(a != self.w)")).paths
     for half in ("a#high", "a#low"):
         assert way.run({}, {half: 2**128 - 1}, ())[1] is None
         assert way.run({}, {half: 2**128}, ())[1] is not None
@@ -172,7 +172,7 @@ def test_Z1_a_prover_cannot_give_a_half_beyond_128_bits():
     "constant", ["bytes(32)", "b'\\0' * 32", "bytes.fromhex('00' * 32)", "Bytes32(bytes(32))"]
 )
 def test_a_method_may_write_a_constant(constant):
-    [(way, _, _)] = Compiled(source_of(f"tx.require({constant} == a)")).ways
+    [(way, _, _)] = Compiled(source_of(f"tx.require({constant} == a)")).paths
     assert [way.run({}, {"a": n}, ())[1] is None for n in (0, 1, 1 << 255)] == [True, False, False]
 
 

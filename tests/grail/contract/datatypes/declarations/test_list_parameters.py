@@ -147,11 +147,11 @@ def test_a_shell_a_form_and_a_file_give_the_same_list(real, tmp_path):
 def test_a_prover_cannot_choose_another_length_or_an_item_out_of_range():
     described = describe(Lists)
     methods = app_bytes.parse(app_bytes.serialize(described), described.compiled.bundle).methods
-    ways = [way for way in methods["send"].ways if isinstance(way, ExecutionPath)]
+    ways = [way for way in methods["send"].paths if isinstance(way, ExecutionPath)]
     for length, way in enumerate(ways):
         for claimed in range(4):
             _, failed = way.run({}, {"len(payments)": claimed}, ())
-            assert (failed in way.questions) == (claimed != length)
+            assert (failed in way.branch_constraints) == (claimed != length)
     assert methods["send"].follow({}, {"len(payments)": 1, "payments[0][1]": 2**64 - 1})
     for wrong in ({"len(payments)": 3}, {"len(payments)": 1, "payments[0][1]": 2**64}):
         with pytest.raises(Unsatisfied):

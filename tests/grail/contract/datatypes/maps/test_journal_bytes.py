@@ -44,7 +44,7 @@ def test_a_description_reads_back_with_the_same_circuits():
     read, made = parsed(serialized()), describe(Small)
     assert read.journal == made.journal
     for name, method in made.methods.items():
-        for one, other in zip(method.ways, read.methods[name].ways, strict=True):
+        for one, other in zip(method.paths, read.methods[name].paths, strict=True):
             assert (one.r1cs, one.program, one.accesses) == (
                 other.r1cs,
                 other.program,
@@ -136,7 +136,7 @@ def test_a_short_program_that_reads_before_its_first_register_is_refused(at):
 
 
 def test_changed_bytes_of_a_short_circuit_give_bytes_or_an_error():
-    way, random = describe(Small).method("state").ways[0], Random(2)
+    way, random = describe(Small).method("state").paths[0], Random(2)
     parts, [program] = compact.shorten_circuit(way.r1cs, way.program)
     refused = 0
     for _ in range(300):

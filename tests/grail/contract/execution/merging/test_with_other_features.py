@@ -43,7 +43,7 @@ def steps(n):
 
 def circuits(app, name):
     """Return how many circuits a method has. It must have merged."""
-    paths = [way for way in describe(app).methods[name].ways if isinstance(way, ExecutionPath)]
+    paths = [way for way in describe(app).methods[name].paths if isinstance(way, ExecutionPath)]
     assert any(claim.message == BRANCH_MESSAGE for path in paths for claim in path.claims)
     return len(paths)
 
@@ -135,7 +135,7 @@ class Greeter(Mixer):
 
 
 def test_the_hook_before_does_not_make_a_private_call_signed():
-    ways = describe(Greeter).methods["use"].ways
+    ways = describe(Greeter).methods["use"].paths
     assert any(Name.SIGNER not in way.reads for way in ways)
 
 
@@ -161,7 +161,7 @@ def test_an_app_with_too_many_circuits_merges_all_methods():
 
 
 def test_an_app_with_too_many_bytes_merges_all_methods(monkeypatch):
-    assert len(describe(with_actions(1)).methods["run0"].ways) == 8
+    assert len(describe(with_actions(1)).methods["run0"].paths) == 8
     monkeypatch.setattr(compression, "MAX_UNPACKED", 6_000_000)
     app = with_actions(2)
     check_without_keys(app)
