@@ -139,7 +139,7 @@ def mutants(sources, most, seed=1):
 
 def state_of(proof, example):
     """Return the state of a solver's example."""
-    model, chain, pool = proof.model, proof.model.chain, proof.present.pool
+    model, chain, pool = proof.model, proof.model.chain, proof.present.main_utxo
     cells = {
         (term.data, tuple(example[each] for each in term.args)): value
         for term, value in example.items()
@@ -257,7 +257,7 @@ def small_steps(chain, random, count):
         return Coin(kind, (*fields,), (0, *(random.randrange(10**6) for _ in chain.units[1:])))
 
     for _ in range(count):
-        pairs = zip(chain.types[0].items(), state.pool.fields, strict=True)
+        pairs = zip(chain.types[0].items(), state.main_utxo.fields, strict=True)
         pool = coin(
             0, {name: n for (name, type_), n in pairs if type_ is not Number} | {"opened": 2}
         )

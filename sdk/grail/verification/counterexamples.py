@@ -109,10 +109,10 @@ def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCa
     calls = list[TermCall]()
     height = t.integer(chain.first_block)
     state = model.build_undeployed_state(
-        modelled.SymbolicState(proof.state.pool, model.empty), height
+        modelled.SymbolicState(proof.state.main_utxo, model.empty), height
     )
     for name, type_ in model.types[0].items():
-        _restrict_to_known_ids(chain, type_, state.pool.fields[name])
+        _restrict_to_known_ids(chain, type_, state.main_utxo.fields[name])
     for index, action in enumerate((DEPLOY, *actions)):
         if index:
             earlier = height
@@ -152,7 +152,7 @@ def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> S
     if tx.name == DEPLOY:
         for name, type_ in model.types[0].items():
             if name not in model.defaults(0):
-                number = read_stored_number(type_, tx.was.pool.fields[name], example)
+                number = read_stored_number(type_, tx.was.main_utxo.fields[name], example)
                 arguments[name] = chain.make_argument(type_, number)
         for name, declaration in model.maps.items():
             if declaration.is_given:

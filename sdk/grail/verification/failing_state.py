@@ -39,7 +39,7 @@ def explain_failure(
     if failure.example is None:
         return {}
     violation, example = _narrow_violation(failure.facts, failure.example)
-    relevant = _select_relevant_terms(violation, failure.conditions, proof.state.pool.cells)
+    relevant = _select_relevant_terms(violation, failure.conditions, proof.state.main_utxo.cells)
     looped_columns = {term.data for term in relevant if term.free}
     formatter = _TermFormatter(proof, action, example)
     state = {}
@@ -138,7 +138,9 @@ class _TermFormatter:
         self._model = model
         self._example = example
         self._tables = proof.state.tables
-        cells = proof.state.pool.cells  # the holdings at its end need neither a name nor a type
+        cells = (
+            proof.state.main_utxo.cells
+        )  # the holdings at its end need neither a name nor a type
         paths = _list_paths(model.classes[0], model.types[0])
         self._names = {cell: f"self{path}" for cell, path in zip(cells, paths, strict=False)}
         self._types = dict(zip(cells, _list_leaves(model.types[0].values()), strict=False))

@@ -52,7 +52,7 @@ class CoinRecord(NamedTuple):
 class SymbolicState:
     """The main UTXO, and the tables by map name and by coin kind."""
 
-    pool: CoinRecord
+    main_utxo: CoinRecord
     tables: Mapping[str | int, SymbolicTable]
 
 
@@ -130,7 +130,7 @@ class Model:
 
     def build_undeployed_state(self, chosen: SymbolicState, height: Term) -> SymbolicState:
         """Return the state before `start`. What the deployer may choose is as in `chosen`."""
-        fields = {**chosen.pool.fields, **self.defaults(0), "last_block": (height,)}
+        fields = {**chosen.main_utxo.fields, **self.defaults(0), "last_block": (height,)}
         initial_maps = [name for name, declaration in self.maps.items() if declaration.is_given]
         tables = {
             name: chosen.tables[name] if name in initial_maps else table

@@ -118,7 +118,7 @@ def build_evaluator(
     """Return an evaluator for a concrete step. Loops also cover the keys of `later` states."""
     model = proof.model
     values = TermEvaluator()
-    values.assign(proof.state.pool.cells, _flatten_coin(model, was.pool))
+    values.assign(proof.state.main_utxo.cells, _flatten_coin(model, was.main_utxo))
     values.assign(
         [HEIGHT, BLOCKS, make_sender_variable()], [was.height, step.blocks, step.sender or 1]
     )
@@ -142,7 +142,7 @@ def build_evaluator(
 def _matches_state(
     model: Model, values: TermEvaluator, state: SymbolicState, real: AuditState
 ) -> bool:
-    if tuple(map(values, state.pool.cells)) != _flatten_coin(model, real.pool):
+    if tuple(map(values, state.main_utxo.cells)) != _flatten_coin(model, real.main_utxo):
         return False
     for name, rows in _flatten_tables(model, real).items():
         table = state.tables[name]

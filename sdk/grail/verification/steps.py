@@ -59,7 +59,9 @@ class StateOnly(Modelled):
     def attribute(self, name: str) -> Any:
         if name == "units":
             return get_current_run().model.chain.units
-        return self.view(self.now.pool, self.now) if name == "after" else super().attribute(name)
+        return (
+            self.view(self.now.main_utxo, self.now) if name == "after" else super().attribute(name)
+        )
 
     def do_coins(self, kind: object) -> loops.Bag:
         table = self.now.tables[number := self._get_kind_index(kind)]
@@ -86,7 +88,9 @@ class SymbolicStep(StateOnly):
     used: UsedNames = field(default_factory=UsedNames)
 
     def __post_init__(self) -> None:
-        self.was = SymbolicState(self.was.pool, self.was.tables)  # `view` tells the two by identity
+        self.was = SymbolicState(
+            self.was.main_utxo, self.was.tables
+        )  # `view` tells the two by identity
 
     @property
     def _call(self) -> TermCall | None:
@@ -105,7 +109,7 @@ class SymbolicStep(StateOnly):
     def attribute(self, name: str) -> Any:
         match name:
             case "before":
-                return self.view(self.was.pool, self.was)
+                return self.view(self.was.main_utxo, self.was)
             case "action":
                 return ActionName(self.action, self.used)
             case "sender":
@@ -142,7 +146,7 @@ class SymbolicStep(StateOnly):
         ]
 
     def _list_trusted_oracles(self) -> list[Term]:
-        keys = _list_oracle_keys([self.was.pool])
+        keys = _list_oracle_keys([self.was.main_utxo])
         if keys or self.tx is None:
             return keys
         return _list_oracle_keys(self.tx.taken or self.tx.left)

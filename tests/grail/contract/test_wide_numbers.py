@@ -88,7 +88,7 @@ def test_a_quotient_is_rounded_up_even_if_its_product_is_too_large():
     alice, bob, carol, _ = OWNERS
     chain, keepers = AuditChain(Rounds), {"keepers_0": alice, "keepers_1": bob, "keepers_2": bob}
     state = chain.execute(StepInput(alice, "deploy", keepers), None).state
-    pool = chain.execute(StepInput(bob, "go", {"a": 2**83, "b": -7}), state).state.pool
+    pool = chain.execute(StepInput(bob, "go", {"a": 2**83, "b": -7}), state).state.main_utxo
     assert pool.fields[chain.names[0].index("big")] == 2**63
     for who, a in [(bob, 2**84), (alice, 2**83), (carol, 2**83)]:
         with pytest.raises(StepRejected):

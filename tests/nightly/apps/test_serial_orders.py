@@ -42,7 +42,7 @@ def _held_as_named(kind):
         def old(self, name):
             if name != {"map": "m", "list": "xs"}[kind]:
                 return value(self, name)
-            found = getattr(self.get_current_run().pool, name)
+            found = getattr(self.get_current_run().main_utxo, name)
             return found if kind == "map" else tuple(found)
 
         patch.setattr(other_apps._AppField, "value", old)

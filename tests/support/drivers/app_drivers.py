@@ -46,7 +46,7 @@ class Simulated:
     @property
     def state(self):
         now = self.chain.get_visible_state(self._state)
-        return View(self.chain, now.pool, now.height, now.maps)
+        return View(self.chain, now.main_utxo, now.height, now.maps)
 
     def holds(self, token):
         return self.state.holds(self.ids[token])

@@ -577,7 +577,7 @@ class AppReader:
         plain = self.description.python
         method = self.description.method(STATE)
         call = chain.ask(self._build_call_request(method, self.reader.read(method, (), {}))).call
-        main_utxo = PlainCoin(0, call.pool[1][: len(plain.main_kind.names)], call.pool[2])
+        main_utxo = PlainCoin(0, call.main_utxo[1][: len(plain.main_kind.names)], call.main_utxo[2])
         maps = [tree.entries for tree in chain.trees_at(chain.pool)]
         context = read_call_context(chain, plain, ReplayResolver({}, {}), has_maps=True)
         answer = plain.evaluate_property(name, main_utxo, maps, call.height, context)

@@ -17,22 +17,24 @@ def mint(tx: Any, token: object, units: Any, to: object) -> None:
     """Create units of an own token for the sender, or for the owner `to`."""
     ref, parts = _split_by_supply_field(tx, token, units)
     for name, part in parts.items():
-        tx._set(tx.pool, name, getattr(tx.pool, name) + part)
-    tx._deliver_payment(tx.pool, ref, units, to)
+        tx._set(tx.main_utxo, name, getattr(tx.main_utxo, name) + part)
+    tx._deliver_payment(tx.main_utxo, ref, units, to)
 
 
 def burn(tx: Any, token: object, units: Any) -> None:
     """Burn units of an own token, which the sender provides."""
     ref, parts = _split_by_supply_field(tx, token, units)
     for name, part in parts.items():
-        tx.require(part <= getattr(tx.pool, name), "more units than there are")
-        tx._set(tx.pool, name, getattr(tx.pool, name) - part)
-    tx._moved(tx.pool, ref, 1, units, asked=True)
+        tx.require(part <= getattr(tx.main_utxo, name), "more units than there are")
+        tx._set(tx.main_utxo, name, getattr(tx.main_utxo, name) - part)
+    tx._moved(tx.main_utxo, ref, 1, units, asked=True)
 
 
 def _split_by_supply_field(tx: Any, token: object, units: Any) -> tuple[Any, dict[str, Any]]:
     """Return a token's ref, and how many of the units count in each field of a supply."""
-    own_tokens = {name: getattr(tx.pool, name) for name in get_own_tokens(tx._class_of(tx.pool))}
+    own_tokens = {
+        name: getattr(tx.main_utxo, name) for name in get_own_tokens(tx._class_of(tx.main_utxo))
+    }
     if not own_tokens:
         misused(
             "got token=, but the app has no token other than its shares",

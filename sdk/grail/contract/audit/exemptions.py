@@ -56,7 +56,7 @@ class FlaggedStep:
     @property
     def owners(self) -> Sequence[int]:
         """The owners that the main UTXO named before this step."""
-        return self.chain.list_owners(self.node.state.pool)
+        return self.chain.list_owners(self.node.state.main_utxo)
 
     @property
     def has_own_coin(self) -> bool:
@@ -95,7 +95,7 @@ def _is_trade_at_owners_price(flagged: FlaggedStep) -> bool:
     if _has_emptied_reserve(flagged):
         return True
     return not _is_profitable_round_trip(flagged) and any(
-        step.sender in chain.list_owners(before.pool)
+        step.sender in chain.list_owners(before.main_utxo)
         and find_rejection(chain, before, replace(step, sender=ZOE))
         for before, step in flagged.iter_history()
     )
@@ -109,17 +109,19 @@ def _is_profitable_round_trip(flagged: FlaggedStep) -> bool:
             break
         start = before
     in_a_row = (flagged.result.state.in_a_row or {}).get(flagged.sender, ())
-    reserves = (held for held, flow in zip(start.pool.holds, flagged.gets, strict=True) if flow)
+    reserves = (
+        held for held, flow in zip(start.main_utxo.holds, flagged.gets, strict=True) if flow
+    )
     return is_gain(in_a_row) and all(reserves)
 
 
 def _has_emptied_reserve(flagged: FlaggedStep) -> bool:
     """Return whether a curve was deployed with one reserve, all of which any trade then buys."""
     states = (*flagged.node.list_states(), flagged.result.state)
-    return all(sum(map(bool, state.pool.holds)) == 1 for state in states) and any(
+    return all(sum(map(bool, state.main_utxo.holds)) == 1 for state in states) and any(
         had and not has
         for state in states
-        for had, has in zip(states[0].pool.holds, state.pool.holds, strict=True)
+        for had, has in zip(states[0].main_utxo.holds, state.main_utxo.holds, strict=True)
     )
 
 
@@ -148,7 +150,7 @@ def _is_end_of_bought_role(flagged: FlaggedStep) -> bool:
         return False
     chain = flagged.chain
     states = [*flagged.node.list_states(), flagged.result.state]
-    owners = [set(chain.list_owners(chain.get_visible_state(state).pool)) for state in states]
+    owners = [set(chain.list_owners(chain.get_visible_state(state).main_utxo)) for state in states]
     buyers = set()
     for index, step in enumerate(flagged.node.list_steps()[1:], 1):
         if step.sender and step.sender in owners[index] - owners[index - 1]:
@@ -209,7 +211,7 @@ def _keeps_redemption_value(flagged: FlaggedStep) -> bool:
             return keeps_value and _spares_locked_shares(chain, states[1], total)
     # A payout of 0 fails a redemption, so a fee from a nearly empty reserve cannot be measured.
     all_shares = max(supplies) + (get_locked_shares(chain.app) or 0)
-    is_dust = any(0 < held * min(supplies) < 2 * all_shares for held in states[0].pool.holds)
+    is_dust = any(0 < held * min(supplies) < 2 * all_shares for held in states[0].main_utxo.holds)
     return is_dust and _may_mint_to_owner(flagged)
 
 
@@ -230,7 +232,7 @@ def _keeps_single_token_value(flagged: FlaggedStep) -> bool:
             if any(map(int.__gt__, redeem_shares(chain, before, call, part), new)):
                 return False
             token = 1 + new.index(max(new))
-            backed_shares[token] = after.pool.holds[token] * part // max(new)
+            backed_shares[token] = after.main_utxo.holds[token] * part // max(new)
     # At these prices, the holdings must pay for all shares. Each token may round one away.
     return sum(backed_shares.values()) + len(calls) >= supply
 
@@ -242,7 +244,7 @@ def _spares_locked_shares(chain: AuditChain, state: AuditState, payout: Sequence
     # ERC-4626 adds one virtual unit to the assets.
     return not locked or all(
         paid * (supply + locked) <= (held + 1) * supply
-        for paid, held in zip(payout, state.pool.holds[1:], strict=True)
+        for paid, held in zip(payout, state.main_utxo.holds[1:], strict=True)
     )
 
 

@@ -142,7 +142,7 @@ class ExtremeSampler:
             return replace(state, maps=self._vary_maps(state.maps))
         if chance < 0.6 and state.coins:
             return replace(state, coins=tuple(map(self._vary_coin, state.coins)))
-        return replace(state, pool=self._vary_coin(state.pool))
+        return replace(state, main_utxo=self._vary_coin(state.main_utxo))
 
     def _vary_maps(self, maps: Sequence[Content]) -> list[Content]:
         varied = list(maps)

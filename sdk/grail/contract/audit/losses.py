@@ -168,7 +168,7 @@ class LossFinder:
             if move.step.blocks and any(before.result.state.net_flows[ZOE]):
                 return 0
         # Even a correct curve sells everything for one unit of a token whose reserve is empty.
-        if any(move.trade and not start.pool.holds[move.trade[0]] for move in hers):
+        if any(move.trade and not start.main_utxo.holds[move.trade[0]] for move in hers):
             return 0
         # The first shareholder gets what earlier ones have left behind.
         buys_shares = any(move.gets[0] > 0 > min(move.gets) for move in hers)
@@ -193,7 +193,7 @@ class LossFinder:
             return 0
         last = moves[-1]
         before = moves[-2].result.state
-        owners = self._chain.list_owners(before.pool)
+        owners = self._chain.list_owners(before.main_utxo)
         if last.step.sender in owners or min(last.gets) < 0 or self._is_recorded(before, last):
             return 0
         gains = (_measure_gain(gets) for who, gets in last.result.gets.items() if who not in owners)
@@ -253,4 +253,4 @@ def _pays_somebody(result: StepResult) -> bool:
 
 def _has_money(state: AuditState) -> bool:
     """Return whether anybody has paid or got anything. The money may be in another app."""
-    return any(state.pool.holds) or any(map(any, state.net_flows.values()))
+    return any(state.main_utxo.holds) or any(map(any, state.net_flows.values()))

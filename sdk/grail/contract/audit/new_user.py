@@ -92,7 +92,7 @@ class NewUser:
             else:
                 amounts += [-balance, 1 - balance]
         if not amounts:  # the cost of a tiny amount may round to 0
-            amounts = [n // part + 1 for n in state.pool.holds if n for part in (3, 30, 1_000)]
+            amounts = [n // part + 1 for n in state.main_utxo.holds if n for part in (3, 30, 1_000)]
             amounts.append(self._random.randrange(2))
         if earlier:
             amounts += get_amounts(self._chain, earlier[-1].step).values()

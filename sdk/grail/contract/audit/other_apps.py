@@ -138,7 +138,7 @@ class ChainOfApps(AuditChain):
         for field, (chain, other) in state.others.items():
             context = chain.build_context(other)
             assert context is not None
-            apps[field] = ResolvedApp(chain.plain, other.pool, other.maps, (0, 0), context)
+            apps[field] = ResolvedApp(chain.plain, other.main_utxo, other.maps, (0, 0), context)
         unknown_apps = (
             WorstCaseApps(self.tokens[-len(OTHER_TOKENS) :]) if self.layout.is_open else None
         )

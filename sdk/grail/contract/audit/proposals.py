@@ -85,7 +85,9 @@ def propose_invariants(
 def _observe_call(chain: AuditChain, node: SearchNode, step: StepInput) -> ObservedCall:
     result = chain.execute(step, node.state)
     payees = {user for user, amounts in result.gets.items() if max(amounts) > 0}
-    return ObservedCall(step, node.state, result, payees <= {*chain.list_owners(node.state.pool)})
+    return ObservedCall(
+        step, node.state, result, payees <= {*chain.list_owners(node.state.main_utxo)}
+    )
 
 
 def _format_token_names(chain: AuditChain) -> dict[int, str]:
@@ -130,7 +132,7 @@ def _find_sweeps(
         for call, (old, new) in zip(calls, sums, strict=True)
         if call.action not in public and call.growth(place) < 0 and new == old
     ]
-    if all(total <= call.after.pool.holds[place] for call, total in payouts):
+    if all(total <= call.after.main_utxo.holds[place] for call, total in payouts):
         return []
     return sorted({call.action for call, _ in payouts})
 
@@ -167,7 +169,7 @@ def _propose_constant_product(
     for x, y in combinations(reserves, 2):
         trades = [call for call in calls if call.growth(x) * call.growth(y) < 0]
         changes = (
-            [read_stated_reserves(chain, s) or s.pool.holds for s in (call.before, call.after)]
+            [read_stated_reserves(chain, s) or s.main_utxo.holds for s in (call.before, call.after)]
             for call in trades
         )
         products = [

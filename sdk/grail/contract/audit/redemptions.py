@@ -31,7 +31,7 @@ from grail.contract.reflection.instructions import summarize_bytecode
 
 def count_shares(chain: AuditChain, state: AuditState) -> int:
     """Return the number of shares that exist."""
-    return state.pool.fields[chain.names[0].index("shares")]
+    return state.main_utxo.fields[chain.names[0].index("shares")]
 
 
 def generate_redemptions(
@@ -92,14 +92,14 @@ def read_stated_reserves(chain: AuditChain, state: AuditState) -> list[int] | No
                 value = value(SimpleNamespace(height=state.height)) if takes_tx else value()
             yield from value if isinstance(value, list | tuple) else [value]
 
-    reserves = list(state.pool.holds)
+    reserves = list(state.main_utxo.holds)
     try:
         tokens = read_members(dict.fromkeys((trades.first, trades.second)))
         for token, units in zip(tokens, read_members(trades.reserves), strict=True):
             reserves[chain.get_token_index(token)] = int(units)
     except Exception:  # noqa: BLE001 -- the author's method may raise anything
         return None
-    return reserves if all(map(int.__le__, reserves, state.pool.holds)) else None
+    return reserves if all(map(int.__le__, reserves, state.main_utxo.holds)) else None
 
 
 def explain_share_loss(

@@ -343,4 +343,4 @@ def _run_sample(chain: AuditChain, sample: Sample) -> object:
 
 def _snapshot_state(state: AuditState) -> object:
     others = {field: _snapshot_state(other.state) for field, other in state.others.items()}
-    return state.pool, state.coins, list(state.maps), state.waiting, others
+    return state.main_utxo, state.coins, list(state.maps), state.waiting, others

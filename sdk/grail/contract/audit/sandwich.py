@@ -50,7 +50,7 @@ class SandwichThief(PriceThief):
         """Yield short call sequences after which the app can pay a deep pool's fees."""
 
         def rank(node: SearchNode) -> tuple[float, int]:
-            own = node.state.pool.holds
+            own = node.state.main_utxo.holds
             best = 0.0
             for _, held in self._walk_pools(node.state):
                 deep = [index for index, n in enumerate(held) if MIN_HOLDINGS <= n <= MAX_HOLDINGS]
@@ -76,7 +76,7 @@ class SandwichThief(PriceThief):
     ) -> Iterator[tuple[str, Sequence[int]]]:
         """Yield the path of each other app, and what it holds of the app's tokens."""
         for field, (chain, other) in state.others.items():
-            held: dict[int, int] = dict(zip(chain.tokens, other.pool.holds[1:], strict=False))
+            held: dict[int, int] = dict(zip(chain.tokens, other.main_utxo.holds[1:], strict=False))
             yield prefix + field, self.chain.order_amounts(held)
             yield from self._walk_pools(other, f"{prefix}{field}.")
 
@@ -176,7 +176,9 @@ class SandwichThief(PriceThief):
                     )
                     yield add_back_run([*first, self._optimize_move(now, start, market.profit)])
             for move in self._find_free_calls(now):
-                if move.result.state.pool.holds != now.pool.holds:  # the app itself has traded
+                if (
+                    move.result.state.main_utxo.holds != now.main_utxo.holds
+                ):  # the app itself has traded
                     yield add_back_run(
                         [*first, self._optimize_move(now, move, partial(proceeds, first))]
                     )
@@ -190,7 +192,7 @@ class SandwichThief(PriceThief):
         self, state: AuditState, sample: ExecutedStep, market: TokenMarket
     ) -> ExecutedStep:
         """Return a call like this one that pays in what the app's two tokens are worth."""
-        held = state.pool.holds
+        held = state.main_utxo.holds
         worth = held[market.money] + held[market.goods] * market.price
         return self._optimize_move(
             state, sample, lambda move: _score_nearness(-market.profit(move), worth)
@@ -205,7 +207,7 @@ class SandwichThief(PriceThief):
         for start in starts:
             now = _get_final_state(state, start)
             for move in self._find_free_calls(now):
-                if move.result.state.pool.holds == now.pool.holds:
+                if move.result.state.main_utxo.holds == now.main_utxo.holds:
                     yield [*start, move]
 
     def _find_free_calls(self, state: AuditState) -> Iterator[ExecutedStep]:

@@ -205,7 +205,7 @@ def drop_steps(
     """Leave out some steps. Coins that are opened later get smaller serial numbers."""
     place = chain.names[0].index("opened")
     ends = (start - 1, start + count - 1)
-    before, last = (results[i].state.pool.fields[place] for i in ends)
+    before, last = (results[i].state.main_utxo.fields[place] for i in ends)
     later = (_renumber_coins(step, last, last - before) for step in steps[start + count :])
     return [*steps[:start], *later]
 

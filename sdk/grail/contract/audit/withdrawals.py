@@ -207,7 +207,7 @@ class Withdrawer:
         return replace_arguments(self._chain, step, changes) if changes else step
 
     def _choose_amount(self, step: StepInput, state: AuditState) -> int:
-        coin = self._random.choice((state.pool, *state.coins))
+        coin = self._random.choice((state.main_utxo, *state.coins))
         entries = (entry for content in state.maps for entry in content.items())
         groups = (
             [number for key, values in entries if step.sender in key for number in values],
@@ -221,7 +221,11 @@ class Withdrawer:
 
 def _has_effect(before: AuditState, move: ExecutedStep) -> bool:
     after = move.result.state
-    return (before.pool, before.coins, before.maps) != (after.pool, after.coins, after.maps)
+    return (before.main_utxo, before.coins, before.maps) != (
+        after.main_utxo,
+        after.coins,
+        after.maps,
+    )
 
 
 def get_last_call(moves: Moves) -> ExecutedStep:
@@ -231,4 +235,4 @@ def get_last_call(moves: Moves) -> ExecutedStep:
 
 def count_held(state: AuditState, token: int) -> int:
     """Return the units of a token in the main UTXO and in all guarded coins."""
-    return sum(coin.holds[token] for coin in (state.pool, *state.coins))
+    return sum(coin.holds[token] for coin in (state.main_utxo, *state.coins))

@@ -184,7 +184,7 @@ class _CircuitInputs:
         self._mock_resolver = cast(MockAppResolver, sample.context.resolver)
         self._apps = {sampled_app.route: sampled_app for sampled_app in app.all()}
         self._resolved_apps: dict[Route, ResolvedApp] = {
-            (): ResolvedApp(app.plain, sample.pool, sample.maps, (0, 0), sample.context)
+            (): ResolvedApp(app.plain, sample.main_utxo, sample.maps, (0, 0), sample.context)
         }
         for sampled_app in self._apps.values():
             callees = self._resolved_apps[sampled_app.route].around.apps
@@ -274,7 +274,7 @@ class _CircuitInputs:
 
     def _build_main_utxo(self, route: Route) -> Coin:
         """Return an app's main UTXO, with the root and size of each map filled in."""
-        main_utxo: Coin = self._resolved_apps[route].pool
+        main_utxo: Coin = self._resolved_apps[route].main_utxo
         names = self._apps[route].plain.main_kind.names
         fields = dict(zip(names, main_utxo.fields, strict=True))
         is_proven = any(getattr(path, "action", "") for path in self._method.paths)
@@ -300,7 +300,7 @@ class _CircuitInputs:
             facts[_make_fact(Name.UNITS, (*position, ref))] = amount
 
         # A token that the coin's own field names may also be one of the app's.
-        main_fields = self._resolved_apps[route].pool.fields
+        main_fields = self._resolved_apps[route].main_utxo.fields
         field_tokens = [main_fields[index] for index in app.plain.token_fields]
         balances.update(zip((app.token, *field_tokens), units, strict=False))
         for fact, token in app.plain.amounts.facts(*position[1:], coin.fields).items():

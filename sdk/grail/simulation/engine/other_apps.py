@@ -109,9 +109,9 @@ def get_callee_state(world: World, callee: ResolvedApp) -> AppState:
     """Return the state of a callee. That of a child is as before its `start`."""
     if callee.new is None:
         return world.apps[get_key(world.directory.tokens[callee.around.token])]
-    field_tokens = (callee.pool.fields[index] for index in callee.app.token_fields)
+    field_tokens = (callee.main_utxo.fields[index] for index in callee.app.token_fields)
     return AppState(
-        callee.new, (callee.around.token, *field_tokens, SATS_NUMBER), callee.pool, callee.maps
+        callee.new, (callee.around.token, *field_tokens, SATS_NUMBER), callee.main_utxo, callee.maps
     )
 
 

@@ -153,7 +153,7 @@ def convert_deploy(after: VisibleState, call: Plan) -> ExecutedDeploy:
     """Return a simulated deploy in the form that the audit checks. It has led to `after`."""
     chain = after.chain
     undeployed = copy(after)
-    undeployed.pool = call.state.pool
+    undeployed.main_utxo = call.state.pool
     undeployed.maps = call.state.maps
     result = _build_result(chain, after, call)
     after.net_flows = result.gets

@@ -300,7 +300,7 @@ def test_who_writes_off_his_own_loan_has_lost_it() -> None:
     low, loan = replace(price, value=PRICE * 6 // 10), CoinRef(1, 1)
     bank = did(chain, bank, "supply", amount=10**12, price=price)
     bank = did(chain, bank, "borrow", amount=7_400_000_000, collateral=10**8, price=price)
-    lent = bank.state.pool.holds[1]
+    lent = bank.state.main_utxo.holds[1]
     bank = did(chain, bank, "liquidate_part", loan=loan, amount=1_000, price=low)
     for action, given in (("repay", {}), ("repay_part", {"amount": 5}), ("add_collateral", {})):
         more = {"amount": 10**8} if action == "add_collateral" else given
@@ -309,7 +309,7 @@ def test_who_writes_off_his_own_loan_has_lost_it() -> None:
     # what it brings when prices are back is the suppliers'
     bank = did(chain, bank, "liquidate_part", loan=loan, amount=10**9, price=price)
     bank = did(chain, bank, "liquidate", loan=loan, price=price)
-    assert bank.state.pool.holds[1] - lent > 9_490_000_000
+    assert bank.state.main_utxo.holds[1] - lent > 9_490_000_000
     assert not bank.state.coins
 
 
@@ -321,10 +321,10 @@ def test_L3_nobody_makes_a_share_of_an_empty_bank_expensive() -> None:
     bank = did(chain, bank, "repay", loan=CoinRef(1, 1))
     bank = did(chain, bank, "withdraw", shares=1)
     for shares in (1, 2, 3, 1) * 15:
-        held = bank.state.pool.holds[1]
+        held = bank.state.main_utxo.holds[1]
         bank = did(chain, bank, "supply", amount=shares * (held + 1), price=price)
         bank = did(chain, bank, "withdraw", shares=bank.gets[OWNERS[0]][0])
-        assert bank.state.pool.holds[1] < 10
+        assert bank.state.main_utxo.holds[1] < 10
 
 
 def test_banks_of_released_versions_open_by_the_class_and_go_on(w: SimpleNamespace) -> None:

@@ -42,7 +42,7 @@ class Books:
 
     def worth(self, who: NamedId) -> float:
         """Units, collateral, shares and loans, all in units of the asset at the price."""
-        pool = self.state.pool
+        pool = self.state.main_utxo
         index, shares = self.field(pool, "index"), self.field(pool, "shares")
         whole = pool.holds[1] + self.field(pool, "debt") * index // ONE
         own, units, collateral, _ = self.state.net_flows.get(who, (0, 0, 0, 0))
@@ -54,7 +54,7 @@ class Books:
 
     def draw_step(self, r: random.Random) -> StepInput:
         """Somebody does something, often at the edge of what he may."""
-        who, held = r.choice(PEOPLE), self.state.pool.holds[1]
+        who, held = r.choice(PEOPLE), self.state.main_utxo.holds[1]
         near = (1, 2, 3, held, held + 1, self.state.net_flows.get(who, (1,))[0])
         amount = r.choice((*near, r.randrange(1, 100), r.randrange(1, 10**9)))
         loans = [CoinRef(1, self.field(c, "serial")) for c in self.state.coins] or [CoinRef(1, 0)]
@@ -86,7 +86,7 @@ def test_L1_nobody_gains_by_rounding_at_a_bank(price: int) -> None:
                 continue
             done += 1
             debts = deed.action in {"borrow", "repay_part", "liquidate_part"}  # in whole parts
-            part = bank.field(bank.state.pool, "index") / ONE if debts else 0
+            part = bank.field(bank.state.main_utxo, "index") / ONE if debts else 0
             for who, had in zip(PEOPLE, before, strict=True):
                 change = bank.worth(who) - had
                 assert change > -2.5 or who == deed.sender, (seed, deed, who, change)

@@ -75,7 +75,7 @@ def jar():
     chain = AuditChain(Jar)
     state = chain.execute(StepInput(ALICE, "deploy", {"keeper": ALICE}), None).state
     state = chain.execute(StepInput(BOB, "put", {"sats": 5}), state).state
-    return View(chain, state.pool), View(chain, state.coins[0])
+    return View(chain, state.main_utxo), View(chain, state.coins[0])
 
 
 def test_an_invariant_reads_a_property(jar):

@@ -42,7 +42,10 @@ def deployed(chain, divisor):
 def test_a_removed_rule_still_assigns_its_names(rule):
     for codes in rule.without:
         chain, state = deployed(create_mutant_chain(AuditChain(Counter), codes), 1)
-        assert chain.execute(StepInput(OWNERS[0], "add", {"n": 1}), state).state.pool != state.pool
+        assert (
+            chain.execute(StepInput(OWNERS[0], "add", {"n": 1}), state).state.main_utxo
+            != state.main_utxo
+        )
 
 
 def test_a_division_by_zero_in_before_leaves_the_stored_state():
@@ -52,4 +55,4 @@ def test_a_division_by_zero_in_before_leaves_the_stored_state():
 
 def test_an_invariant_gets_a_plain_number_from_a_static_question():
     chain, state = deployed(AuditChain(Counter), 1)
-    assert math.isclose(View(chain, state.pool).half(8), 4)
+    assert math.isclose(View(chain, state.main_utxo).half(8), 4)

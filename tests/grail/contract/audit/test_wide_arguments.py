@@ -28,7 +28,7 @@ for _ in range(50):
         state = chain.execute(players.choose_call("adjust", state), state).state
     except StepRejected:
         continue
-    debts.add(state.pool.fields)
+    debts.add(state.main_utxo.fields)
 assert len(debts) > 5
 """
 

@@ -92,7 +92,8 @@ def _make_tracer(session: Session, call: Recorded) -> CallTraceBuilder:
         token = session.ledger.token(number)
         return None if token is None else TokenName(session.labels.show(token), token)
 
-    main_utxo = call.effects.main_utxo_after if call.effects and call.effects.after else call.pool
+    effects = call.effects
+    main_utxo = effects.main_utxo_after if effects and effects.after else call.main_utxo
     fields = main_utxo[1] if main_utxo else ()
     numbers = collect_token_numbers(call.description.main_utxo, fields, call.app.token.fe)
     formatter = AmountFormatter.from_state(

@@ -65,12 +65,12 @@ def has_minting_action(chain: AuditChain) -> bool:
 def _build_earlier_state(chain: AuditChain, state: AuditState, supply: AuditState) -> AuditState:
     """Return `state` without coins and holdings, and with the number of shares in `supply`."""
     index = chain.names[0].index("shares")
-    fields = list(state.pool.fields)
-    fields[index] = supply.pool.fields[index]
+    fields = list(state.main_utxo.fields)
+    fields[index] = supply.main_utxo.fields[index]
     earlier = copy(state)  # a simulation's state has further attributes
     # No main UTXO exists yet. An invariant that prices a call by the earlier reserves does not
     # apply to the first deposit: without holdings it raises, and is skipped.
-    earlier.pool = state.pool._replace(fields=tuple(fields), holds=())
+    earlier.main_utxo = state.main_utxo._replace(fields=tuple(fields), holds=())
     earlier.coins = ()
     earlier.view = None
     earlier.seen = None

@@ -57,7 +57,7 @@ def iter_outputs(call: TracedCall) -> Iterator[Output]:
         sats = [units[SATS].element] if SATS in units else []
         yield Output("a payment", [owner.field, *sats, *_list_token_values(units)], line)
     for coin in call.live:
-        yield from _iter_fields(coin, () if coin is call.pool else ("open", "give"))
+        yield from _iter_fields(coin, () if coin is call.main_utxo else ("open", "give"))
     if call.others:
         yield from _iter_calls(call.others.build_links())
     for coin in (*call.live, *call.answered):

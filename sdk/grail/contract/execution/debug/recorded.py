@@ -103,7 +103,7 @@ class Seen(dict[Numbers, Numbers]):
 class Recorded:
     """One call. The fields up to `scope`, and `around`, are the arguments of `PlainApp.run`.
 
-    - `pool` is None for a deployment on a chain.
+    - `main_utxo` is None for a deployment on a chain.
     - `python` is the `PlainApp` of the app's class. It is None if only the description is at hand.
     - `effects` is None if the app refused.
     - `app` identifies the app on its network.
@@ -111,7 +111,7 @@ class Recorded:
     """
 
     name: str
-    pool: CoinNumbers | None
+    main_utxo: CoinNumbers | None
     arguments: Mapping[str, Any]
     maps: Sequence[Content]
     height: int

@@ -67,10 +67,10 @@ class CallReplay:
     def _execute_call(self, *, with_prints: bool) -> Refusal | None:
         call = self._call
         app = self._app
-        if call.pool is None:
+        if call.main_utxo is None:
             main_utxo = app.build_initial_utxo(call.arguments, call.height)
         else:  # without the journal's fields
-            main_utxo = Coin(0, call.pool[1][: len(app.main_kind.names)], call.pool[2])
+            main_utxo = Coin(0, call.main_utxo[1][: len(app.main_kind.names)], call.main_utxo[2])
         names = app.methods[call.name].types if call.name in app.methods else ()
         arguments = [_restore_coins(call.arguments[name]) for name in names]
         options: Any = {"height": call.height, "sender": call.sender, "scope": call.scope}

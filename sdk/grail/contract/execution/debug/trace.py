@@ -336,7 +336,7 @@ class CallTraceBuilder:
                 for name, argument in call.arguments.items()
                 if not isinstance(types[name], ForeignCoinType)
             )
-            input_coins = [*filter(None, [call.pool]), *_iter_coins(own_arguments)]
+            input_coins = [*filter(None, [call.main_utxo]), *_iter_coins(own_arguments)]
             reads = run.reads if run else []
             effects = Effects(input_coins, input_coins, [], [], 0, reads, [{} for _ in reads], [])
         refs: Any = self._description.tokens if effects.after else ()

@@ -84,11 +84,11 @@ class AnyPlaces(Places):
                 named_tokens.update(amounts.named(*coin[:2]))
         for live_coin, coin in zip((*tx.live, *tx.answered), (*tx.after, *tx.payouts), strict=True):
             holder = rejections.format_holder(
-                type(live_coin).__name__, is_main_utxo=live_coin is tx.pool
+                type(live_coin).__name__, is_main_utxo=live_coin is tx.main_utxo
             )
             for token, line in self._iter_changed_tokens(
                 live_coin._grail_units,  # noqa: SLF001
-                is_main_utxo=live_coin is tx.pool,
+                is_main_utxo=live_coin is tx.main_utxo,
             ):
                 if token not in amounts.named(*coin[:2]):
                     raise Refusal(rejections.format_unnamed_token(holder)).at(line)

@@ -29,7 +29,7 @@ class ResolvedApp(NamedTuple):
     """
 
     app: Any
-    pool: Any
+    main_utxo: Any
     maps: Sequence[Any]
     scope: tuple[int, int]
     around: CallContext

@@ -141,7 +141,9 @@ def deploy_child(tx: PlainCall, child: object, kwargs: Mapping[str, object]) -> 
     assert tx.around.resolver is not None
     child_app = tx.around.resolver.child(plain.children[app])
     _check_child_fields(child_app, fields)
-    child_app = child_app._replace(pool=child_app.app.build_initial_utxo(fields, int(tx.height)))
+    child_app = child_app._replace(
+        main_utxo=child_app.app.build_initial_utxo(fields, int(tx.height))
+    )
     tx.met = [*tx.met, child_app]
     run = run_nested_call(tx, child_app, DEPLOY, list(arguments.values()))
     tx.called = [*tx.called, NestedCall("", child_app, run)]

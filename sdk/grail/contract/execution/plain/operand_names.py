@@ -120,6 +120,6 @@ class _OperandNamer:
         yield from tx.arguments.items()
         for coin in tx.ever:
             yield from vars(coin).items()
-        for name, token in vars(tx.pool).items():
+        for name, token in vars(tx.main_utxo).items():
             if isinstance(token, PlainToken) and (slot := tx.places.get(token)) is not None:
-                yield name + IN_MAIN_UTXO, tx.pool._grail_units[slot]  # noqa: SLF001 -- hidden from apps
+                yield name + IN_MAIN_UTXO, tx.main_utxo._grail_units[slot]  # noqa: SLF001 -- hidden from apps

@@ -124,7 +124,7 @@ class CalleeRun(TracedCall):
         coin_count = len(self.ever)
         arguments = super()._read_arguments(method)
         self.given = arguments
-        self.changes = Changes(self.pool, self.ever[coin_count:])
+        self.changes = Changes(self.main_utxo, self.ever[coin_count:])
         return arguments
 
     def _get_merge_plan(self, name: str) -> MergePlan | None:

@@ -49,7 +49,7 @@ class Changes:
     """Records the main UTXO and the coins before an action, and compares them afterwards."""
 
     def __init__(self, main_utxo: Held, coins: Sequence[Held]) -> None:
-        self.pool = main_utxo
+        self.main_utxo = main_utxo
         self.coins = coins
         self._units = {ref: _list_terms(units) for ref, units in units_of(main_utxo).items()}
         initial_values = {
@@ -76,15 +76,15 @@ class Changes:
 
     def may_change_holdings(self, *, sats: bool) -> bool:
         """Whether the action may have changed the main UTXO's sats, or else its tokens."""
-        holdings = units_of(self.pool).items()
+        holdings = units_of(self.main_utxo).items()
         return any(
             _list_terms(n) != self._units[ref] for ref, n in holdings if (ref is SATS) == sats
         )
 
     def may_change_main_utxo(self) -> bool:
         """Whether the action may have changed anything in the main UTXO."""
-        app = type(self.pool)
+        app = type(self.main_utxo)
         names = (*fields_of(app), *several_of(app), *maps_of(app))
         if self.may_change_holdings(sats=True) or self.may_change_holdings(sats=False):
             return True
-        return any(self.may_change_field(self.pool, name) for name in names)
+        return any(self.may_change_field(self.main_utxo, name) for name in names)

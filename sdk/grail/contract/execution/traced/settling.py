@@ -84,7 +84,7 @@ def credit_main_utxo(
     # What the sender has paid in may go to the callee, so returning the rest is no mistake.
     moved_refs = {key for key, amount in amounts.items() if not _is_zero(amount)}
     call.moves[:] = [m for m in call.moves if not (unmatched_flows or m.account[1] in moved_refs)]
-    units = units_of(call.pool)
+    units = units_of(call.main_utxo)
     message = rules.INSUFFICIENT_BALANCE.format(name)
     for key, amount in amounts.items():
         if not _is_zero(amount):
@@ -105,7 +105,7 @@ def credit_main_utxo(
         new_balances.append((dynamic_token, _add_checked(old_balance, total, message)))
     for dynamic_token, balance in new_balances:
         dynamic_token.set_other_balance(units, balance)
-        call.tokens.record_payment(call.pool, dynamic_token)
+        call.tokens.record_payment(call.main_utxo, dynamic_token)
     call.tokens.gained += unmatched_flows
 
 

@@ -79,7 +79,7 @@ def test_circuits_and_plain_python_agree_for_every_pattern_of_equal_tokens():
         assert circuits._has_same_effects(circuits._run_circuit(deed, state), deed, state, done), (
             deed
         )
-        held = [coin.holds for coin in (done.state.pool, *done.state.coins)]
+        held = [coin.holds for coin in (done.state.main_utxo, *done.state.coins)]
         assert not any(map(sum, zip(*held, *done.state.net_flows.values(), strict=True)))
         seen[action] += 1
         return done.state

@@ -142,7 +142,7 @@ def test_only_the_sealed_secret_opens_its_seal():
 
 def test_a_hash_is_the_one_that_a_wallet_computes():
     app, note = Running(Hidden, seal=1), Note()
-    found = app("keep", note, BIAS - 5).pool.last.number
+    found = app("keep", note, BIAS - 5).main_utxo.last.number
     assert found == grail.hash(note, -5, True, "gold", ALICE, 0, 0)
 
 
@@ -272,7 +272,7 @@ class Toll(PooledApp):
 def test_a_member_of_an_int_enum_computes_as_a_constant_does():
     app = Running(Toll)
     tx = app("enter", 30)
-    assert (tx.gets(), bool(tx.answer), int(tx.pool.fee)) == ([0, -1], False, 10)
+    assert (tx.gets(), bool(tx.answer), int(tx.main_utxo.fee)) == ([0, -1], False, 10)
     assert app.refusal("enter", 31).values == {"left": 30, "right": 31}
 
 
