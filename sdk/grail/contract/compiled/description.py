@@ -98,6 +98,10 @@ class Method:
     private: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
     """The names of the parameters that are declared `Private`."""
 
+    def __setstate__(self, state: Mapping[str, Any]) -> None:
+        names = {"ways": "paths"}  # in pickles of 0.14 and earlier
+        vars(self).update({names.get(name, name): value for name, value in state.items()})
+
     @cached_property
     def types(self) -> Mapping[str, AbiType]:
         """The type of each parameter."""

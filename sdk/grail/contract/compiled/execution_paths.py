@@ -151,6 +151,10 @@ class ExecutionPath:
         arguments = locals()
         vars(self).update({name: arguments[name] for name in self.__dataclass_fields__})
 
+    def __setstate__(self, state: Mapping[str, Any]) -> None:
+        names = {"questions": "branch_constraints"}  # in pickles of 0.14 and earlier
+        vars(self).update({names.get(name, name): value for name, value in state.items()})
+
     @property
     def main_utxo_after(self) -> CoinAfter:
         """The app's main UTXO, as this path leaves it."""

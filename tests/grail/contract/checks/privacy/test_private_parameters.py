@@ -231,7 +231,15 @@ class Factory(PooledApp):
 def test_a_new_part_of_an_execution_path_must_be_classified():
     """If a transaction shows the new part, add it to `checks/privacy/outputs.py`."""
     public = {"answers", "action", "coins", "payments", "payouts", "minted", "burned", "links"}
-    equal_for_all_calls = {"inputs", "own", "questions", "claims", "reads", "raw", "answer_type"}
+    equal_for_all_calls = {
+        "inputs",
+        "own",
+        "branch_constraints",
+        "claims",
+        "reads",
+        "raw",
+        "answer_type",
+    }
     only_in_the_wallet = {"answer", "more_answers", "accesses"}
     parts = {field.name for field in dataclasses.fields(ExecutionPath)}
     assert parts == public | equal_for_all_calls | only_in_the_wallet
