@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import grail
-from grail.contract.audit.search import GAMES, Search
+from grail.auditing.search import GAMES, Search
 
 GALLERY = Path(__file__).parents[1] / "examples" / "apps"
 

@@ -100,8 +100,8 @@ def test_lines_of_the_page_about_safe_apps_stand_in_the_apps() -> None:
     apps += [
         "examples/apps/average_price_lender.py",
         "examples/apps/council.py",
-        "tests/grail/contract/audit/test_collecting.py",
-        "tests/grail/contract/audit/test_other_apps.py",
+        "tests/grail/auditing/test_collecting.py",
+        "tests/grail/auditing/test_other_apps.py",
     ]
     there = " ".join(" ".join((ROOT / path).read_text() for path in apps).split())
     with (

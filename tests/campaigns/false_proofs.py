@@ -25,9 +25,9 @@ from generators.wide_forms import WIDE_HEAD, WideWriter
 from reference_models.two_meanings import HEAD, app_of
 from sample_apps.proved_apps import induction, module_of, proved
 
+from grail.auditing.random_steps import StepGenerator
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.invariant import list_invariants
-from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.steps import AuditState, StepRejected
 from grail.contract.datatypes.values import Condition, Number
 from grail.contract.execution.plain.coins import Coin

@@ -56,7 +56,7 @@ def audit(
     rules, then with one rule removed at a time. No network is needed. Exit code 1: an invariant is
     broken, the app may lose money, an action never works, or no invariant covers a rule.
     """
-    from grail.contract.audit.report import audit as audit_class  # slow to import
+    from grail.auditing.report import audit as audit_class  # slow to import
 
     arguments = dict(map(_split_assignment, deploy or ()))
     progress = is_interactive() or not as_json  # a program that reads JSON gets nothing beside it

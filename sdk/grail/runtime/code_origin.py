@@ -44,6 +44,7 @@ OURS = *SDK, Origin.SHIPPED_APP
 
 _OUR_PACKAGES = {
     "grail.apps": Origin.SHIPPED_APP,
+    "grail.auditing": Origin.COMPILER,  # its frames and values stand in for the compiler's
     "grail.client": Origin.NETWORK,
     "grail.connection": Origin.NETWORK,
     "grail.contract": Origin.COMPILER,

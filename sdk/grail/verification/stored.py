@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NamedTuple
 
+from grail.auditing.leaves import build_stored
 from grail.contract.audit.leaf_classes import flatten_row, get_leaf_classes
-from grail.contract.audit.leaves import build_stored
 from grail.contract.datatypes import values
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.composites.packed import Packed, find_mutable_record

@@ -4,12 +4,12 @@ import pytest
 
 from grail import U64, Pool
 from grail.apps.lending.bank import Bank
+from grail.auditing.violations import InvariantChecker
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.audit.invariant import list_invariants
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput
-from grail.contract.audit.violations import InvariantChecker
 from grail.contract.datatypes.declarations.invariants import (
     explain_skipped_invariants,
     has_invariant,

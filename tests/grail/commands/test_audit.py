@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from drivers import shell
 
-from grail.contract.audit import report
+from grail.auditing import report
 
 HEAD = "from __future__ import annotations\nimport grail\nfrom grail import U64, Call, action\n"
 SAFE = """

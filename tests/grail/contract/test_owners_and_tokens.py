@@ -12,9 +12,9 @@ from reference_models.two_meanings import Compiled
 
 import grail
 from grail import I64, NOBODY, U64, Guarded, Owner, PooledApp, Token, action
+from grail.auditing.random_steps import StepGenerator
+from grail.auditing.search import Search
 from grail.contract.audit.named_values import OWNERS
-from grail.contract.audit.random_steps import StepGenerator
-from grail.contract.audit.search import Search
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput, StepRejected
 from grail.contract.pipeline.pooled_compiler import describe

@@ -11,7 +11,7 @@ import pytest
 
 import grail
 from grail import I64, U128, Map, PooledApp, action, where
-from grail.contract.audit.search import Search
+from grail.auditing.search import Search
 from grail.errors import Unsatisfied
 
 END = 887_272

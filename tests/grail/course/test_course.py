@@ -16,7 +16,7 @@ import pytest
 
 import grail
 from grail import U64, Owner, PooledApp, Token, action, course
-from grail.contract.audit import report
+from grail.auditing import report
 from grail.course.exercise import Exercise, Result
 from grail.course.results import RESULTS_FILE, ClassResults
 from grail.errors import InvalidInput

@@ -12,7 +12,7 @@ from released_ids import classes_at
 import grail
 from grail.apps.lending.bank import Bank
 from grail.apps.lending.rules import Lending
-from grail.contract.audit import extreme_samples, mutants, report, search
+from grail.auditing import extreme_samples, mutants, report, search
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 

@@ -9,8 +9,8 @@ from drivers.circuits import DIGEST, described
 from generators.order_facts import facts_of, prove, transaction
 
 from grail.apps.pool.rules import LOCKED, Pool
+from grail.auditing.search import Search
 from grail.contract.app_class.call import Call
-from grail.contract.audit.search import Search
 from grail.contract.compiled.description import Outcome
 from grail.contract.datatypes.values import U64, mul_div
 from grail.contract.pooled_app import action

@@ -13,10 +13,10 @@ from sample_apps.holding_apps import Collection, Fund, Market, Router, Treasury
 
 import grail
 from grail import U64, Escrow, Guarded, Owner, PooledApp, Token, action
+from grail.auditing.random_steps import StepGenerator
 from grail.contract.app_class.other_apps.rules import ONE_ACTION_HINT
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.other_apps import create_chain
-from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.steps import StepInput, StepRejected
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.execution import branches

@@ -7,7 +7,7 @@ from sample_apps.proved_apps import induction, proved, written
 
 import grail
 from grail.apps.pool.rules import Pool
-from grail.contract.audit import report, search
+from grail.auditing import report, search
 
 GO = "self.a = n\ntx.emit('Set', n=n)"
 RARE = "n * 7919 % 1_000_003 == 4242"

@@ -9,7 +9,7 @@ import pytest
 from sample_apps.proved_apps import written
 
 import grail
-from grail.contract.audit import search
+from grail.auditing import search
 from grail.contract.audit.evaluation.asserts import has_only_asserts
 
 MEMBERS = """owner: Owner = NOBODY
@@ -71,8 +71,8 @@ CORRECT = [
 
 @pytest.fixture(autouse=True)
 def short_search(monkeypatch):
-    monkeypatch.setattr("grail.contract.audit.report.SEEDS", 1)
-    monkeypatch.setattr("grail.contract.audit.report.find_rules", lambda _: [])
+    monkeypatch.setattr("grail.auditing.report.SEEDS", 1)
+    monkeypatch.setattr("grail.auditing.report.find_rules", lambda _: [])
     monkeypatch.setattr(search, "GAMES", 3)
     monkeypatch.setattr(search, "DEPLOYMENT_SAMPLES", 3)
 

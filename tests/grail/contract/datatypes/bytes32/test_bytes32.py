@@ -12,8 +12,8 @@ from reference_models.two_meanings import Compiled, app_of
 
 import grail
 from grail import U64, Bytes32, Guarded, Length, Map, PooledApp, Set, action, where
+from grail.auditing.random_steps import StepGenerator
 from grail.contract.audit.circuits import Circuits
-from grail.contract.audit.random_steps import StepGenerator
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepRejected
 from grail.contract.pipeline.pooled_compiler import describe
