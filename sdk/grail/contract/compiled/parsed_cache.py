@@ -8,6 +8,7 @@ the file, each circuit is compressed on its own, so a program unpacks only those
 from __future__ import annotations
 
 import hashlib
+import sys
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Any
@@ -15,11 +16,16 @@ from typing import Any
 import cbor2
 
 from grail.contract.circuits import compact
-from grail.contract.circuits.circuit_bytes import CircuitBytes, PackedBytes, ShortBytes, zstd
+from grail.contract.circuits.circuit_bytes import CircuitBytes, PackedBytes, ShortBytes
 from grail.contract.compiled import app_bytes, compression
 from grail.contract.compiled.cache_entry import CacheEntry
 from grail.contract.compiled.description import Description
 from grail.protocol.charms.bundle import Bundle
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 MIN_PACKED = 100_000
 """An app whose compressed description has fewer bytes is quick to check and to compile."""
