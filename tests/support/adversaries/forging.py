@@ -11,10 +11,10 @@ import struct
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from adversaries.witnesses import solutions
 from grail.zk.circuit import Circuit, Field
 from grail.zk.program import OPERATION, _evaluate_operation, evaluate
 from grail.zk.r1cs import MODULUS, R1cs, value_of
-from grail.zk.soundness import solutions
 
 FREE = "free"
 """Stands for an output, or a wire, that no constraint fixes."""
