@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
 
 from grail.connection.connection import Connection, connect
 from grail.storage import network_file
@@ -12,11 +11,8 @@ from grail.storage import network_file
 class Reconnector:
     """The connection to the devnet with this name, or to the only devnet that runs."""
 
-    def __init__(
-        self, name: str | None, open_connection: Callable[..., Connection] = connect
-    ) -> None:
+    def __init__(self, name: str | None) -> None:
         self._name = name
-        self._open_connection = open_connection
         self._connection: Connection | None = None
         self._manager = (0, 0)
         self._lock = threading.Lock()
@@ -27,7 +23,7 @@ class Reconnector:
             file = network_file.find(self._name)
             if self._connection is None or self._manager != file.manager:
                 self._close_connection()
-                self._connection = self._open_connection(file, progress=False)
+                self._connection = connect(file, progress=False)
                 self._manager, self._name = file.manager, file.name
             return self._connection
 

@@ -34,11 +34,6 @@ def parse_sats(value: object) -> Sats:
     return Sats(int(amount.scaleb(8)))
 
 
-def format_btc(sats: int) -> str:
-    """Convert sats to a decimal text in BTC with 8 decimal places, as RPC calls expect it."""
-    return f"{'-' if sats < 0 else ''}{abs(sats) // 10**8}.{abs(sats) % 10**8:08d}"
-
-
 def read_uint(what: str, value: object) -> builtins.int:
     """Read an integer that is not negative. Raises `DecodeError`."""
     if isinstance(value, bool) or not isinstance(value, int) or value < 0:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import re
 from pathlib import Path
 
 from grail.storage.private_files import cache_root, private_folder, write_private
@@ -56,20 +55,6 @@ class HashedFiles:
         with contextlib.suppress(OSError):
             return (self.folder / digest.hex()).stat().st_size
         return None
-
-    def list_sizes(self) -> dict[bytes, int]:
-        """Return the size of each file by its hash, the oldest file first."""
-        if self.folder is None:
-            return {digest: len(raw) for digest, raw in list(self._memory.items())}
-        entries = []
-        for path in self.folder.glob("*"):
-            if re.fullmatch("[0-9a-f]{64}", path.name):
-                with contextlib.suppress(OSError):
-                    file_stat = path.stat()
-                    entries.append(
-                        (file_stat.st_mtime_ns, bytes.fromhex(path.name), file_stat.st_size)
-                    )
-        return {digest: size for _, digest, size in sorted(entries)}
 
     def remove(self, digest: bytes) -> None:
         """Delete a file, if it exists."""

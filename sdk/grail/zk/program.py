@@ -300,7 +300,7 @@ class ProgramFile:
         self._linked_calls: dict[tuple[Routine, tuple[int, ...]], int] = {}
 
     def placed(self, call: Call) -> int:
-        """Return `Routine.link_operations` for a call, cached: most calls share a result."""
+        """Return `Routine.placed` for a call, cached: most calls share a result."""
         if (key := (call.routine, call.distances)) not in self._linked_calls:
             registers = map(self.program.constants.__getitem__, call.routine.constants)
             self._linked_calls[key] = call.routine.placed(

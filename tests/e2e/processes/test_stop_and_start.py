@@ -13,12 +13,14 @@ import pytest
 import grail
 from grail.errors import NodeError, Unavailable
 from grail_devnet import Devnet
-from grail_devnet.backend.bitcoind_process import REINDEXED
 from grail_devnet.network.progress import Notice
 from grail_devnet.network.status import format_node_commands
 from grail_devnet.security_key import SecurityKey
 
 pytestmark = pytest.mark.devnet
+
+REINDEXED = "Reindexing finished"
+"""The node writes this to its log when it has read all block files again."""
 
 
 class Lab:

@@ -18,7 +18,7 @@ import pytest
 from grail.calls.sync_calls import Portal
 from grail.errors import DecodeError, InvalidInput, NodeError, TooLarge, Unavailable
 from grail.node.node import WARMING_UP, Node, NodeSync
-from grail.node.rpc_answer import format_btc, parse_sats
+from grail.node.rpc_answer import parse_sats
 from grail.types import BlockHash, OutPoint, Txid
 
 TXID = "aa" * 31 + "01"
@@ -66,7 +66,6 @@ def ask(client: Node, method: str, *args: object):
 def test_B14_amounts_are_exact(text: str, sats: int) -> None:
     assert parse_sats(Decimal(text)) == sats
     assert parse_sats(text) == sats
-    assert parse_sats(Decimal(format_btc(sats))) == sats
 
 
 def test_B14_amounts_never_pass_through_a_float(tmp_path) -> None:

@@ -65,7 +65,7 @@ def fetch(hosts, cache, **options):
 def test_one_honest_host_is_enough(faults):
     hosts, cache = Hosts(*faults, "honest"), HashedFiles()
     assert fetch(hosts, cache) == FILE
-    assert cache.list_sizes() == {DIGEST: len(FILE)}
+    assert cache._memory == {DIGEST: FILE}
 
 
 def test_without_one_the_error_names_every_host_and_nothing_is_cached():
@@ -73,7 +73,7 @@ def test_without_one_the_error_names_every_host_and_nothing_is_cached():
     with pytest.raises(Unavailable) as caught:
         fetch(hosts, cache)
     assert all(host.url in str(caught.value) for host in hosts.hosts)
-    assert not cache.list_sizes()
+    assert not cache._memory
     assert len(hosts.asked) == len(FAULTS) + 3, "the slow host is asked twice, the wrong one thrice"
 
 

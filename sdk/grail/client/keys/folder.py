@@ -33,19 +33,14 @@ def read_folder_path(keys: object) -> Path:
     return Path(keys).expanduser()
 
 
-def load_app_keys(app: CompiledApp, folder: Path, *, show_progress: bool) -> CompiledApp:
-    """Verify a folder, and return the app with its keys.
-
-    The bundle is marked `single_party` unless each key has two private contributions. Raises
-    `CeremonyInvalid`, `InvalidInput`, and `TooLarge` for a key that no host would take.
-    """
-    return load_keys_for_apps([app], folder, show_progress=show_progress)[0]
-
-
 def load_keys_for_apps(
     apps: Sequence[CompiledApp], folder: Path, *, show_progress: bool
 ) -> list[CompiledApp]:
-    """Like `load_app_keys`, for a folder of several apps."""
+    """Verify a folder, and return the apps with their keys.
+
+    A bundle is marked `single_party` unless each key has two private contributions. Raises
+    `CeremonyInvalid`, `InvalidInput`, and `TooLarge` for a key that no host would take.
+    """
     ceremony = verify(folder, apps, progress=show_progress)
     keyed_apps = [attach_verified_keys(app, ceremony) for app in apps]
     if show_progress:
@@ -74,7 +69,7 @@ def _cache_keys(app: CompiledApp) -> None:
 
 
 def attach_verified_keys(app: CompiledApp, ceremony: Keys) -> CompiledApp:
-    """Like `load_app_keys`, for one of the apps of a folder that is verified already."""
+    """Like `load_keys_for_apps`, for one of the apps of a folder that is verified already."""
     keys = ceremony.of(app.name)
     zkeys = {action: key.read() for action, key in keys.items()}
     for action, raw in zkeys.items():

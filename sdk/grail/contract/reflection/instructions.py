@@ -11,7 +11,7 @@ from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from itertools import pairwise
-from types import CodeType, FrameType, TracebackType
+from types import CodeType, TracebackType
 from typing import Any, NamedTuple
 
 AttributePath = tuple[str, ...]
@@ -267,9 +267,3 @@ def list_code_parts(code: CodeType) -> tuple[object, ...]:
     signature = code.co_argcount, code.co_kwonlyargcount, code.co_flags
     tables = code.co_exceptiontable, code.co_linetable
     return code.co_code, code.co_consts, names, signature, tables
-
-
-def is_calling_other_than(frame: FrameType, names: frozenset[str]) -> bool:
-    """Return whether a frame is at a call, in code that uses none of these names."""
-    code = frame.f_code
-    return "CALL" in dis.opname[code.co_code[frame.f_lasti]] and names.isdisjoint(code.co_names)

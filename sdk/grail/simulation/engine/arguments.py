@@ -196,7 +196,6 @@ class Parameters:
         ]
         defaults = self._method.defaults.items()
         self._defaults = {name: n for name, n in defaults if self._types.get(name) in FIELD_CLASSES}
-        self.are_numbers = all(hint in FIELD_CLASSES for hint in self._types.values())
 
     # Not set in `__init__`, because an older cloudpickle of a view method lacks these two.
     @cached_property

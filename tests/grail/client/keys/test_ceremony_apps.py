@@ -98,13 +98,14 @@ def test_a_stranger_fetches_only_the_key_that_he_needs(net, home, written_as):
     as_a_stranger(home)
     with patch.object(Files, "pk", side_effect=AssertionError("the seed's key is derived")):
         till = net.app("TILL", written_as)
-        assert not open_download_cache().list_sizes()
+        assert not list(open_download_cache().folder.glob("*"))
         with pytest.raises(Unsatisfied):
             net.wallet("bob").use(till.put(5))
         assert net.wallet("bob").use(till.put(5_000)).gets["sats"] == -5_000
     bundle = till.inner.description.compiled.bundle
     assert not bundle.setup.single_party
-    assert list(open_download_cache().list_sizes()) == [get_zkey_hashes(bundle)["put"]]
+    cached = [path.name for path in open_download_cache().folder.glob("*")]
+    assert cached == [get_zkey_hashes(bundle)["put"].hex()]
 
 
 def test_a_key_that_hosts_have_dropped_is_sent_again(net, home, keys):

@@ -176,14 +176,13 @@ async def find_output_token(
 async def swap_along(
     wallet: Payer,
     order: Order,
-    check_deadline: Callable[[], None] = lambda: None,
     *,
     fee_limit: int | None,
     once: str | None,
     patience: float,
     fee_rate: int | None = None,
 ) -> SwapReceipt:
-    """Send a swap over a path of pools. `check_deadline` runs before each build, and may raise."""
+    """Send a swap over a path of pools."""
     session = wallet.session
     labels = wallet.labels
     apps = [await find_exchange(session, pool) for pool in order.pools]
@@ -204,7 +203,6 @@ async def swap_along(
 
     def build_steps() -> list[Step]:
         nonlocal order
-        check_deadline()
         order = replace(order, size=size.measure())
         quotes.append(quote := order.quote(load_markets(), session.ledger.height, quotes))
         return [
