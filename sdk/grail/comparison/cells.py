@@ -15,28 +15,14 @@ from typing import Any
 from unicodedata import normalize
 
 from grail import browser
-from grail.client.lists.sources import is_missing_cell
-from grail.user_input.number_formats import DECIMAL_MARKS, split_number
+from grail.user_input.number_formats import DECIMAL_MARKS, read_typed_number, split_number
+from grail.user_input.tables.table import SAMPLE_ROWS, Table, is_missing_cell
 
-_MISSING_MARKERS = {
-    "",
-    "-",
-    ".",
-    "null",
-    "none",
-    "nan",
-    "na",
-    "n/a",
-    "#n/a",
-    "<nil>",
-    "nil",
-    "--",
-    "\\n",
-}
+_MISSING_MARKERS = {"", "-", "--", ".", "null", "none", "nan", "na", "n/a", "#n/a"}
+_MISSING_MARKERS |= {"nil", "<nil>", "\\n"}
 
 _PLAIN = re.compile(r"[0-9]{1,40}(\.[0-9]{0,40})?")
-
-_ID = re.compile(r"[0-9]{1,80}|0x[0-9a-fA-F]{1,64}")
+"""A shortcut past the grammar of numbers, for the usual cell of a long file."""
 
 _TIME_OF_DAY = re.compile(r"(?i)(?:^|[\s,T/.-]+)(\d\d?(?::\d\d|[- ]?[AP]M\b).*)")
 """The time of day at the end of a date, with its zone."""
@@ -53,6 +39,12 @@ def is_missing(cell: object) -> bool:
     return (
         cell.strip().lower() in _MISSING_MARKERS if isinstance(cell, str) else is_missing_cell(cell)
     )
+
+
+def sample_column(table: Table, index: int) -> list[Any]:
+    """Return some cells from all over a column, in their order, without gaps."""
+    cells = table.read_column(index, slice(None, None, len(table.rows) // SAMPLE_ROWS + 1))
+    return [cell for cell in cells if not is_missing(cell)]
 
 
 def parse_number(cell: Any, decimal_mark: str) -> float | None:
@@ -97,22 +89,18 @@ def _is_decimal(cell: object) -> bool:
     return isinstance(cell, str) and cell[-4:-3] != "." and bool(_PLAIN.fullmatch(cell))
 
 
-def parse_integer(cell: object) -> int | None:
-    """Parse the integer in a cell, such as a block number. A node writes it in hexadecimal."""
-    text = re.sub(r"\.0$|[,. ](?=\d{3})", "", str(cell)[:100])
-    with suppress(ValueError):
-        return int(text, 16 if text.startswith("0x") else 10)
-    return None
-
-
-def parse_ids(cells: Sequence[object]) -> list[int]:
-    """Parse a column of plain integers with all their digits. Any other column gives none."""
-    ids = []
+def parse_counters(cells: Sequence[object]) -> list[int]:
+    """Parse a column of integers, such as block numbers, with all digits; else return none."""
+    counters = []
     for text in map(str, cells):
-        if not _ID.fullmatch(text):
+        digits = text.removesuffix(".0")
+        if not digits.isdecimal() and (number := read_typed_number(digits)):
+            digits = number.digits
+        try:
+            counters.append(int(digits, 16 if digits.startswith("0x") else 10))  # as a node writes
+        except ValueError:
             return []
-        ids.append(int(text, 16 if text.startswith("0x") else 10))
-    return ids
+    return counters
 
 
 def are_unix_timestamps(cells: Sequence[Any]) -> bool:
@@ -132,34 +120,14 @@ def parse_time_candidates(cells: Sequence[object]) -> list[list[datetime]]:
     for parse in (_parse_iso_time, _parse_unix_time):
         if exact_times := _parse_all_as_utc(parse, cells):
             return [exact_times]
-    candidates: list[list[datetime]] = []
-    for field_order in ("dmy", "mdy", "ymd"):
-        if field_order == "ymd" and any(
-            sorted(candidate) in (candidate, candidate[::-1]) for candidate in candidates
-        ):
-            break  # few files begin a date with two digits of its year
-        if (
-            moments := _parse_all_as_utc(partial(_parse_freeform_datetime, field_order), cells)
-        ) and moments not in candidates:
-            candidates += [moments] * (
-                field_order != "ymd" or _may_begin_with_year(moments, candidates)
-            )
-    return candidates
+    day_first = _parse_all_as_utc(partial(_parse_freeform_datetime, day_first=True), cells)
+    month_first = _parse_all_as_utc(partial(_parse_freeform_datetime, day_first=False), cells)
+    return list(filter(None, [day_first] if day_first == month_first else [day_first, month_first]))
 
 
-def _may_begin_with_year(moments: list[datetime], others: list[list[datetime]]) -> bool:
-    """Whether `24-01-30` competes with other readings. Days that are read as years span decades."""
-    own_span, *spans = (max(candidate) - min(candidate) for candidate in (moments, *others))
-    factor = 10 if sorted(moments) in (moments, moments[::-1]) else 0.1
-    return all(own_span <= factor * span for span in spans)
-
-
-def is_year_assumed(cells: Sequence[object], moments: Sequence[datetime]) -> bool:
-    """Whether these cells also give other times, if their first two digits are the year."""
-    is_short = re.match(r"\d\d\D", str(cells[0]))
-    return bool(is_short) and _parse_all_as_utc(
-        partial(_parse_freeform_datetime, "ymd"), cells
-    ) not in ([], moments)
+def has_short_year(cell: object) -> bool:
+    """Whether a date is like `24-01-30`, whose first two digits could also be the year."""
+    return bool(re.match(r"\d\d\D\d\d?\D\d\d(?!\d)", str(cell)))
 
 
 def _parse_all_as_utc(parse: Callable[[Any], datetime], cells: Sequence[object]) -> list[datetime]:
@@ -188,40 +156,32 @@ def _parse_unix_time(cell: Any) -> datetime:
     return _EPOCH + timedelta(seconds=seconds)
 
 
-def _parse_freeform_datetime(field_order: str, cell: Any) -> datetime:
+def _parse_freeform_datetime(cell: Any, *, day_first: bool) -> datetime:
     """Read a date as people write it. Days and hours repeat, so each is parsed only once."""
     if not isinstance(cell, str) or len(cell) > 100 or is_number(cell):  # 1012.5 is no month
         raise ValueError(cell)
     text = normalize("NFKC", cell).strip(" '").removesuffix(" UTC")
     day, *hour = _TIME_OF_DAY.split(text, maxsplit=1)
     return datetime.combine(
-        _parse_date(day, field_order), _parse_time_of_day(hour[0]) if hour else time()
+        _parse_date(day, day_first=day_first), _parse_time_of_day(hour[0]) if hour else time()
     )
 
 
 @lru_cache(maxsize=4096)
-def _parse_date(text: str, field_order: str) -> date:
-    """Parse a date. Three short numbers must be in `field_order`, such as "dmy"."""
+def _parse_date(text: str, *, day_first: bool) -> date:
     browser.load_package("dateutil", "reading a date")
     from dateutil import parser
 
     text = re.sub(r"[\s/.,年月년월-]+", " ", text).strip("日일 ")
     digits = re.findall(r"\d+", text)
     has_year_first = bool(digits) and len(digits[0]) > 2
-    day_first = field_order == "dmy" and not has_year_first
-    year_first = field_order == "ymd"
-    moment = parser.parse(text, default=_NO_DAY, dayfirst=day_first, yearfirst=year_first)
+    moment = parser.parse(text, default=_NO_DAY, dayfirst=day_first and not has_year_first)
     # dateutil tries another order where this one gives no date, and fills in what is missing.
-    is_swapped = len(digits) == 3 and moment.month != int(
-        digits[has_year_first or field_order.index("m")]
-    )
-    if is_swapped or moment.year < 1000 or not re.search(r"\w\W+\w|\d{8}|\d[a-zA-Z]{3}\d", text):
-        raise ValueError(text)
-    if (
-        len(digits) == 3
-        and not has_year_first
-        and moment.day != int(digits[field_order.index("d")])
-    ):
+    if len(digits) == 3:
+        day, month = (2, 1) if has_year_first else (0, 1) if day_first else (1, 0)
+        if (moment.day, moment.month) != (int(digits[day]), int(digits[month])):
+            raise ValueError(text)
+    if moment.year < 1000 or not re.search(r"\w\W+\w|\d{8}|\d[a-zA-Z]{3}\d", text):
         raise ValueError(text)
     is_last_century = moment.year > 2068 and str(moment.year) not in digits  # as in POSIX
     return moment.date().replace(year=moment.year - 100 * is_last_century)

@@ -5,12 +5,13 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from typing import Any
 
 from grail.comparison import cells
-from grail.comparison.price_table import PriceTable, split_words
+from grail.comparison.price_table import describe_column
 from grail.errors import InvalidInput
 from grail.user_input.short_repr import as_given
+from grail.user_input.tables.table import Table, split_words
 
 MAX_TICK = 887_272
 """Uniswap v3's largest tick."""
@@ -26,46 +27,45 @@ _POOL_WORDS = {"liquidity", "sqrt", "root"}
 
 
 def convert_pool_column(
-    table: PriceTable, index: int, decimal_mark: str | None
-) -> tuple[PriceTable, str]:
-    """Convert a column of ticks or roots to prices. Return the table, and a warning or "".
+    table: Table, index: int, decimal_mark: str | None
+) -> tuple[list[Any], str]:
+    """Convert a column of ticks or roots to prices. Return the cells, and a warning or "".
 
     Other columns stay as they are. Cells that are not numbers stay too, for the reader to report.
     Raises `InvalidInput` for a column that could have either ticks or prices.
     """
-    words = {*split_words(table.name(index))}
+    column = table.read_column(index)
+    words = {*split_words(table.names[index])}
     if words.isdisjoint({"tick", "ticks", "sqrt", "sqrtprice", "sqrtpricex", "root"}):
-        return table, ""
-    column = table.columns[index]
+        return column, ""
     parsed = cells.parse_numbers(column, decimal_mark)
     numbers = [number for number in parsed if number is not None]
-    name = as_given(table.describe_column(index), 42)
+    name = as_given(describe_column(table, index), 42)
     to_price: Callable[[float], float]
     if not numbers:
-        return table, ""
+        return column, ""
     if words.isdisjoint({"tick", "ticks"}):
-        places = _count_binary_places(table.name(index), numbers)
+        places = _count_binary_places(table.names[index], numbers)
         if "root" in words and not places:
-            return table, ""  # it may be a token's symbol
+            return column, ""  # it may be a token's symbol
         kind, to_price = "square roots", lambda root: _square(root, places)
     elif _has_ticks(table, index, numbers):
         kind, to_price = "ticks", lambda tick: 1.0001**tick
     else:
-        return table, ""
-    columns = [*table.columns]
-    columns[index] = [
+        return column, ""
+    prices = [
         cell if number is None else to_price(number)
         for cell, number in zip(column, parsed, strict=True)
     ]
-    return replace(table, columns=columns), (
+    return prices, (
         f"the column {name} has Uniswap's {kind}, which are converted to the price of token0 in "
         "token1, both in their smallest units; 1 / price is the other direction"
     )
 
 
-def _has_ticks(table: PriceTable, index: int, numbers: Sequence[float]) -> bool:
+def _has_ticks(table: Table, index: int, numbers: Sequence[float]) -> bool:
     """Whether a column has a pool's ticks, and not a market's quotes. Raises if that is unclear."""
-    name = table.name(index)
+    name = table.names[index]
     if not _is_tick_name(name):
         return False
     is_from_pool = min(numbers) < 0 or _has_pool_columns(table)
@@ -82,7 +82,7 @@ def _has_ticks(table: PriceTable, index: int, numbers: Sequence[float]) -> bool:
         problem = f"is in a pool's records, but {number:g} is not a tick"
         hint = (
             "if points separate thousands, pass the result of grail.read_prices(file, "
-            f'column={table.format_column_choices([index])}, decimal_mark=",")'
+            f'column={table.format_choices([index])}, decimal_mark=",")'
         )
     raise InvalidInput(
         f"the column {as_given(name, 42)} {problem}",
@@ -113,9 +113,8 @@ def _is_tick(number: float) -> bool:
     return abs(number) <= MAX_TICK and not number % 1
 
 
-def _has_pool_columns(table: PriceTable) -> bool:
-    names = [table.name(index) for index in range(len(table.columns))]
+def _has_pool_columns(table: Table) -> bool:
     return any(
         _POOL_WORDS.intersection(split_words(name)) or re.search(r"(?i)(amount|token)_?[01]", name)
-        for name in names
+        for name in table.names
     )

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from datetime import datetime, timedelta
-from itertools import pairwise
-from statistics import median_low
+from datetime import datetime
 from typing import Any, NamedTuple
 
 from grail.comparison import cells
-from grail.comparison.price_table import QUANTITIES, TIME_NAME, PriceTable, split_words
+from grail.comparison.price_table import TIME_NAME
 from grail.errors import InvalidInput
 from grail.user_input.short_repr import as_given
+from grail.user_input.tables.table import Table, is_row_numbering, split_words
 
 DIRECTIONS = {"oldest first": 1, "newest first": -1}
 
@@ -28,224 +27,182 @@ _COUNTERS = (
 )
 """Names of the columns that order a chain's events, from the coarsest to the finest."""
 
+_HOUR = re.compile(r"(?i)\d\d?:\d\d(:\d\d(\.\d+)?)?( ?[AP]M)?")
+
 
 class RowOrder(NamedTuple):
-    """The numbers of the rows from the oldest, their times if known, and what was guessed."""
+    """The numbers of the rows from the oldest, their times if known, and what was assumed."""
 
     rows: Sequence[int]
     times: Sequence[datetime] | None = None
     guess: str = ""
 
 
-def is_ordering_column(table: PriceTable, index: int) -> bool:
+def is_ordering_column(table: Table, index: int) -> bool:
     """Whether a column has times or counts blocks, so that it has no prices."""
-    name = table.name(index)
-    if TIME_NAME.search(name) or any(
-        pattern.fullmatch(" ".join(split_words(name))) for pattern in _COUNTERS
-    ):
+    name = table.names[index]
+    if TIME_NAME.search(name) or any(_has_name(name, pattern) for pattern in _COUNTERS):
         return True
-    return bool(_STAMP_NAME.fullmatch(name)) and cells.are_unix_timestamps(
-        table.sample_column(index)
-    )
+    is_stamp_name = _STAMP_NAME.fullmatch(name) is not None
+    return is_stamp_name and cells.are_unix_timestamps(cells.sample_column(table, index))
 
 
 def sort_rows_by_time(
-    table: PriceTable, price_column: int, prices: Mapping[int, float], order: object
+    source: Table, price_column: int, prices: Mapping[int, float], order: object
 ) -> RowOrder:
     """Order the rows that have `prices`. `order` is a direction, a column, or None.
 
     A time that comes twice with one price counts once. Raises `InvalidInput`.
     """
-    rows = [*prices]
-    other_columns = [index for index in range(len(table.columns)) if index != price_column]
-    counters = _read_counter_columns(table, other_columns, rows)
-    if isinstance(order, str) and (step := DIRECTIONS.get(order.strip().lower())):
-        return _keep_explicit_order(table, other_columns, rows[::step])
+    rows = list(prices)
+    table = source.select_rows(rows)
+    others = [index for index in range(len(table.labels)) if index != price_column]
+    counters = [
+        numbers
+        for pattern in _COUNTERS
+        for index in others
+        if _has_name(table.names[index], pattern)
+        if (numbers := cells.parse_counters(table.read_column(index)))
+    ]
+    step = DIRECTIONS.get(order.strip().lower()) if isinstance(order, str) else None
+    time_column = _find_time_column(table, others, None if step else order)
+    time_cells = [] if time_column is None else _read_time_cells(table, time_column)
+    if step:
+        found = _keep_order(range(len(rows))[::step], time_cells[::step])
+    elif time_cells:
+        found = _sort_by_time_cells(table, time_cells, counters, list(prices.values()))
+    elif counters and any(_has_name(table.names[index], _COUNTERS[0]) for index in others):
+        found = RowOrder(_argsort(list(zip(*counters, strict=True))))
+    else:
+        found = RowOrder(range(len(rows)), guess=_explain_missing_times(source, others))
+    return found._replace(rows=[rows[n] for n in found.rows])
+
+
+def _has_name(name: str, pattern: re.Pattern[str]) -> bool:
+    return pattern.fullmatch(" ".join(split_words(name))) is not None
+
+
+def _find_time_column(table: Table, indices: Sequence[int], order: object) -> int | None:
+    """Return the chosen column; else the first with dates, with Unix times, or with such a name."""
     if order is not None:
         try:
-            index = table.find_column(order, "order")
+            return table.find_column(order, "order")
         except InvalidInput as exc:
             exc.hint = f"{exc.hint} Or write {_ORDER_HINT}"
             raise
-        return _sort_by_time_cells(table, _get_time_cells(table, index, rows), counters, prices)
-    if (time_column := _find_time_column(table, other_columns, rows[0])) is not None:
-        return _sort_by_time_cells(
-            table, _get_time_cells(table, time_column, rows), counters, prices
-        )
-    if counters and any(
-        _COUNTERS[0].fullmatch(" ".join(split_words(table.name(n)))) for n in other_columns
-    ):
-        return RowOrder([rows[n] for n in _argsort([*zip(*counters, strict=True)])])
-    for index in other_columns:
-        time_cells = _get_time_cells(table, index, rows)
-        if not cells.are_unix_timestamps(time_cells) or QUANTITIES.intersection(
-            split_words(table.name(index))
-        ):
-            continue
-        if _is_strictly_monotonic(
-            times := cells.parse_time_candidates(time_cells)[0]
-        ) and _are_spaced_as_times(times):
-            choice = table.format_column_choices([index])
+    first_cells = {index: table.read_column(index, slice(1))[0] for index in indices}
+    named = [index for index in indices if TIME_NAME.search(table.names[index])]
+    dates = [index for index in indices if cells.is_time(first_cells[index])]
+    labels = [n for n in indices if n < table.index_count or (n == 0 and not table.names[0])]
+    stamp_named = [index for index in indices if _STAMP_NAME.fullmatch(table.names[index])]
+    stamps = [
+        index
+        for index in (*named, *stamp_named, *labels)
+        if cells.are_unix_timestamps([first_cells[index]])
+        or (index not in stamp_named and cells.parse_time_candidates([first_cells[index]]))
+        if not any(_has_name(table.names[index], pattern) for pattern in _COUNTERS)
+    ]
+    return next(iter(dates or stamps or named), None)
+
+
+def _read_time_cells(table: Table, index: int) -> list[Any]:
+    """Return the time cell of each row. A column of dates and one of hours count as one."""
+    column = table.read_column(index)
+    if ":" not in str(column[0]) and cells.parse_time_candidates(column[:1]):
+        for other, cell in enumerate(table.rows[0]):
+            if _HOUR.fullmatch(str(cell)):
+                pairs = zip(column, table.read_column(other), strict=True)
+                return [f"{day} {hour}" for day, hour in pairs]
+    return column
+
+
+def _keep_order(rows: Sequence[int], time_cells: Sequence[Any]) -> RowOrder:
+    """Keep this order of rows, and add their times if those agree with it."""
+    readings = cells.parse_time_candidates(time_cells)
+    ascending = [reading for reading in readings if sorted(reading) == reading]
+    if readings and not ascending:
+        return RowOrder(rows, guess="the dates are not in the order that order= specifies")
+    return RowOrder(rows, ascending[0] if len(ascending) == 1 else None)
+
+
+def _explain_missing_times(table: Table, indices: Sequence[int]) -> str:
+    """Return a warning, unless the prices stand alone. Raises if a column may have the times."""
+    is_bare = True
+    for index in indices:
+        sample = cells.sample_column(table, index)
+        if cells.are_unix_timestamps(sample) and _is_monotonic(list(map(float, sample))):
+            choice = table.format_choices([index])
             raise InvalidInput(
                 f"no column is named as times are, but {choice} looks like Unix times",
                 hint=f"pass order={choice} if it has the times; otherwise, pass {_ORDER_HINT}",
             ).with_code("ambiguous_column")
-    is_bare = all(
-        not table.sample_column(index) or is_row_numbering(table.columns[index])
-        for index in other_columns
-    )
-    warning = (
-        "no column has times, so the first row is taken as the oldest; "
-        f"to override, set {_ORDER_HINT}"
-    )
-    return RowOrder(rows, guess="" if is_bare else warning)
-
-
-def _keep_explicit_order(
-    table: PriceTable, other_columns: Sequence[int], rows: Sequence[int]
-) -> RowOrder:
-    """Keep this order of rows, and add their times if those agree with it."""
-    time_column = _find_time_column(table, other_columns, rows[0])
-    readings = (
-        []
-        if time_column is None
-        else cells.parse_time_candidates(_get_time_cells(table, time_column, rows))
-    )
-    ascending_readings = [reading for reading in readings if sorted(reading) == reading]
-    warning = (
-        "the dates are not in the order that order= specifies"
-        if readings and not ascending_readings
-        else ""
-    )
-    return RowOrder(rows, ascending_readings[0] if len(ascending_readings) == 1 else None, warning)
-
-
-def _read_counter_columns(
-    table: PriceTable, other_columns: Sequence[int], rows: Sequence[int]
-) -> list[list[Any]]:
-    """The numbers of blocks, and of the events in a block."""
-    counters = []
-    for pattern in _COUNTERS:
-        for index in other_columns:
-            if pattern.fullmatch(" ".join(split_words(table.name(index)))):
-                counts = [cells.parse_integer(table.columns[index][row]) for row in rows]
-                counters += [counts] * (None not in counts)
-    return counters
-
-
-def is_row_numbering(column: Sequence[Any]) -> bool:
-    """Whether a column counts from 0 or 1."""
-    first = cells.parse_integer(column[0])
-    return first in {0, 1} and all(
-        cells.parse_integer(c) == n for n, c in enumerate(column, first or 0)
-    )
-
-
-def _find_time_column(table: PriceTable, other_columns: Sequence[int], row: int) -> int | None:
-    first_cells = {index: table.columns[index][row] for index in other_columns}
-    named_columns = [index for index in other_columns if TIME_NAME.search(table.name(index))]
-    date_columns = [index for index in other_columns if cells.is_time(first_cells[index])]
-    timestamp_columns = [
-        index
-        for index in other_columns
-        if (
-            (index in named_columns or not table.name(index))
-            and cells.parse_time_candidates([first_cells[index]])
-        )
-        or (
-            _STAMP_NAME.fullmatch(table.name(index))
-            and cells.are_unix_timestamps([first_cells[index]])
-        )
-    ]
-    # pandas' 0, 1, ..
-    for index in [
-        index for index in timestamp_columns if table.labels[index] and not table.name(index)
-    ]:
-        if not all(
-            map(_are_spaced_as_times, cells.parse_time_candidates(table.columns[index][:1_000]))
-        ):
-            timestamp_columns.remove(index)
-    return next(iter(date_columns or timestamp_columns or named_columns), None)
-
-
-def _get_time_cells(table: PriceTable, index: int, rows: Sequence[int]) -> list[Any]:
-    """Return the time cell of each row. A column of dates and one of hours count as one."""
-    column = table.columns[index]
-    if ":" not in str(column[rows[0]]) and cells.parse_time_candidates([column[rows[0]]]):
-        for hours in table.columns:
-            if re.fullmatch(r"(?i)\d\d?:\d\d(:\d\d(\.\d+)?)?( ?[AP]M)?", str(hours[rows[0]])):
-                return [f"{column[row]} {hours[row]}" for row in rows]
-    return [column[row] for row in rows]
+        column = table.read_column(index)
+        is_label = index < table.index_count and all(map(cells.is_number, sample))
+        is_bare &= not sample or is_label or is_row_numbering(column) or is_row_numbering(column, 1)
+    if is_bare:
+        return ""
+    return f"no column has times, so the first row is the oldest; to override, set {_ORDER_HINT}"
 
 
 def _sort_by_time_cells(
-    table: PriceTable,
+    table: Table,
     time_cells: Sequence[Any],
-    counters: Sequence[Sequence[Any]],
-    prices: Mapping[int, float],
+    counters: Sequence[Sequence[int]],
+    prices: Sequence[float],
 ) -> RowOrder:
-    rows = [*prices]
     # Neither a float nor a datetime keeps all digits of a round's id, or of a time in nanoseconds.
-    ids = cells.parse_ids(time_cells)
+    ids = cells.parse_counters(time_cells)
     counters = [ids, *counters] if ids else counters
 
     def sort_and_deduplicate(times: Sequence[Any]) -> list[int]:
-        keys = [*zip(times, *counters, strict=True)] if counters else times
+        keys = list(zip(times, *counters, strict=True)) if counters else times
         first, *later = _argsort(keys)
-        indices = [first]
-        for n in later:
-            if keys[n] != keys[indices[-1]]:
-                indices.append(n)
-            elif prices[rows[n]] != prices[rows[indices[-1]]]:
-                first_place, second_place = map(
-                    table.locate_row, sorted((rows[indices[-1]], rows[n]))
-                )
+        rows = [first]
+        for row in later:
+            if keys[row] != keys[rows[-1]]:
+                rows.append(row)
+            elif prices[row] != prices[rows[-1]]:
+                places = " and ".join(map(table.locate, sorted((rows[-1], row))))
                 raise InvalidInput(
-                    f"{first_place} and {second_place} have the same time, and different prices",
+                    f"{places} have the same time, and different prices",
                     hint=f"keep the rows of one token; to use every row, write {_ORDER_HINT}",
                 )
-        return indices
+        return rows
 
-    if not (readings := cells.parse_time_candidates(time_cells)):
-        # such as a spreadsheet's numbers of days
-        if None not in (counts := ids or cells.parse_numbers(time_cells)):
-            order = sort_and_deduplicate(counts)
-            warning = (
-                "the rows are sorted by numbers, with no times to confirm their order; "
-                f"to override, set {_ORDER_HINT}"
-            )
-            is_clear = sorted(order) in (order, order[::-1])
-            return RowOrder([rows[n] for n in order], guess="" if is_clear else warning)
-        bad_index = next(
-            (n for n, cell in enumerate(time_cells) if not cells.parse_time_candidates([cell])),
-            None,
+    readings = cells.parse_time_candidates(time_cells)
+    if not readings:
+        numbers = ids or cells.parse_numbers(time_cells)  # such as a spreadsheet's days
+        if None in numbers:
+            raise _make_date_error(table, time_cells)
+        rows = sort_and_deduplicate(numbers)
+        warning = (
+            "the rows are sorted by numbers, with no times to confirm their order; "
+            f"to override, set {_ORDER_HINT}"
         )
+        return RowOrder(rows, guess="" if _is_monotonic(rows) else warning)
+    readings = list(filter(_is_monotonic, readings)) or readings
+    rows, *other_orders = map(sort_and_deduplicate, readings)
+    is_year_unclear = cells.has_short_year(time_cells[0]) and not _is_monotonic(rows)
+    if is_year_unclear or any(other != rows for other in other_orders):
+        part = "year" if is_year_unclear else "month"
         raise InvalidInput(
-            "the dates have several formats"
-            if bad_index is None
-            else f"{table.locate_row(rows[bad_index])}: got {as_given(time_cells[bad_index], 40)}, "
-            "expected a date",
-            hint=f"write all dates as 2024-01-31; or, to ignore them, write {_ORDER_HINT}",
-        )
-    readings = [
-        reading for reading in readings if sorted(reading) in (reading, reading[::-1])
-    ] or readings
-    order, *other_orders = map(sort_and_deduplicate, readings)
-    if any(other != order for other in other_orders):
-        raise InvalidInput(
-            f"{table.locate_row(rows[0])}: in {as_given(time_cells[0], 40)}, "
-            "the day or the month could come first",
+            f"{table.locate(0)}: in {as_given(time_cells[0], 40)}, the day or the {part} could "
+            "come first",
             hint=f"write the dates as 2024-01-31, or write {_ORDER_HINT}",
         )
-    guess = ""
-    if sorted(order) not in (order, order[::-1]) and cells.is_year_assumed(time_cells, readings[0]):
-        guess = (
-            f"{as_given(time_cells[0], 40)} is read as {readings[0][0].date()}, "
-            "and the rows are sorted"
-        )
-        guess += "; to override, use four-digit years or set order="
-    times = None if other_orders else [readings[0][n] for n in order]
-    return RowOrder([rows[n] for n in order], times, guess)
+    return RowOrder(rows, None if other_orders else [readings[0][row] for row in rows])
+
+
+def _make_date_error(table: Table, time_cells: Sequence[Any]) -> InvalidInput:
+    problems = (
+        f"{table.locate(row)}: got {as_given(cell, 40)}, expected a date"
+        for row, cell in enumerate(time_cells)
+        if not cells.parse_time_candidates([cell])
+    )
+    return InvalidInput(
+        next(problems, "the dates have several formats"),
+        hint=f"write all dates as 2024-01-31; or, to ignore them, write {_ORDER_HINT}",
+    )
 
 
 def _argsort(keys: Sequence[Any]) -> list[int]:
@@ -253,15 +210,5 @@ def _argsort(keys: Sequence[Any]) -> list[int]:
     return sorted(range(len(keys))[:: -1 if keys[0] > keys[-1] else 1], key=keys.__getitem__)
 
 
-def _is_strictly_monotonic(times: Sequence[datetime]) -> bool:
-    return all(a < b for a, b in pairwise(times)) or all(a > b for a, b in pairwise(times))
-
-
-def _are_spaced_as_times(times: Sequence[datetime]) -> bool:
-    """Whether numbers that could be Unix times are whole hours, or mostly under a month, apart.
-
-    A reserve of 2 * 10**9 units that moves by 1 % would jump by 231 days.
-    """
-    steps = [later - earlier for earlier, later in pairwise(sorted(times))]
-    is_on_grid = not any(step % timedelta(hours=1) for step in steps)
-    return is_on_grid or median_low(steps) <= timedelta(days=32)
+def _is_monotonic(values: list[Any]) -> bool:
+    return sorted(values) in (values, values[::-1])

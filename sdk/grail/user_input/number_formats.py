@@ -7,7 +7,7 @@ from typing import NamedTuple
 from unicodedata import normalize
 
 UNREADABLE = "\ufffd"
-"""Stands for each byte above 127 in a file that is neither UTF-8 nor UTF-16."""
+"""Stands for what is not UTF-8 in a price file, such as `€` in Excel's cp1252."""
 
 DECIMAL_MARKS = (".", ",")
 
@@ -64,6 +64,12 @@ def split_number(text: str, decimal_mark: str) -> FormattedNumber | None:
     return FormattedNumber(digits, separators, prefix + suffix, decimal_mark)
 
 
+def is_number(text: str) -> bool:
+    """Whether a cell is a number with either decimal mark."""
+    numbers = (split_number(text, mark) for mark in DECIMAL_MARKS)
+    return any(number and any(map(str.isdigit, number.digits)) for number in numbers)
+
+
 def split_exact_number(text: str, decimal_mark: str) -> FormattedNumber | None:
     """As `split_number`, but strict enough for a payment. `Decimal` reads its `digits`."""
     # A footnote's mark or a second line would become further digits.
@@ -90,6 +96,13 @@ def read_typed_number(text: str) -> FormattedNumber | None:
         return None
     number = split_exact_number(text, ".")
     return split_exact_number(text, ",") if number is None and "," in text else number
+
+
+def remove_separators(text: str) -> str | None:
+    """Return the digits of an integer such as `1,000` or `1 000`; None for any other text."""
+    number = read_typed_number(text)
+    is_grouped = number is not None and number.digits.isdecimal() and number.digits != text
+    return number.digits if number and is_grouped else None
 
 
 def has_ambiguous_comma(text: str) -> bool:

@@ -19,6 +19,7 @@ from grail.user_input.number_formats import (
     has_decimal_comma,
     read_typed_number,
     remove_ambiguous_comma,
+    remove_separators,
 )
 from grail.user_input.pasted_text import (
     address,
@@ -44,12 +45,6 @@ SLIPPAGE = 50
 """Default limit on how much worse than its quote a trade may be, in hundredths of a percent."""
 
 TOO_LARGE_HINT = "the number is too large"
-
-APART = re.compile(r"[1-9]\d{0,2}([,'_ \u00a0\u202f])\d{3}(?:\1\d{3})*")
-"""Digits in groups of three, as people and spreadsheets write them.
-
-It does not match "1 000,500" or "0,500", where the comma is a decimal one.
-"""
 
 _INTEGER_HINT = web_wording.advice(
     "write it as in 20000: no point, no separator, no quotes",
@@ -209,8 +204,8 @@ def suggest_token_amount(number: object, names: Sequence[str]) -> str:
 
 def _suggest_integer(number: object, unit: str) -> str:
     text = pasted(str(number))
-    if APART.fullmatch(text):
-        return f"write {re.sub('[^0-9]', '', text)}"
+    if plain_digits := remove_separators(text):
+        return f"write {plain_digits}"
     if re.fullmatch(r"[1-9]\d{0,2}(?:\.\d{3})+", text) and isinstance(number, str):
         # Many languages write thousands in this way, so "1.000" has two meanings.
         thousands_hint = f"if the points separate thousands, write {text.replace('.', '')}"

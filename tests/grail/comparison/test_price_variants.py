@@ -176,26 +176,17 @@ UNCERTAIN = {
 }
 
 GUESSED = {
-    "a falling reserve": (pd.DataFrame({"price": PRICES, "reserve": RESERVES}), "order="),
-    "a falling reserve without a name": (pd.DataFrame({"price": PRICES, 1: RESERVES}), "order="),
-    "a slowly falling supply": (
-        pd.DataFrame({"price": PRICES, "supply": [2 * 10**9 - n for n in range(3)]}),
-        "order=",
-    ),
     "tickers in the index": (pd.concat({"ETH": pd.Series(PRICES)}), "order="),
-    "unsorted short years": (
-        "date,close\n30.01.24,2200\n15.02.24,3000\n20.01.24,2000",
-        "2024-01-30",
-    ),
-    "dates sorted as texts": (
-        "date,close\n15.02.24,3000\n20.01.24,2000\n30.01.24,2200",
-        "2024-02-15",
-    ),
     "no times": (lines("jour,close", "{n} mars 2025,{c}", 1), "order="),
     "days before the first trade": (lines("Date,Value\n3/13/2025,0.00", "{t:%D},{c}", 1), "line 2"),
 }
 
 REFUSED = {
+    "a falling reserve": (pd.DataFrame({"price": PRICES, "reserve": RESERVES}), {}, ["order="]),
+    "a reserve without a name": (pd.DataFrame({"price": PRICES, 1: RESERVES}), {}, ["order="]),
+    "unsorted short years": ("date,close\n30.01.24,2\n15.02.24,3\n20.01.24,1", {}, ["year"]),
+    "dates sorted as texts": ("date,close\n15.02.24,3\n20.01.24,1\n30.01.24,2", {}, ["year"]),
+    "short years first": ("date,close\n24-01-30,1\n24-01-31,2\n24-02-01,3", {}, ["year"]),
     "two tickers": (TICKERS.to_csv(), {}, ["'Close BTC-USD', 'Close ETH-USD'", "column="]),
     "the close of two": (TICKERS, {"column": "Close"}, ["'Close BTC-USD', 'Close ETH-USD'"]),
     "a rate that is no price": (lines("btc,eth,hash rate", "{o},{c},7"), {}, ["'btc', 'eth'"]),

@@ -6,8 +6,8 @@ import dataclasses
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from grail.client.lists.cells import get_named_values
 from grail.client.lists.schema import Defaults, Position
-from grail.client.lists.sources import get_named_values
 from grail.contract.app_class.utxo_classes import fields_of, maps_of
 from grail.contract.datatypes.abi.defined import OptionalType
 from grail.contract.datatypes.composites.packed import is_record

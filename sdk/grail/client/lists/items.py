@@ -4,24 +4,16 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
-from grail.client.lists.cells import CellReader, split_record
-from grail.client.lists.column_names import normalize_name
+from grail.client.lists.cells import get_named_values, split_record
 from grail.client.lists.schema import EntryField, RowSchema
-from grail.client.lists.sources import (
-    ABSENT,
-    SAMPLE_ROWS,
-    InputRow,
-    RowLayout,
-    RowSource,
-    get_named_values,
-    read_records,
-)
 from grail.contract.datatypes.abi.defined import Compound
 from grail.errors import InvalidInput
 from grail.user_input.short_repr import as_given
+from grail.user_input.tables.table import Table, normalize_name
 
 
 def split_item(schema: RowSchema, item: Any) -> Sequence[Any]:
@@ -92,86 +84,59 @@ def _split_key(text: str, count: int) -> list[str]:
     return [*parts, text.strip()]
 
 
-def flatten_nested_keys(schema: RowSchema, data: Any) -> object:
-    """Turn `{a: {b: 1}}` into `{(a, b): 1}`; and for sets, `{a: [b]}` into `[(a, b)]`."""
+def flatten_nested_keys(schema: RowSchema, items: Iterable[Any]) -> Iterator[Any]:
+    """Turn the item `(a, {b: 1})` into `((a, b), 1)`; and for sets, `(a, [b])` into `(a, b)`."""
 
     def to_tuple(key: Any) -> tuple[Any, ...]:
         return key if type(key) is tuple else (key,)
 
-    if not isinstance(data, dict) or any(len(to_tuple(key)) >= len(schema.keys) for key in data):
-        return data
-    if all(isinstance(value, dict) for value in data.values()):
-        return {to_tuple(a) + to_tuple(b): n for a, inner in data.items() for b, n in inner.items()}
-    if schema.is_set and all(isinstance(value, list | set) for value in data.values()):
-        return [to_tuple(a) + to_tuple(b) for a, inner in data.items() for b in inner]
-    return data
+    for item in items:
+        is_pair = schema.is_nested and type(item) is tuple and len(item) == 2
+        if not is_pair or len(outer := to_tuple(item[0])) >= len(schema.keys):
+            yield item
+        elif isinstance(item[1], dict):
+            pairs = ((outer + to_tuple(key), value) for key, value in item[1].items())
+            yield from flatten_nested_keys(schema, pairs)
+        elif schema.is_set and isinstance(item[1], list | set):
+            yield from (outer + to_tuple(key) for key in item[1])
+        else:
+            yield item
 
 
-def convert_named_rows(schema: RowSchema, source: RowSource) -> RowSource:
-    """Make a table of named tuples or dataclasses that have the names of columns."""
+def convert_named_rows(schema: RowSchema, table: Table) -> Table:
+    """Give a header to a list of named tuples or dataclasses that have the names of columns."""
     known_names = schema.record_names or set(map(normalize_name, schema.names))
-    rows = []
-    for location, [item] in source.rows:
+    records = []
+    for item in table.read_column(0) if len(schema.columns) > 1 else ():
         named = get_named_values(item)
         if named is None or (isinstance(item, Mapping) and not schema.record_names):
-            return source
-        names = [normalize_name(str(name)) for name in named]
-        is_named = (
-            bool(known_names & set(names)) if schema.record_names else known_names <= set(names)
-        )
+            return table
+        names = {normalize_name(str(name)) for name in named}
+        is_named = bool(known_names & names) if schema.record_names else known_names <= names
         is_pair = len(named) == 2 and isinstance(list(named.values())[1], tuple | list)
         if not is_named or (is_pair and len(schema.columns) > 2):
-            return source
-        rows.append(InputRow(location, [named]))
-    return read_records(rows, ABSENT) if rows else source
+            return table
+        records.append(named)
+    return Table.from_records(records) if records else table
 
 
-def select_pair_column(schema: RowSchema, source: RowSource, reader: CellReader) -> RowSource:
-    """Take the pairs out of rows such as `{"leaf": [key, value], "proof": ..}`.
-
-    Airdrop tools write such rows. If another column can be the key, the rows stay as they are.
-    """
-    if source.header is None or not source.rows or not schema.is_plain_map:
-        return source
-    names = source.header.cells
-    sample = [row.cells for row in source.rows[:SAMPLE_ROWS]]
-
-    def is_pair(cell: Any) -> bool:
-        is_sized = isinstance(cell, list | tuple) and len(cell) == 2
-        return is_sized and all(map(reader.can_read, schema.columns, cell))
-
-    indices = [index for index in range(len(names)) if any(is_pair(row[index]) for row in sample)]
-    if len(indices) != 1:
-        return source
-    if any(reader.can_read(schema.keys[0], cell) for row in sample for cell in row):
-        return source
-    [index] = indices
-    rows = [InputRow(location, [cells[index]]) for location, cells in source.rows]
-    return RowSource(RowLayout.ITEMS, rows)
-
-
-def spread_value_column(schema: RowSchema, source: RowSource) -> RowSource:
-    """Turn rows such as `{"address": .., "grant": {"amount": ..}}` into a column for each field."""
-    if source.layout is not RowLayout.NAMED or source.header is None or len(schema.values) < 2:
-        return source
-    names = source.header.cells
+def spread_value_column(schema: RowSchema, table: Table) -> Table:
+    """Give each field a column in rows such as `{"address": ..., "grant": {"amount": ...}}`."""
     labels = {normalize_name(column.name) for column in schema.values}
-    if not source.rows or labels & set(map(normalize_name, names)):
-        return source
+    if len(labels) < 2 or not table.rows or labels & set(map(normalize_name, table.names)):
+        return table
 
     def has_value_fields(cell: Any) -> bool:
         return any(normalize_name(str(name)) in labels for name in get_named_values(cell) or ())
 
-    indices = [
-        index
-        for index in range(len(names))
-        if all(has_value_fields(row.cells[index]) for row in source.rows)
-    ]
+    columns = range(len(table.labels))
+    indices = [n for n in columns if all(map(has_value_fields, table.read_column(n)))]
     if len(indices) != 1:
-        return source
-    rows = []
-    for location, cells in source.rows:
-        outer = dict(zip(names, cells, strict=True))
-        inner = get_named_values(outer.pop(names[indices[0]])) or {}
-        rows.append(InputRow(location, [{**inner, **outer}]))
-    return read_records(rows, ABSENT)
+        return table
+    records = []
+    for cells in table.rows:
+        outer = dict(zip(map(" ".join, table.labels), cells, strict=False))
+        inner = get_named_values(outer.pop(" ".join(table.labels[indices[0]]))) or {}
+        records.append({**inner, **outer})
+    spread = Table.from_records(records)
+    return replace(table, rows=spread.rows, labels=spread.labels)

@@ -9,11 +9,10 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any
 
-from grail.client.lists.column_names import normalize_name
-from grail.client.lists.sources import ABSENT, is_blank_cell
 from grail.contract.datatypes.abi.defined import OptionalType
 from grail.contract.datatypes.abi.types import Scalar, join_path
 from grail.contract.datatypes.maps.journal import Column, MapShape
+from grail.user_input.tables.table import ABSENT, is_blank_cell, normalize_name
 
 Position = tuple[int, ...]
 """The index of an entry's column, followed by the index of a field in each nested record."""
@@ -90,8 +89,7 @@ class RowSchema:
     keys: tuple[EntryField, ...]
     values: tuple[EntryField, ...]
     is_set: bool
-    prefers_order: bool = False
-    """Whether the order of unnamed columns counts before their types, as in rows of tuples."""
+    is_nested: bool
 
     @cached_property
     def columns(self) -> tuple[EntryField, ...]:
@@ -107,11 +105,6 @@ class RowSchema:
     def all_fields(self) -> list[EntryField]:
         """The columns, and the fields inside them."""
         return [inner for column in self.columns for inner in column.walk()]
-
-    @property
-    def is_plain_map(self) -> bool:
-        """Whether an entry is one key and one value, and neither of them is a record."""
-        return len(self.keys) == len(self.values) == 1 and len(self.all_fields) == 2
 
     @cached_property
     def record_names(self) -> set[str]:
@@ -180,4 +173,4 @@ def build_schema(shape: MapShape, defaults: Defaults, key_label: str = "") -> Ro
     for index, column in enumerate(() if shape.is_set else shape.values, len(keys)):
         label = column.name if is_record and column.name.isidentifier() else ""
         values.append(build_field(column.name, label, column.abi, (index,)))
-    return RowSchema(shape.name, tuple(keys), tuple(values), shape.is_set)
+    return RowSchema(shape.name, tuple(keys), tuple(values), shape.is_set, len(shape.levels) > 1)

@@ -198,7 +198,7 @@ def test_chosen_columns_win_over_all_guesses(sim):
     frame = pd.read_csv(io.StringIO(EXPORT))
     for source in EXPORT, f"Round 2\n{EXPORT}", frame, frame.to_json(orient="records"):
         assert read(sim, source, columns=["Name", "airdrop"]) == {"ann": 2.5e6, "ben": 4e6}
-    with pytest.warns(UserWarning, match="line 1"):
+    with pytest.raises(InvalidInput, match="line 1"):
         read(sim, f"0,1,cat,9\n{EXPORT}", columns=["name", "airdrop"])
 
 

@@ -18,10 +18,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from grail.client.arguments.app_arguments import ArgumentReader
-from grail.client.lists import sources
 from grail.client.lists.entries import read_entries, read_list_field
 from grail.contract.datatypes.maps.journal import Column, MapShape
 from grail.errors import InvalidInput, TooLarge
+from grail.user_input.tables import table
 
 PEOPLE = ["alice", "bob", "carol", "owner", *(f"bcrt1q{digit * 38}" for digit in "0234")]
 QUICK = settings(max_examples=60, derandomize=True, deadline=None)
@@ -96,7 +96,7 @@ def cells(of, given):
         "owner,amount\nalice,100\nbob,200",
         "sep=;\r\nalice;100\r\nbob;200\r\n",
         "e-mail,amount,since,address\na1@b.c,100,2026-01-02,alice\n,200,,bob",
-        "Empf\xe4nger;Betrag;Ort\r\nalice;100;K\xf6ln\r\nbob;200\r\n".encode("cp1252"),
+        "Empf\xe4nger;Betrag;Ort\r\nalice;100;K\xf6ln\r\nbob;200\r\n".encode("utf-16"),
     ],
 )
 def test_each_form_gives_the_same_entries(given):
@@ -157,7 +157,8 @@ def test_headers_and_columns_are_understood(of, given, expected):
         (WINNERS, "bob,1\nTotal,1", "line 2"),
         (STOCK, "red,1\nblue,2\nTotal,3", "line 3"),
         (CODES, 'red\n"blue\ngreen', "line 2"),
-        (CODES, "red\ngr\xfcn".encode("cp1252"), "line 2.*UTF-8"),
+        (CODES, "red\ngr\xfcn".encode("cp1252"), "UTF-8.*line 2"),
+        (WINNERS, "Empf\xe4nger;Betrag\r\nalice;100".encode("cp1252"), "UTF-8.*line 1"),
         (WINNERS, "address,amount,bonus\nbob,1,2", "line 1.*bonus"),
         (WINNERS, "id,address,amount\n1,bob,", "line 2"),
         (WINNERS, "id,address,email\n1,bob,a@b.c", "line 1.*'id'"),
@@ -193,7 +194,6 @@ def test_a_fault_is_refused_with_its_place(of, given, named):
         (PRICES, "0,1\n1,2", [(0, 1), (1, 2)], "line 1"),
         (PRICES, SEATED["price"], [(0, 10), (1, 20)], "'price'"),
         (PRICES, SEATED["price"].to_csv(), [(0, 10), (1, 20)], "line 1"),
-        (WINNERS, "token_id,owner\n7041,bob", [("bob", 7041)], "'token_id'"),
     ],
 )
 def test_a_table_that_can_be_right_is_read_with_a_doubt(of, given, expected, named):
@@ -205,6 +205,7 @@ def test_a_table_that_can_be_right_is_read_with_a_doubt(of, given, expected, nam
 @pytest.mark.parametrize(
     ("of", "given", "corrected", "expected"),
     [
+        (WINNERS, "token_id,owner\n7041,bob", "value,owner\n7041,bob", [("bob", 7041)]),
         (PRICES, "price,seat\n10,5", "value,key\n10,5", [(5, 10)]),
         (WINNERS, "Address,Quantity,Value\nbob,2,5", "Address,Quantity\nbob,2", [("bob", 2)]),
     ],
@@ -225,7 +226,7 @@ def test_a_first_line_that_could_be_a_header_is_never_read_in_silence():
 def test_a_file_is_named_and_an_endless_one_is_refused(tmp_path, monkeypatch):
     with pytest.raises(InvalidInput, match=r"nowhere\.csv"):
         read(WINNERS, tmp_path / "nowhere.csv")
-    monkeypatch.setattr(sources, "MAX_ROWS", 100)
+    monkeypatch.setattr(table, "MAX_ROWS", 100)
     with pytest.raises(TooLarge):
         read(SEATS, itertools.count())
 

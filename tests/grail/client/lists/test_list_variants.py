@@ -52,7 +52,6 @@ CLEAN = {
     "an API's answer": json.dumps({"status": "1", "result": ROWS}),
     "a query's answer": json.dumps({"result": {"rows": ROWS, "metadata": {"row_count": 2}}}),
     "OpenZeppelin's tree": json.dumps(TREE),
-    "pairs beside proofs": json.dumps([{"inputs": pair, "proof": ["0xab"]} for pair in PAIRS]),
     "entries beside a title": json.dumps({"title": "Round 2", "winners": dict(PAIRS)}),
     "a pair beside the entry": json.dumps([row | {"sponsor": ["@b", 7]} for row in ROWS]),
     "JSON Lines": "|".join(map(json.dumps, ROWS)),
@@ -74,6 +73,7 @@ REFUSED = {
     "an entry beside inner entries": (json.dumps({"@a": 5, "more": {"@b": 100}}), ["more"]),
     "Ethereum's address": (f"address,amount|@a,5|{ETHEREUM},100", ["line 3", "Ethereum"]),
     "Ethereum's address in a tree": (json.dumps(TREE).replace("@b", ETHEREUM), ["Ethereum"]),
+    "pairs beside proofs": (json.dumps([{"inputs": p, "proof": []} for p in PAIRS]), ["entry 1"]),
     "two tables": (json.dumps({"old": ROWS, "new": ROWS}), ["old", "new"]),
 }
 
@@ -103,9 +103,11 @@ def test_an_unclear_export_is_refused_with_its_cause(name):
     "word", ["percent", "pct", "unlock_block", "time", "timestamp", "decimals"]
 )
 @pytest.mark.parametrize("text", ["name,role,{}|@a,ceo,60", ",name,{}|0,@a,60", "{},name|60,@a"])
-def test_the_only_column_of_numbers_is_read_under_an_unusual_name(text, word):
-    with pytest.warns(AppWarning, match=word):
-        assert deployed(text.format(word)) == {"alice": 60}
+def test_amounts_are_not_taken_from_a_column_that_names_other_numbers(text, word):
+    with pytest.raises(InvalidInput, match=word) as rejected:
+        deployed(text.format(word))
+    assert rejected.value.error_code == "ambiguous_column"
+    assert deployed(text.format("value")) == {"alice": 60}
 
 
 def test_inner_entries_of_another_name_are_read_with_a_warning():

@@ -200,18 +200,10 @@ def test_a_table_with_one_meaning_is_read_without_a_warning(hint, data, expected
     assert not parsed.warnings
 
 
-@pytest.mark.parametrize(
-    ("hint", "data", "facts"),
-    [
-        (Map[str, Level], "sword,basci\nshield,basic", ["line 1", "basci"]),
-        (Map[str, Level], "sword,gold\nshield,basic", ["line 1", "gold"]),
-        (Map[str, bool], "sword,ture\nshield,false", ["line 1", "ture"]),
-        (Map[Owner, Level | None], "address,level\nbob,none", ["line 2", "Level.NONE"]),
-    ],
-)
-def test_a_guess_gets_a_warning_that_names_it(hint, data, facts):
-    [warning] = read(hint, data).warnings
-    assert all(fact in warning for fact in facts)
+def test_none_beside_a_member_of_that_name_gets_a_warning():
+    [warning] = read(Map[Owner, Level | None], "address,level\nbob,none").warnings
+    assert "line 2" in warning
+    assert "Level.NONE" in warning
 
 
 @pytest.mark.parametrize(
@@ -247,6 +239,14 @@ def test_no_column_is_chosen_by_a_guess(hint, data, facts):
         (Map[Owner, Payment], {"bob": "1,000"}, ["1,000"]),
         (Map[Owner, U64 | None], ",address\n0,bob", ["value"]),
         (Map[str, Label], "Our stock\nsword,1,x", ["line 1"]),
+        (Map[str, Level], "sword,basci\nshield,basic", ["line 1", "basci"]),
+        (Map[str, Level], "sword,gold\nshield,basic", ["line 1", "gold"]),
+        (Map[str, bool], "sword,ture\nshield,false", ["line 1", "ture"]),
+        (Map[Owner, Plan], "MONTHLY,alice\nMONTHLY,bob", ["line 1", "MONTHLY"]),
+        (Map[str, U64], '{"amount": {"axe": 1}, "email": {"axe": "a@b.c"}}', ["email"]),
+        (Set[U64], read_csv("5\n9"), ["'5'"]),
+        (Set[U64], '{"0": {"x": 5}, "1": {"x": 9}}', ["'x'"]),
+        (Map[str, U64], '{"tin": 1, "price": {"gold": 2, "iron": 3}}', ["entry 2"]),
         (Map[Owner, Plan], "bob,0", ["line 1", "MONTHLY"]),
         (Map[Owner, Plan], "bob,monthly+", ["monthly+"]),
     ],
@@ -257,10 +257,12 @@ def test_an_ambiguous_or_faulty_table_is_rejected(hint, data, facts):
     assert all(fact in str(caught.value) for fact in facts)
 
 
-def test_rows_of_tuples_keep_their_order_where_no_name_contradicts_it():
+def test_named_tuples_are_read_by_name_and_plain_ones_by_order():
     record = make_dataclass("Vote", [("seat", U64), ("agrees", bool | None), ("paid", bool)])
-    frame = pd.DataFrame([["bob", 2, True, False]], columns=["who", "seat", "yes", "fee"])
-    parsed = read(Map[Owner, record], list(frame.itertuples(index=False)))
+    frame = pd.DataFrame([["bob", 2, True, False]], columns=["who", "seat", "choice", "fee"])
+    with pytest.raises(InvalidInput, match="'choice'"):
+        read(Map[Owner, record], list(frame.itertuples(index=False)))
+    parsed = read(Map[Owner, record], list(frame.itertuples(index=False, name=None)))
     assert decode(parsed) == {"bob": (2, True, False)}
 
 
@@ -366,10 +368,10 @@ def test_an_api_may_list_the_names_beside_the_rows(key):
 
 
 @pytest.mark.parametrize(("key_type", "keys"), [(U64, [17, 11]), (str, ["axe", "bow"])])
-def test_row_numbers_beside_a_column_of_keys_warn(key_type, keys):
+def test_row_numbers_beside_a_column_of_keys_are_rejected(key_type, keys):
     frame = pd.DataFrame({"id": keys, "amount": [100, 200], "cliff": [6, 7]})
-    [warning] = read(Map[key_type, Grant], frame.to_json(orient="index")).warnings
-    assert "'id'" in warning
+    with pytest.raises(InvalidInput, match="'id'"):
+        read(Map[key_type, Grant], frame.to_json(orient="index"))
     by_id = frame.set_index("id", drop=False)
     for text in (frame.to_json(orient="records"), by_id.to_json(orient="index")):
         parsed = read(Map[key_type, Grant], text)
@@ -387,13 +389,14 @@ def test_an_entry_that_became_a_frames_header_is_rejected_in_any_order(names):
     assert (decode(parsed), parsed.warnings) == ({"alice": 100, "bob": 200, "carol": 300}, [])
 
 
-def test_names_that_may_be_an_entry_warn():
+def test_names_that_may_be_an_entry_are_rejected():
     frame = read_csv("100,alice\n200,bob\n")
     for hint, data in [
         (Map[str, U64], frame),
         (Map[Owner, U64], frame.set_index("alice")["100"]),
         (Set[Owner], frame["alice"]),
     ]:
-        [warning] = read(hint, data).warnings
-        assert "header=None" in warning
+        with pytest.raises(InvalidInput) as caught:
+            read(hint, data)
+        assert "header=None" in caught.value.hint
     assert not read(Map[Owner, U64], read_csv("2024,address\n200,bob\n")).warnings

@@ -111,8 +111,7 @@ else:
         file. A set or a list field takes a list in place of the dict.
 
         - CSV may have commas, semicolons, tabs, spaces or `=`, blank rows and columns, and titles
-          above a header. It is UTF-8 or UTF-16; in another encoding, only the header and unused
-          columns may have characters beyond ASCII. Save a workbook as CSV first.
+          above a header. It is UTF-8 or UTF-16. Save a workbook as "CSV UTF-8" first.
         - JSON may have its table inside an API's answer, or one object in each line.
         - Numbers are digits, also as texts. CSV may have `100.0`, as pandas writes it. `1,000`,
           `1.000` and floats are refused. A bool is `yes` or `no`, `true` or `false`, 1 or 0.
@@ -123,13 +122,13 @@ else:
           are left out, unless one could as well be the one that is needed, or says `no` to a set's
           member. Amounts are never guessed from a column such as `id`, `rank` or `date`.
         - A field with a default needs no column. A nested record may have a column for each field,
-          such as `terms.rate`. A field that is guessed from another name gets a warning.
+          such as `terms.rate`. A column with an unrelated name is rejected.
         - An enum's member is its name, also as `Early Bird`, or its value. A gap is None, or else
           the field's default. A column that may have gaps also takes pandas' whole floats.
         - A header over texts could be an entry. It counts as a header only if it is `key` or the
           field's name (`code` or `codes` for the set `codes`).
-        - A table that may be a mistake gets a warning: row numbers as keys (`frame["price"]`), an
-          order such as `price,seat`, amounts from `token_id`, or from `Value` beside `Quantity`.
+        - Row numbers as keys (`frame["price"]`) get a warning. An order such as `price,seat`,
+          amounts from `token_id`, and `Value` beside `Quantity` are rejected: rename the column.
         - A file or a table without rows, and a used-up iterator, are refused. `{}` and `[]` give an
           empty map, unless the deploy pays into the app; for a set, that is a warning.
 
