@@ -10,7 +10,7 @@ import argparse
 import os
 import sys
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -213,13 +213,14 @@ class CoveragePlugin:
     def _list_imported_apps(self) -> list[type[PooledApp]]:
         """Return the project's apps that have a name in their modules, unlike the audit's."""
         from grail.contract.pooled_app import PooledApp
+        from grail.contract.reflection.source import iter_subclasses
 
         def is_module_attribute(app: type) -> bool:
             return getattr(sys.modules.get(app.__module__), app.__name__, None) is app
 
         return [
             app
-            for app in _iter_subclasses(PooledApp)
+            for app in iter_subclasses(PooledApp)
             if is_module_attribute(app) and self._is_measured(app)
         ]
 
@@ -248,12 +249,6 @@ def _compile_apps(apps: Iterable[Any]) -> tuple[dict[type[PooledApp], object], d
         except GrailError as error:
             errors[app] = f"{app.__name__} cannot be compiled, so it is not measured: {error}"
     return {app: rules for (_, rules), app in unique_apps.items()}, errors
-
-
-def _iter_subclasses(base: type[PooledApp]) -> Iterator[type[PooledApp]]:
-    for subclass in base.__subclasses__():
-        yield subclass
-        yield from _iter_subclasses(subclass)
 
 
 def _get_source_file(app: type) -> str:

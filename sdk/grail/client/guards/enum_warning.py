@@ -17,6 +17,7 @@ from grail.contract.datatypes.abi.author_classes import is_enum_like
 from grail.contract.datatypes.abi.defined import EnumType
 from grail.contract.datatypes.abi.results import parse_result_type
 from grail.contract.datatypes.abi.types import Scalar
+from grail.contract.reflection.source import iter_subclasses
 
 
 def find_loaded_enums(description: Description) -> Iterator[type[Enum]]:
@@ -25,7 +26,7 @@ def find_loaded_enums(description: Description) -> Iterator[type[Enum]]:
     enum_types = {leaf.type for leaf in leaves if isinstance(leaf.type, EnumType)}
     if not enum_types:
         return
-    for enum in _iter_subclasses(Enum):
+    for enum in iter_subclasses(Enum):
         if any(is_enum_like(enum, type_.written, type_.members) for type_ in enum_types):
             yield enum
 
@@ -70,9 +71,3 @@ def _iter_output_types(description: Description) -> Iterator[Scalar]:
             yield from (column.abi for column in event.columns)
     for result_types in description.answer_types().values():
         yield from (parse_result_type(text) for text in result_types if text)
-
-
-def _iter_subclasses(base: type[Enum]) -> Iterator[type[Enum]]:
-    for subclass in base.__subclasses__():
-        yield subclass
-        yield from _iter_subclasses(subclass)

@@ -13,7 +13,6 @@ from grail.contract.checks.constant_quotients import find_rounded_up_constants
 from grail.contract.checks.privacy.suspects import find_certain_leaks
 from grail.contract.language.doubts import Doubt, Flaw, Leak
 from grail.errors import InvalidInput
-from grail.zk import location
 
 
 def review_class(
@@ -52,7 +51,7 @@ def issue_doubts(doubts: Iterable[Doubt]) -> None:
     """Issue one warning for each doubt or flaw, at its line."""
     for doubt in doubts:
         category = PrivacyWarning if isinstance(doubt, Leak) else UserWarning
-        warnings.warn_explicit(_format_doubt(doubt), category, *doubt.line)
+        warnings.warn_explicit(doubt.format_warning(), category, *doubt.line)
 
 
 def raise_flaws(flaws: Sequence[Flaw]) -> None:
@@ -61,9 +60,5 @@ def raise_flaws(flaws: Sequence[Flaw]) -> None:
         case [flaw]:
             raise flaw.make_error()
         case [_, *_]:
-            lines = "\n".join(map(_format_doubt, flaws))
+            lines = "\n".join(flaw.format_warning() for flaw in flaws)
             raise InvalidInput(lines, hint="follow the hint of each line, and deploy again")
-
-
-def _format_doubt(doubt: Doubt) -> str:
-    return f"{location.place(*doubt.line)}: {doubt.what}. Hint: {doubt.hint}"

@@ -121,7 +121,7 @@ def test_a_process_that_only_imports_the_enum_is_warned(local_network, monkeypat
 
 def test_other_enums_cause_no_warning(local_network, monkeypatch):
     loaded = [Enum("Tier", "BASIC SILVER"), Enum("Level", "BASIC GOLD")]
-    monkeypatch.setattr(enum_warning, "_iter_subclasses", lambda _: loaded)
+    monkeypatch.setattr(enum_warning, "iter_subclasses", lambda _: loaded)
     assert local_network.app("CLUB").name == "CLUB"  # a warning would fail the test
 
 

@@ -12,7 +12,7 @@ from grail.contract.audit.invariant import Step, list_invariants
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity import deploys
-from grail.contract.audit.vacuity.monitor import InvariantMonitor, format_warning
+from grail.contract.audit.vacuity.monitor import InvariantMonitor
 from grail.contract.audit.vacuity.names import UsedNames
 from grail.contract.language.doubts import Doubt
 from grail.errors import InvalidInput
@@ -28,7 +28,7 @@ def issue_warnings(doubts: Iterable[Doubt]) -> tuple[str, ...]:
     """Issue a `UserWarning` at the line of each doubt, and return the messages."""
     messages = []
     for doubt in sorted(set(doubts)):
-        message = format_warning(doubt)
+        message = doubt.format_warning()
         warnings.warn_explicit(message, UserWarning, *doubt.line)
         messages.append(message)
     return tuple(messages)

@@ -7,7 +7,6 @@ import inspect
 from collections.abc import Iterator
 from functools import lru_cache
 from types import FunctionType
-from typing import Any
 
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import MainUtxo, attributes_of, is_invariant
@@ -37,12 +36,6 @@ def find_misplaced_invariants(layout: Layout) -> Iterator[Doubt]:
                 yield from _find_redefined(member)
 
 
-def locate_function(function: Any) -> tuple[str, int]:
-    """Return the file and the first line of a function, through its decorators."""
-    code = inspect.unwrap(function).__code__
-    return code.co_filename, code.co_firstlineno
-
-
 def _find_called_names(app: type, invariants: object) -> set[str]:
     values = find_reachable_values(app, invariants)
     functions = [value for value in values if isinstance(value, FunctionType)]
@@ -62,7 +55,7 @@ def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
             function = source.unwrap_function(member)
             if is_invariant(function) and name not in called:
                 yield Doubt(
-                    locate_function(function),
+                    source.locate_function(function),
                     f"{owner.__name__}.{name} is not checked: only an app's class has invariants",
                     f"move it into {app.__name__}; step.coins(...) returns the coins of a class",
                 )
@@ -78,7 +71,7 @@ def _find_hidden_by_siblings(app: type[MainUtxo]) -> Iterator[Doubt]:
                 continue
             if base not in first.__mro__ and name not in _find_called_names(app, member):
                 yield Doubt(
-                    locate_function(hidden),
+                    source.locate_function(hidden),
                     f"{base.__name__}.{name} is not checked: {first.__name__}.{name} hides it",
                     "rename one of them",
                 )
@@ -89,7 +82,7 @@ def _find_redefined(method: FunctionType) -> Iterator[Doubt]:
     function = inspect.unwrap(method)
     if not isinstance(function, FunctionType):
         return
-    file, line = locate_function(function)
+    file, line = source.locate_function(function)
     text = text_of(function.__code__, function.__globals__)
     for earlier in _index_redefinitions(text).get(line, ()):
         marks = [ast.unparse(decorator) for decorator in earlier.decorator_list]

@@ -13,15 +13,9 @@ from grail.contract.audit.evaluation.operands import OperandChecker
 from grail.contract.audit.invariant import Invariant, Step, call_invariant, list_invariants
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity import deploys, results
-from grail.contract.audit.vacuity.definitions import locate_function
 from grail.contract.audit.vacuity.names import UsedNames
 from grail.contract.language.doubts import Doubt
-from grail.zk import location
-
-
-def format_warning(doubt: Doubt) -> str:
-    """Return a warning's message, with its line and its hint."""
-    return f"{location.place(*doubt.line)}: {doubt.what}. Hint: {doubt.hint}"
+from grail.contract.reflection.source import locate_function
 
 
 class InvariantMonitor:

@@ -34,6 +34,7 @@ from grail.contract.datatypes.maps.hashes import NOTE_PART, Hash, Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.language.doubts import Leak
+from grail.contract.reflection.source import locate_function
 from grail.protocol.charms.fact_list import Name
 from grail.zk.r1cs import ONE
 
@@ -75,11 +76,6 @@ def find_certain_leaks(
             yield from _find_linking_hashes(flow)
 
 
-def _get_first_line(function: Callable[..., object]) -> SourceLine:
-    code = inspect.unwrap(function).__code__
-    return code.co_filename, code.co_firstlineno
-
-
 # ---- a `Private` that nothing checks
 
 
@@ -102,7 +98,7 @@ def _find_unchecked_annotations(app: type[MainUtxo]) -> Iterator[Finding]:
                     f"{function.__name__}. Only an action's own parameters count, so declare it "
                     f"in {action}"
                 )
-                yield _get_first_line(function), text
+                yield locate_function(function), text
 
 
 def _find_private_constructor_parameters(app: type[MainUtxo]) -> Iterator[Finding]:
@@ -113,7 +109,7 @@ def _find_private_constructor_parameters(app: type[MainUtxo]) -> Iterator[Findin
                 f"{name} is declared Private here, but nothing checks __init__, and the fields "
                 "that it assigns are public. Take the value as a parameter of start"
             )
-            yield _get_first_line(function), text
+            yield locate_function(function), text
 
 
 def _find_dropped_annotations(app: type[MainUtxo]) -> Iterator[Finding]:
@@ -128,7 +124,7 @@ def _find_dropped_annotations(app: type[MainUtxo]) -> Iterator[Finding]:
                         "override, so nothing checks it. Declare it as Private here too; to "
                         "publish it, use grail.reveal(...)"
                     )
-                    yield _get_first_line(method), text
+                    yield locate_function(method), text
 
 
 def _list_definitions(app: type[MainUtxo], name: str) -> list[Callable[..., object]]:
@@ -214,7 +210,7 @@ def _find_unsalted_hashes(
                     "add a parameter `salt: grail.Note` to that hash, and not a hash that the app "
                     "stores; to allow this, publish grail.reveal(hash)"
                 )
-                yield Leak(output.line or _get_first_line(flow.call.method), text, hint)
+                yield Leak(output.line or locate_function(flow.call.method), text, hint)
 
 
 def _find_linking_hashes(flow: Dataflow) -> Iterator[Leak]:
@@ -243,7 +239,7 @@ def _find_linking_hashes(flow: Dataflow) -> Iterator[Leak]:
                     'hash the note itself, as in grail.hash(note, "spent"); to allow this, '
                     "publish grail.reveal(hash)"
                 )
-                yield Leak(output.line or _get_first_line(flow.call.method), text, hint)
+                yield Leak(output.line or locate_function(flow.call.method), text, hint)
 
 
 def _collect_digests(sources: Iterable[Source]) -> set[Hashable]:

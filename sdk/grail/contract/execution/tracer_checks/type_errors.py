@@ -10,7 +10,6 @@ import ast
 import copy
 import inspect
 import re
-from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
 from types import FrameType
@@ -20,6 +19,7 @@ from grail.contract.datatypes.composites.containers import PackedList
 from grail.contract.datatypes.list_fields import Cells
 from grail.contract.datatypes.values import Condition, Number
 from grail.contract.execution.tracer_checks.python_values import PLACEHOLDERS, list_examples
+from grail.contract.reflection.source import iter_subclasses
 from grail.contract.reflection.source_text import text_of
 
 _NOT_A_CONTAINER = re.compile(r"has no len|not subscriptable|iterable|item assignment")
@@ -55,15 +55,9 @@ def _list_named_placeholders(error: TypeError) -> list[type]:
     return [
         kind
         for base in PLACEHOLDERS
-        for kind in _iter_subclasses(base)
+        for kind in (base, *iter_subclasses(base))
         if re.search(rf"(?<!\w){re.escape(kind.__name__)}(?!\w)", message)
     ]
-
-
-def _iter_subclasses(base: type[object]) -> Iterator[type]:
-    yield base
-    for subclass in base.__subclasses__():
-        yield from _iter_subclasses(subclass)
 
 
 def _find_running_operation(frame: FrameType) -> ast.expr | None:
