@@ -193,7 +193,7 @@ class StatedFee:
         }
         context_token = values.current_plain_call.set(tx)
         try:
-            units = getattr(tx.pool, str(self._fee))(
+            units = getattr(tx.main_utxo, str(self._fee))(
                 **{n: values_by_role[role] for n, role in self._roles.items()}
             )
         except Refusal as rejection:
@@ -220,7 +220,7 @@ class StatedReserves:
         app = self._app
         try:
             tx = state.run(app, STATE)
-            instance: Any = tx.pool
+            instance: Any = tx.main_utxo
         except Refusal:  # a paused exchange still has reserves
             slots = app.places(state.main_utxo, state.context[0] if state.context else 0)
             tx, instance = app.prepare_view_call(
