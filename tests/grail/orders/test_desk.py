@@ -361,6 +361,22 @@ def test_a_desk_is_verified_by_its_exchanges_class_and_keeps_its_id(chain):
     assert chain.desk.contract.vk.hex() == released
 
 
+@pytest.mark.filterwarnings("ignore:the earlier desk")
+def test_a_fork_cancels_the_orders_of_all_desks_of_an_exchange(chain):
+    for units in 100_000, 200_000, 300_000:
+        desk = grail.OrderDesk.deploy(chain.net, chain.bob, chain.pool.name)
+        chain.bob.place(desk.sell(chain.x, units))
+        chain.net.mine()
+    fork = grail.simulate(fork=chain.net)
+    bob, forked_desk = fork.wallet("bob"), grail.OrderDesk(fork, chain.pool.name)
+    assert forked_desk.contract == desk.contract
+    orders = forked_desk.orders(bob)
+    assert [order.amount_in for order in orders] == [100_000, 200_000, 300_000]
+    for order in orders:
+        assert order.amount_in in bob.use(forked_desk.cancel(order)).gets.values()
+        assert forked_desk.status(order).state == "cancelled"
+
+
 def test_a_fork_fills_the_orders_of_its_network(chain):
     order = chain.place()
     fork = grail.simulate(fork=chain.net)

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache
-from itertools import dropwhile
+from itertools import chain, dropwhile
 from typing import Any
 
 from grail.calls.user_warnings import warn
@@ -23,7 +23,7 @@ from grail.protocol.charms.app import Contract, script_fe
 from grail.simulation.apps import Running, SimulatedApp, get_deployed_app
 from grail.simulation.calls.whole_balance import resolve_units
 from grail.simulation.compiling import DeployWarning
-from grail.simulation.engine.world import AppState, Order, World
+from grail.simulation.engine.world import AppState, Order, World, get_key
 from grail.simulation.reading import markets
 from grail.simulation.reading.history import LoggedRows, read_logged_call
 from grail.simulation.reading.views import Views
@@ -79,18 +79,26 @@ def _find_desk(sim: Running, which: Any) -> AppState:
 
 
 def _iter_desks(world: World, exchange: Contract) -> Iterator[AppState]:
-    """Yield an exchange's desks, the newest first. A stranger may have deployed a forked desk."""
-    name = format_desk_name(world.labels, exchange)
-    # A new desk takes the name, and the earlier one gets a number after it.
-    named = {
-        token
-        for label, token in world.labels.own.items()
-        if name in (label, label.rpartition(".")[0])
-    }
-    for state in reversed(world.apps.values()):
-        is_trusted = not state.app.is_forked or state.app.contract.token in named
-        is_for_exchange = _read_fields(state).get("exchange") == exchange.token.fe
-        if is_trusted and is_for_exchange and is_desk(state.app.outline):
+    """Yield an exchange's desks, the newest first."""
+    deployed_here = (state for state in reversed(world.apps.values()) if not state.app.is_forked)
+    for state in chain(deployed_here, _iter_chosen_forked_apps(world, exchange)):
+        if _read_fields(state).get("exchange") == exchange.token.fe and is_desk(state.app.outline):
+            yield state
+
+
+def _iter_chosen_forked_apps(world: World, exchange: Contract) -> Iterator[AppState]:
+    """Yield the forked apps that the user has chosen as desks. Others may be a stranger's."""
+    if (fork := world.directory.fork) is None:
+        return
+    # An older pickle has only the names. A new desk takes the name, and the earlier gets a number.
+    desk_name = format_desk_name(world.labels, exchange)
+    named = (
+        get_key(token)
+        for name, token in sorted(world.labels.own.items())
+        if desk_name in (name, name.rpartition(".")[0])
+    )
+    for key in dict.fromkeys([*fork.desks.get(get_key(exchange), ()), *named]):
+        if (state := world.apps.get(key)) is not None and state.app.is_forked:
             yield state
 
 
@@ -154,14 +162,25 @@ class SimulatedDeskReader(DeskReader):
         outpoint = OutPoint.from_text(handle) if isinstance(handle, str) else handle
         if not isinstance(outpoint, OutPoint):
             raise self._make_unknown_order_error()
+        world = self._sim.world
         escrows = (item for item in self._iter_escrows() if item[0] == outpoint)
         placed = next(self._add_outcomes(self._view_escrows(escrows, None)), None)
         if placed is None and isinstance(order, PlacedOrder) and self._deployed.is_forked:
-            return next(self._add_outcomes([order]))
-        is_elsewhere = placed is None and any(outpoint in step for step in self._sim.world.steps)
+            # The steps lack an order from before the fork. It may also be another desk's.
+            finished = next(self._add_outcomes([order]))
+            if finished.state != "taken back" or self._has_taken_back(outpoint):
+                return finished
+        is_elsewhere = placed is None and (
+            any(outpoint in state.orders for state in world.apps.values())
+            or any(outpoint in step for step in world.steps)
+        )
         if is_elsewhere or (placed is None and isinstance(order, str)):
             raise self._make_unknown_order_error()
         return placed
+
+    def _has_taken_back(self, outpoint: OutPoint) -> bool:
+        steps = self._sim.world.steps
+        return any(outpoint in step and self._deployed.key in step for step in steps)
 
     def _iter_escrows(self) -> Iterator[tuple[OutPoint, Order]]:
         """Yield the desk's escrows, the newest first. Of those before a fork, only the open."""

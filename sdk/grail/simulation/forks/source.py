@@ -35,6 +35,7 @@ class ForkSource:
     - `accounts`: this machine's wallets by name, for notes and messages. A pickle omits them.
     - `deploys`: the deploy of each pool with ranges, for the check of a deposit's price.
     - `recent_calls`: each pool's calls in the last blocks before the start, for the same check.
+    - `desks`: the order desks that this machine has chosen for each exchange, the latest first.
     """
 
     name: str
@@ -47,10 +48,12 @@ class ForkSource:
     deploys: dict[bytes, Deploy] = field(default_factory=dict, repr=False)
     exchange_utxos: dict[bytes, Coin] = field(default_factory=dict, repr=False)
     recent_calls: dict[bytes, list[RecentCall]] = field(default_factory=dict, repr=False)
+    desks: dict[bytes, list[bytes]] = field(default_factory=dict, repr=False)
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         # An older pickle lacks these.
-        vars(self).update({"deploys": {}, "exchange_utxos": {}, "recent_calls": {}} | state)
+        names = "deploys", "exchange_utxos", "recent_calls", "desks"
+        vars(self).update({name: {} for name in names} | state)
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "accounts": {}}
