@@ -113,7 +113,7 @@ def test_a_step_pays_out_sats_for_the_next(stage):
     assert t.receipt.gets == {"sats": 20_000}
 
 
-@pytest.mark.filterwarnings("ignore::grail.client.guards.privacy.PrivacyWarning")
+@pytest.mark.filterwarnings("ignore::grail.PrivacyWarning")
 def test_the_sum_has_the_sats_that_carry_coins(stage):
     money, words, alice = stage.net.app("M"), stage.net.app("W"), stage.alice
 

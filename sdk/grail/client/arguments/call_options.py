@@ -4,16 +4,47 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from numbers import Real
-from typing import Any
+from typing import Any, NamedTuple
 
 from grail.contract.app_class.utxo_classes import LIMITS
 from grail.contract.compiled.description import Method
 from grail.errors import InvalidInput, WrongArguments
+from grail.payments.operation import parse_idempotency_key
 from grail.user_input.basis_points import read_basis_points
-from grail.user_input.quantities import SLIPPAGE, limit
+from grail.user_input.quantities import SLIPPAGE, limit, whole
 from grail.user_input.short_repr import as_given
 
 USE_OPTIONS = frozenset({"fee_rate", "fee_limit", "slippage", "once", "patience"})
+
+
+class SendOptions(NamedTuple):
+    """How to send a paying call. `fee_rate` is in sat/vB, and `patience` in seconds."""
+
+    once: str | None
+    fee_rate: int | None
+    fee_limit: int | None
+    patience: float
+
+    @classmethod
+    def read(
+        cls,
+        once: str | None = None,
+        fee_rate: object = None,
+        fee_limit: object = None,
+        patience: object = None,
+    ) -> SendOptions:
+        """Read a user's keywords. Raises `InvalidInput`."""
+        if once is not None:
+            parse_idempotency_key(once)
+        return cls(once, limit(fee_rate, "sat/vB"), limit(fee_limit), _read_patience(patience))
+
+
+def _read_patience(patience: Any) -> float:
+    if patience and not isinstance(patience, Real):
+        raise WrongArguments(
+            f"patience: got {as_given(patience)}, expected seconds", hint="write patience=60"
+        )
+    return float(patience or 0)
 
 
 def split_options(
@@ -41,26 +72,22 @@ def check_options_unambiguous(method: Method, positional_count: int) -> None:
             )
 
 
-def read_fee_options(options: Mapping[str, object]) -> tuple[int | None, int | None]:
-    """Return `fee_rate` and `fee_limit`. Raises `InvalidInput`."""
-    return limit(options.get("fee_rate"), "sat/vB"), limit(options.get("fee_limit"))
-
-
-def read_patience(patience: Any) -> float:
-    """Return the seconds to wait for a block. Raises `InvalidInput`."""
-    if patience and not isinstance(patience, Real):
-        raise WrongArguments(
-            f"patience: got {as_given(patience)}, expected seconds", hint="write patience=60"
-        )
-    return float(patience or 0)
-
-
 def read_slippage(slippage: object) -> int:
     """Return a slippage in basis points; the default for None. Raises `InvalidInput`."""
     points = SLIPPAGE if slippage is None else read_basis_points(slippage, "slippage")
     if not 0 <= points <= 10_000:
         raise InvalidInput(f"slippage: got {points}, expected 0 to 10000", hint="write 100 for 1 %")
     return points
+
+
+def read_note_number(number: object) -> int:
+    """Return the number of a wallet's note. Raises `InvalidInput`."""
+    index = whole(number, "")
+    if not 0 <= index < 1 << 32:
+        raise InvalidInput(
+            f"note: got {index}, expected 0 to 2^32 - 1", hint="write wallet.note(app, 0)"
+        )
+    return index
 
 
 def check_call_alone(action: str, args: Sequence[object], kwargs: Mapping[str, object]) -> None:

@@ -1,10 +1,12 @@
-"""Reads the arguments of `wallet.place`: the escrow, its fields and its delay."""
+"""Reads the arguments of `wallet.place` and `wallet.take_back`."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
+from grail.client.app_coins import CoinView
 from grail.client.arguments.amount_tokens import AmountTokens
+from grail.client.orders.views import PlacedOrder
 from grail.contract.app_class.utxo_classes import SATS, Sats
 from grail.contract.compiled.description import CoinClass
 from grail.contract.datatypes.abi.types import prefix_errors
@@ -14,6 +16,7 @@ from grail.draft.escrow import (
 )
 from grail.errors import InvalidInput, WrongArguments
 from grail.protocol.charms.app import App
+from grail.types import OutPoint
 from grail.user_input.amount_parser import Asset, convert_amount, parse_amount
 from grail.user_input.quantities import reject_decimal, split_amount, whole
 from grail.user_input.short_repr import as_given
@@ -89,3 +92,19 @@ def read_escrow_fields(escrow_class: CoinClass, numbers: Mapping[str, object]) -
                 hint=f"set {name} to the minimum that you accept in return",
             )
     return values
+
+
+def read_order_to_take_back(placed: object) -> OutPoint:
+    """Return the outpoint of the order that `take_back` got. Raises `InvalidInput`."""
+    if not isinstance(placed, CoinView | PlacedOrder):
+        raise WrongArguments(
+            f"got {as_given(placed)}, expected an order",
+            hint="pass an order from app.positions, or from desk.orders()",
+        )
+    if not isinstance(placed.handle, OutPoint):
+        assert isinstance(placed, CoinView)
+        raise InvalidInput(
+            f"{placed.what} is a guarded coin of the app, not an order",
+            hint="use an action of the app",
+        )
+    return placed.handle

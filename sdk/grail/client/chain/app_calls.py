@@ -20,12 +20,11 @@ from grail.client.apps.record_defaults import store_record_defaults
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.arguments.call_options import (
     USE_OPTIONS,
+    SendOptions,
     check_call_alone,
     check_options_unambiguous,
     check_preview_alone,
     list_keyword_parameters,
-    read_fee_options,
-    read_patience,
     read_slippage,
     split_options,
 )
@@ -50,10 +49,12 @@ from grail.client.chain.exchanges.markets import list_markets
 from grail.client.chain.find_app import store_return_types
 from grail.client.chain.keys import sending
 from grail.client.chain.maps.owner_scripts import store_owner_scripts
+from grail.client.chain.name_holders import NameGiver, check_name, find_replaced_holder
 from grail.client.chain.orders.chosen_desks import read_desk_orders
 from grail.client.chain.orders.desk_reader import ChainDeskReader
 from grail.client.chain.tracing.rule_lines import store_rule_lines
 from grail.client.guards import old_handles
+from grail.client.guards.names import NameKind
 from grail.client.keys import folder
 from grail.client.lists.entries import ParsedEntries
 from grail.client.maps import first_entries
@@ -82,7 +83,6 @@ from grail.payments.send import Payer
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, identity_of, script_fe
 from grail.quorum.app_uploads import AppFiles
-from grail.storage.store import MemoryStore
 from grail.types import OutPoint, Txid
 from grail.user_input.quantities import SLIPPAGE, has_amount_text
 from grail.wallet.account import WatchOnlyAccount
@@ -91,11 +91,8 @@ NOWHERE = Contract(bytes(32), bytes(32))
 """Placeholder for the contract of an app that is not deployed yet."""
 
 
-class Deployer(Payer, Protocol):
+class Deployer(NameGiver, Protocol):
     """The part of a wallet that `deploy` needs. `AsyncWallet` documents the methods."""
-
-    async def check_free(self, name: str, once: str | None = None) -> None:
-        """Raise `InvalidInput` if the name is taken."""
 
     async def made(self, receipt: Receipt, vk: bytes, name: str | None) -> App:
         """Return the token of the contract that a transaction created."""
@@ -135,15 +132,16 @@ async def use(
     then raises `ChainFull`. Raises `Unsatisfied` if a rule of the app fails; the error names the
     rule's line. Also raises `InvalidInput`, `InsufficientFunds` and `Refused`.
     """
+    if isinstance(action, ActionCall):  # else a wrong option adds a warning that it was never sent
+        action = ActionCall.of(action, (), {})
     parameters: Collection[str] = ()
     if isinstance(action, AppAction):  # the app's keywords and the wallet's options come together
         check_options_unambiguous(action.method, len(args))
         parameters = list_keyword_parameters(action.method, len(args))
     keywords = _omit_none(fee_rate=fee_rate, fee_limit=fee_limit, once=once, patience=patience)
-    options, kwargs = split_options(kwargs | keywords, USE_OPTIONS, parameters)
-    fee_rate, fee_limit = read_fee_options(options)
+    keywords, kwargs = split_options(kwargs | keywords, USE_OPTIONS, parameters)
+    once, fee_rate, fee_limit, patience = SendOptions.read(**keywords)
     slippage = read_slippage(slippage)
-    patience = read_patience(options.get("patience"))
     if isinstance(action, OrderCancellation):
         check_call_alone("cancel", args, kwargs)
         desk = AppAction.checked(action.app.action("cancel")).app.for_wallet(wallet)
@@ -175,9 +173,7 @@ async def use(
     operation = await app.call(
         wallet, app_action.name, arguments, fee_limit=fee_limit, slippage=slippage, quoted=quote
     )
-    return await app.send(
-        wallet, operation, once=options.get("once"), patience=patience, fee_rate=fee_rate
-    )
+    return await app.send(wallet, operation, once=once, patience=patience, fee_rate=fee_rate)
 
 
 def _omit_none(**options: object) -> dict[str, object]:
@@ -190,30 +186,6 @@ async def _refresh_for_amounts(app: AsyncDeployedApp, method: Method, *values: o
     needs_state = any(type_.children or isinstance(type_, PriceType) for type_ in types)
     if needs_state or has_amount_text(*values):
         await app.session.refresh()
-
-
-async def _check_name_available(
-    wallet: Deployer, name: str, once: str | None
-) -> tuple[str, App] | None:
-    """Raise `InvalidInput` if the name is taken, unless the call is a repeat (same `once` key).
-
-    On a network inside this process, a new app may take the name of an older app, so that a
-    notebook cell that deploys an app can run again. Then this returns the name and the older app,
-    which is renamed after the deploy, for example to `LOCK.1`.
-    """
-    if has_paid(wallet.session, wallet.account.script, once):
-        return None
-    if (previous_holder := _find_replaceable_app(wallet, name)) is None:
-        await wallet.check_free(name)
-    return previous_holder
-
-
-def _find_replaceable_app(wallet: Deployer, name: str) -> tuple[str, App] | None:
-    """Return the app that has a name, if a new app may take the name over."""
-    holder = wallet.labels.taken(name)
-    labels = wallet.labels
-    bundle = None if holder is None else wallet.session.ledger.bundles.get(holder[1].vk)
-    return holder if bundle and bundle.about and isinstance(labels.store, MemoryStore) else None
 
 
 @tracks_payments
@@ -238,10 +210,12 @@ async def deploy(
     keywords = parameters | _omit_none(name=name, fee_limit=fee_limit, once=once, fee_rate=fee_rate)
     options, values = split_deploy_keywords(app, description, constructor_values, keywords)
     name = options.get("name")
-    once = options.get("once")
-    fee_rate, fee_limit = read_fee_options(options)
+    once, fee_rate, fee_limit, _ = SendOptions.read(
+        options.get("once"), options.get("fee_rate"), options.get("fee_limit")
+    )
     ceremony = None if options.get("keys") is None else folder.read_folder_path(options["keys"])
-    previous_holder = None if name is None else await _check_name_available(wallet, name, once)
+    has_name_already = has_paid(wallet.session, wallet.account.script, once)
+    previous_holder = None if has_name_already else await check_name(wallet, name, "app", once)
     deployed_class = old_handles.DeployedClass(app)
     step_key = _choose_step_key(wallet, app, once, has_keys=ceremony is not None)
 
@@ -340,9 +314,8 @@ async def register_submitted(
     files: dict[bytes, list[AppFiles]] = {}
     for new in contracts:
         creation = replace(receipt, txid=new.txid or receipt.txid)
-        holder = None if new.name is None else wallet.labels.taken(new.name)
-        if not isinstance(wallet.labels.store, MemoryStore):
-            holder = None  # only on a local network does an older one give up its name
+        kind: NameKind = "token" if new.vk == session.apps.token.vk else "app"
+        holder = find_replaced_holder(session, new.name, kind)
         await _register_new_app(wallet, creation, new.vk, new.name, holder)
         if bundle := session.known_apps.get_bundle(new.vk):
             files[new.vk] = session.known_apps.list_family_files(bundle, creation.txid)
@@ -510,7 +483,7 @@ async def _name_own_tokens(
 ) -> None:
     for field, name in make_token_names(app_name, [*minters]).items():
         minter, receipt = minters[field]
-        previous_holder = None if name is None else _find_replaceable_app(wallet, name)
+        previous_holder = find_replaced_holder(wallet.session, name, "app")
         await _register_new_app(wallet, receipt, minter.contract.vk, name, previous_holder)
 
 
@@ -552,11 +525,12 @@ async def _register_new_app(
     receipt: Receipt,
     vk: bytes,
     name: str | None,
-    previous_holder: tuple[str, App] | None,
+    previous_holder: App | None,
 ) -> App:
     """Return the token of a new app, which takes over the name of `previous_holder`."""
-    if previous_holder is not None and wallet.labels.taken(previous_holder[0]) == previous_holder:
-        release_name(wallet.labels, *previous_holder)
+    holder = None if name is None else wallet.labels.taken(name)
+    if holder is not None and holder[1] == previous_holder:
+        release_name(wallet.labels, *holder)
     return await wallet.made(receipt, vk, name)
 
 

@@ -13,7 +13,13 @@ from grail.calls.open_payments import tracks_payments
 from grail.calls.sync_calls import SyncWrapper
 from grail.client.app_coins import CoinView
 from grail.client.arguments.amount_checks import reject_decimal_arguments
-from grail.client.arguments.escrows import LIMIT, read_escrow, read_place_delay
+from grail.client.arguments.call_options import SendOptions
+from grail.client.arguments.escrows import (
+    LIMIT,
+    read_escrow,
+    read_order_to_take_back,
+    read_place_delay,
+)
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.apps import broken_apps, own_tokens
 from grail.client.chain.max_amount.whole_balance import resolve_amount
@@ -49,7 +55,6 @@ from grail.payments.recovery import has_paid
 from grail.payments.send import Payer, send
 from grail.protocol.charms.app import App
 from grail.types import OutPoint, Txid, TxOut
-from grail.user_input.quantities import limit
 from grail.user_input.short_repr import as_given
 from grail.wallet.coins import Coin
 from grail.wallet.names import Token
@@ -91,8 +96,8 @@ async def place(
 
     Raises `InvalidInput`, `InsufficientFunds`, and `Unavailable` if too few hosts store the app.
     """
-    max_fee = FeeLimit(limit(fee_limit))
-    fee_rate = limit(fee_rate, "sat/vB")
+    once, fee_rate, fee_limit, _ = SendOptions.read(once, fee_rate, fee_limit)
+    max_fee = FeeLimit(fee_limit)
     if isinstance(app, OrderTerms):
         order = app.with_place_arguments(holding, numbers, delay)
         return await _place_order(wallet, order, max_fee, fee_rate, once)
@@ -175,12 +180,16 @@ async def _place_order(
         raise
 
 
-def _open_escrow_class(wallet: Payer, app: object) -> tuple[AsyncDeployedApp, CoinClass]:
+def _read_app(wallet: Payer, app: object) -> AsyncDeployedApp:
     if (deployed := _unwrap_app(app)) is None:
         raise WrongArguments(
             f"got {as_given(app)}, expected an app", hint="pass the result of deploy() or net.app()"
         )
-    wallet_app = deployed.for_wallet(wallet)
+    return deployed.for_wallet(wallet)
+
+
+def _open_escrow_class(wallet: Payer, app: object) -> tuple[AsyncDeployedApp, CoinClass]:
+    wallet_app = _read_app(wallet, app)
     escrow_class = wallet_app.description.escrow
     if escrow_class is None:
         raise InvalidInput(
@@ -351,21 +360,9 @@ async def take_back(
     The wallet needs a coin without tokens to pay the fee. Raises `InvalidInput` before the escrow's
     delay is over.
     """
-    fee_rate = limit(fee_rate, "sat/vB")
-    fee_limit = limit(fee_limit)
-    if (deployed := _unwrap_app(app)) is None or not isinstance(placed, CoinView | PlacedOrder):
-        raise WrongArguments(
-            f"got {as_given(app)} and {as_given(placed)}, expected an app and its order",
-            hint="pass the app, and an order from app.positions",
-        )
-    outpoint = placed.handle
-    wallet_app = deployed.for_wallet(wallet)
-    if not isinstance(outpoint, OutPoint):
-        assert isinstance(placed, CoinView)
-        raise InvalidInput(
-            f"{placed.what} is a guarded coin of the app, not an order",
-            hint="use an action of the app",
-        )
+    options = SendOptions.read(once, fee_rate, fee_limit)
+    wallet_app = _read_app(wallet, app)
+    outpoint = read_order_to_take_back(placed)
     session = wallet_app.session
     if isinstance(placed, PlacedOrder) and placed.is_at_earlier_desk:
         await session.refresh()
@@ -381,6 +378,6 @@ async def take_back(
         return draft_take_back(session.context(), escrow, funding, wallet.account)
 
     details = [bytes(wallet_app.contract), outpoint.serialize()]
-    max_fee = FeeLimit(fee_limit)
+    max_fee = FeeLimit(options.fee_limit)
     operation = Operation(RECOVERY, details, build, max_fee, coins=CoinPolicy.UNCONFIRMED)
-    return await send(wallet, operation, once=once, fee_rate=fee_rate)
+    return await send(wallet, operation, once=once, fee_rate=options.fee_rate)

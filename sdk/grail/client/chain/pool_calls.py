@@ -13,8 +13,9 @@ from grail.apps.pool.quotes import (
     pool_port,
 )
 from grail.calls.name_hints import explain_keywords
-from grail.calls.open_payments import SAFE_TO_REPEAT_HINT, tracks_payments
+from grail.calls.open_payments import tracks_payments
 from grail.client.arguments.app_arguments import Arguments
+from grail.client.arguments.call_options import SendOptions
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.exchanges.known_classes import attach_known_class, record_handle_classes
 from grail.client.chain.exchanges.markets import (
@@ -26,10 +27,10 @@ from grail.client.chain.exchanges.markets import (
 from grail.client.chain.exchanges.routing import swap_along
 from grail.client.chain.liquidity.calls import send_request
 from grail.client.exchanges.market import Quotes, Run, get_pair_sales
-from grail.client.exchanges.paths import PathQuote
+from grail.client.exchanges.paths import PathQuote, build_hops
 from grail.client.exchanges.swap_order import describe_last_quote, read_swap_order
 from grail.client.exchanges.trade_fees import report_trade_fee
-from grail.client.guards.trade_limits import stale
+from grail.client.guards.repeats import check_repeated_swap
 from grail.client.liquidity.arguments import Position, Prices, check_amount_types
 from grail.client.liquidity.receipts import LiquidityReceipt
 from grail.client.liquidity.results import LiquidityQuote
@@ -51,7 +52,6 @@ from grail.payments.send import Payer
 from grail.types import OutPoint
 from grail.user_input.quantities import (
     has_amount_text,
-    limit,
 )
 from grail.wallet.names import Pool, Token
 
@@ -104,7 +104,7 @@ async def swap(
     then raises `ChainFull`. Raises `Refused` (StaleTip) if the result would be below `min_out`, or
     after the height `deadline`.
     """
-    fee_rate = limit(fee_rate, "sat/vB")
+    options = SendOptions.read(once, fee_rate, fee_limit, patience)
     if has_amount_text(amount, buy, min_out, max_in):
         await wallet.session.refresh()
     reject_forked_pool(pool)
@@ -120,13 +120,10 @@ async def swap(
         get,
         slippage,
     )
-    fee_limit = limit(fee_limit)
     session = wallet.session
     record_handle_classes(session, pool)
-    if len(order.pools) > 1 or order.buying or order.shown or order.is_max:
-        return await swap_along(
-            wallet, order, fee_rate=fee_rate, fee_limit=fee_limit, once=once, patience=patience
-        )
+    if not order.is_direct:
+        return await swap_along(wallet, order, options)
     contract = order.pools[0]
     token = order.give
     amount = order.size
@@ -134,10 +131,8 @@ async def swap(
     app = await find_exchange(session, contract)
     market = _build_swap_market(app, wallet.account.script)
     if market.siblings:
-        return await swap_along(
-            wallet, order, fee_rate=fee_rate, fee_limit=fee_limit, once=once, patience=patience
-        )
-    side = market.side(token)
+        return await swap_along(wallet, order, options)
+    [(_, side)] = build_hops([market], token, order.gets)
     name_in = market.names[side]
     name_out = market.names[1 - side]
     sale = get_pair_sales(app.description, app.name)[side]
@@ -168,31 +163,24 @@ async def swap(
         # These values identify a repeated call. They are stored, so the None must stay.
         [bytes(contract), str(token), amount, None],
         quote_arguments,
-        fee_limit=FeeLimit(fee_limit, amount if token == session.zkbtc.token else 0),
+        fee_limit=FeeLimit(options.fee_limit, amount if token == session.zkbtc.token else 0),
         slippage=order.slippage if min_out is None else None,
         hint=f"{SLIPPAGE_HINT}; or {MIN_OUT_HINT}",
     )
     operation = replace(
         operation, deadline=order.deadline, signer_note=lambda: describe_last_quote(order, quotes)
     )
-    receipt = await app.send(wallet, operation, once=once, patience=patience, fee_rate=fee_rate)
+    receipt = await app.send(
+        wallet, operation, once=once, patience=options.patience, fee_rate=options.fee_rate
+    )
     amount_in = -receipt.gets.get(name_in, -amount)
     amount_out = receipt.gets.get(name_out, 0)
-    if min_out is not None and amount_out < min_out:
-        raise stale(
-            f"an earlier call with other limits already made this swap: {receipt.txid} gave "
-            f"{short_amount(amount_out, market.denomination(1 - side))}",
-            amount_out,
-            min_out,
-            f"that swap has already been made, so omit min_out= (--min-out). {SAFE_TO_REPEAT_HINT}",
-            has_decimals=market.denomination(1 - side).decimals > 0,
-        )
     flows = Gets(receipt.gets, wallet.labels)
     members = "opened", "paid", "returned", "called", "wrote", "events"
     display_members = "_entry_labels", "_changes", "_has_decimals", "_formatter"
     details = {member: getattr(receipt, member) for member in (*members, *display_members)}
     fee = report_trade_fee(market, side, amount_in, amount_out, is_repeat=receipt.earlier)
-    return SwapReceipt(  # type: ignore[call-arg]  # mypy misses the InitVar
+    swap_receipt = SwapReceipt(  # type: ignore[call-arg]  # mypy misses the InitVar
         **{name: getattr(receipt, name) for name in Receipt.__dataclass_fields__},
         gets=flows,
         steps=(StepReceipt(app.name, action, flows, **details),),
@@ -204,6 +192,8 @@ async def swap(
         _offered=order.size,
         names=(name_in, name_out),
     )
+    check_repeated_swap(order, swap_receipt, wallet.labels)
+    return swap_receipt
 
 
 def _build_swap_market(app: AsyncDeployedApp, sender: bytes) -> Quotes:

@@ -185,6 +185,14 @@ class Order:
         """The size that identifies the call. For "max", a repeat would find another number."""
         return MAX if self.is_max else self.size
 
+    @property
+    def is_direct(self) -> bool:
+        """Whether it pays a fixed amount into one pool, without a route.
+
+        Stored keys tell such a swap from all others, even from the same trade by a route.
+        """
+        return len(self.pools) == 1 and not (self.buying or self.shown or self.is_max)
+
     def make_limits(self, fee: FeeLimit, expected: Quoted | None) -> TotalLimits:
         """Return the limits against an expected result. A `bound` replaces the slippage."""
         slippage = self.slippage if self.bound is None else None
@@ -218,9 +226,7 @@ class Order:
             return ()
         return tuple(amounts[-1] for amounts in dict.fromkeys(map(_list_amounts, all_quotes)))[:-1]
 
-    def check(
-        self, paid: int, taken: int, names: Sequence[Denomination], did: str = "you would"
-    ) -> None:
+    def _check_bound(self, paid: int, taken: int, names: Sequence[Denomination]) -> None:
         """Raise `Refused` (StaleTip) if a result is beyond `bound`."""
         if self.bound is None:
             return
@@ -229,7 +235,7 @@ class Order:
             message = f"pay {amount(paid, names[0])}, but you pay no more than {maximum}"
             hint = "pass a larger `max_in`, or wait for a better price"
             raise stale(
-                f"not sent: {did} {message}",
+                f"not sent: you would {message}",
                 paid,
                 self.bound,
                 hint,
@@ -240,7 +246,7 @@ class Order:
             message = f"get {amount(taken, names[-1])}, but you accept no less than {minimum}"
             hint = "pass a smaller `min_out`, or wait for a better price"
             raise stale(
-                f"not sent: {did} {message}",
+                f"not sent: you would {message}",
                 taken,
                 self.bound,
                 hint,
@@ -248,7 +254,7 @@ class Order:
             ).with_code("limit_missed", token=names[-1].name, current=taken, minimum=self.bound)
 
     def check_quote(self, quote: PathQuote) -> None:
-        """As `check`. Also raise if the swap is within `bound`, but costs more than was shown.
+        """Raise `Refused` (StaleTip) if the swap is beyond `bound`, or costs more than was shown.
 
         An app may take only a part of an offer in a quote, and all of it from this sender.
         """
@@ -258,7 +264,7 @@ class Order:
         tokens = quote.denominations.for_display(quote.names)
         names = tokens.of_pair(quote.names[0], quote.names[-1])
         quoted_route = self.shown
-        self.check(quote.paid, quote.taken, names)
+        self._check_bound(quote.paid, quote.taken, names)
         if quoted_route is None:
             return
         costs = [(quote.sats, quoted_route.sats, SATS_DENOMINATION)]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from grail.calls.user_warnings import PrivacyWarning
+from grail.calls.user_warnings import PrivacyWarning, warn
 from grail.errors import InvalidInput
 
 RISK_CODES = "privacy_leak", "funds_at_risk"
@@ -48,3 +48,24 @@ class AcceptedRisks:
             if isinstance(risk, PrivacyWarning):
                 raise error.with_code("privacy_leak")
             raise error.with_code("funds_at_risk")
+
+
+def report_risks(
+    risks: Iterable[Warning],
+    accepted: AcceptedRisks | None,
+    other_warnings: Iterable[Warning] = (),
+    seen_warnings: set[str] | None = None,
+) -> tuple[str, ...]:
+    """Reject a risk that is not `accepted`; None accepts all. Warns, and returns their messages.
+
+    `seen_warnings` collects the warnings of one call, so that a rebuild repeats none of them.
+    """
+    risks = list(risks)
+    if accepted is not None:
+        accepted.check(risks)
+    seen_warnings = set() if seen_warnings is None else seen_warnings
+    for warning in (*risks, *other_warnings):
+        if str(warning) not in seen_warnings:
+            seen_warnings.add(str(warning))
+            warn(warning)
+    return tuple(map(str, risks))

@@ -1,22 +1,83 @@
 """Checks a call's payments: the operators must sign them, and an app must be able to collect them.
 
-A stranger may choose the payee: in a signed message, or as an owner in a coin that he has opened.
+A stranger may choose the payee: in a signed message, or as an owner in a coin that they opened.
 """
 
 from __future__ import annotations
 
-from typing import NoReturn
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
 
 from grail.bitcoin.script import is_payable
 from grail.calls.user_warnings import warn
+from grail.client.guards.leaf_values import collect_numbers
 from grail.client.guards.name_clashes import AppWarning
+from grail.contract.datatypes.abi.types import Leaf
 from grail.contract.datatypes.own_tokens import identity
+from grail.display import amount
+from grail.display.amounts import Denomination
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.fact_list import OWN, AppRef, FieldRef, Name
+from grail.runtime.web_wording import advice
 from grail.types import TxOut
+
+_NO_OWNER_HINT = advice(
+    "check the owner in the app's method first: if self.leader != grail.NOBODY",
+    web="tell the app's author that this action pays an owner who is not set",
+)
+
+
+class AppPayment(NamedTuple):
+    """Units of one token that a call pays to an app's address, whose number is `owner`.
+
+    - `is_acting`: whether the payee has an action in the same call.
+    - `can_receive`: whether its rules allow any payment to it.
+    - `is_collected`: whether one of its actions collects this token. False is certain.
+    """
+
+    app_name: str
+    owner: int
+    token: Denomination
+    units: int
+    is_acting: bool
+    can_receive: bool
+    is_collected: bool
+
+
+def check_app_payments(
+    label: str,
+    payments: Sequence[AppPayment],
+    list_arguments: Callable[[], Iterable[int]],
+    list_stored: Callable[[], Iterable[Leaf]],
+) -> None:
+    """Reject, or warn of, the payments of a call that their payees can never use.
+
+    `list_arguments` gives the numbers in the call's arguments. `list_stored` gives the leaves of
+    the coins that it takes, and of the apps that it uses. Both run only for a lost payment.
+    """
+    for payment in payments:
+        if payment.is_acting and not payment.can_receive:
+            raise SpellIncorrect(
+                "PortCount",
+                f"{label} pays the address of {payment.app_name}, which has no tx.collect",
+                got="plain sats",
+                expected="none",
+                hint="to keep the amount in the app, write to=self, not a field that holds self",
+            )
+    for payment in payments:
+        if payment.units > 0 and not payment.is_collected:
+            is_argument = payment.owner in list_arguments()
+            is_user_chosen = is_argument and payment.owner not in collect_numbers(list_stored())
+            amount_text = amount(payment.units, payment.token)
+            report_lost_payment(label, payment.app_name, amount_text, is_user_chosen=is_user_chosen)
+
+
+def make_no_owner_error(app_name: str) -> InvalidInput:
+    """Return the error for an app that pays an owner who is not set."""
+    return InvalidInput(f"{app_name} would pay NOBODY, who has no address", hint=_NO_OWNER_HINT)
 
 
 def check_payees(built: Assembled) -> None:
@@ -31,17 +92,6 @@ def check_payees(built: Assembled) -> None:
             )
     if scripts:
         built.check_unproven()
-
-
-def reject_payment_to_app(label: str, app_name: str) -> NoReturn:
-    """Raise `SpellIncorrect` for a payment to an app of the call that cannot receive payments."""
-    raise SpellIncorrect(
-        "PortCount",
-        f"{label} pays the address of {app_name}, which has no tx.collect",
-        got="plain sats",
-        expected="none",
-        hint="to keep the amount in the app, write to=self, and not a field that holds self",
-    )
 
 
 def find_collected_tokens(bundle: Bundle) -> set[AppRef | None]:
@@ -67,7 +117,7 @@ def report_lost_payment(
     """Raise `InvalidInput` if the user has chosen the payee of a lost payment, or else warn.
 
     A payee whom the app has stored, such as a borrower, must not block the calls of other users,
-    even if they name him in an argument.
+    even if an argument of theirs names that payee.
     """
     message = (
         f"{label} pays {amount_text} to {app_name}, which has no tx.collect for that: the payment"

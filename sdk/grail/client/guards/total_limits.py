@@ -94,6 +94,15 @@ class MinimumOutput(NamedTuple):
     units: int
 
 
+class MissedMinimum(NamedTuple):
+    """Fewer `units` than a limit asks for; negative if paid. `step` is None for the sum."""
+
+    step: int | None
+    token: str
+    units: int
+    minimum: int
+
+
 @dataclass(frozen=True)
 class TotalLimits:
     """The user's limits on the sum of all steps.
@@ -176,39 +185,45 @@ class TotalLimits:
                 token = labels.denominations.of(name)
                 check_minimum_scale(self.at_least[name], gets.get(name, 0), token, "at_least")
 
-    def check_minimums(
-        self, gains: Sequence[Gain], labels: Labels, subject: str = "all steps together"
-    ) -> None:
-        """Raise `Refused` (StaleTip) if a sum is below `at_least`. All sats but the fee count."""
-        moved = {name for gets, _ in gains for name, units in gets.items() if units}
-        if self.impact_error and all(self.at_least.get(name, -1) < 0 for name in moved):
-            raise copy(self.impact_error)  # each caller may add to its message
+    def find_missed_minimum(self, gains: Sequence[Gain]) -> MissedMinimum | None:
+        """Compare the steps with `outputs`, and their sum with `at_least`.
+
+        The sum counts all sats but the fee.
+        """
         for step, name, minimum in self.outputs:
-            if (units := gains[step][0].get(name, 0)) < minimum:
-                token = labels.denominations.of(name)
-                raise stale(
-                    f"step {step + 1} {'costs' if units < 0 else 'gives'} "
-                    f"{amount(abs(units), token)}, "
-                    f"but its swap's limit is {short_amount(abs(minimum), token)}",
-                    units,
-                    minimum,
-                    "nothing was sent: run the block again with a new quote, or another limit",
-                    has_decimals=token.decimals > 0,
-                )
+            step_gets, _ = gains[step]
+            if (units := step_gets.get(name, 0)) < minimum:
+                return MissedMinimum(step, name, units, minimum)
         gets = total(add_carrier_sats(gains, always=True))
         for name, minimum in self.at_least.items():
             if (units := gets.get(name, 0)) < minimum:
-                token = labels.denominations.of(name)
-                outcome = f"{'cost' if units < 0 else 'give'} {amount(abs(units), token)}"
-                verb = "pay at most" if minimum < 0 else "want at least"
-                limit = f"{verb} {short_amount(abs(minimum), token)}"
-                raise stale(
-                    f"{subject} {outcome}, but you {limit}",
-                    units,
-                    minimum,
-                    AT_LEAST_HINT,
-                    has_decimals=token.decimals > 0,
-                )
+                return MissedMinimum(None, name, units, minimum)
+        return None
+
+    def check_minimums(self, gains: Sequence[Gain], labels: Labels) -> None:
+        """Raise `Refused` (StaleTip) if steps that are not sent yet miss a minimum."""
+        moved = {name for gets, _ in gains for name, units in gets.items() if units}
+        if self.impact_error and all(self.at_least.get(name, -1) < 0 for name in moved):
+            raise copy(self.impact_error)  # each caller may add to its message
+        if (missed := self.find_missed_minimum(gains)) is None:
+            return
+        step, name, units, minimum = missed
+        token = labels.denominations.of(name)
+        outcome = amount(abs(units), token)
+        limit = short_amount(abs(minimum), token)
+        if step is None:
+            message = (
+                f"all steps together {'cost' if units < 0 else 'give'} {outcome}, "
+                f"but you {'pay at most' if minimum < 0 else 'want at least'} {limit}"
+            )
+            hint = AT_LEAST_HINT
+        else:
+            message = (
+                f"step {step + 1} {'costs' if units < 0 else 'gives'} {outcome}, "
+                f"but its swap's limit is {limit}"
+            )
+            hint = "nothing was sent: run the block again with a new quote, or another limit"
+        raise stale(message, units, minimum, hint, has_decimals=token.decimals > 0)
 
     def compare(
         self,

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from grail.client.guards.names import can_pass_names_on
 from grail.protocol.charms.app import Contract
-from grail.storage.store import MemoryStore
 from grail.wallet.names import NAME, Labels
 
 
@@ -13,8 +13,8 @@ def format_desk_name(labels: Labels, exchange: Contract) -> str:
 
 
 def choose_desk_name(labels: Labels, exchange: Contract) -> str | None:
-    """Return a new desk's default name, if it is available. Only in memory does a name pass on."""
+    """Return a new desk's default name, if it is available."""
     name = format_desk_name(labels, exchange)
-    if NAME.fullmatch(name) and (isinstance(labels.store, MemoryStore) or not labels.taken(name)):
+    if NAME.fullmatch(name) and (can_pass_names_on(labels) or not labels.taken(name)):
         return name
     return None

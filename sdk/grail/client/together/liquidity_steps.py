@@ -139,11 +139,6 @@ class LiquidityStep:
 
     # ---- later builds
 
-    @property
-    def is_planned(self) -> bool:
-        """Whether the step has a first quote. That of a repeated block has none."""
-        return self._first is not None
-
     def read_linked_amounts(self, read_output: Callable[[Source], int]) -> list[int]:
         """Return the current value of each amount that follows earlier steps."""
         try:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
-from grail.client.liquidity.arguments import Position, Prices, split_quote
+from grail.client.liquidity.arguments import Position, Prices, check_amount_types, split_quote
 from grail.client.liquidity.limits import Limits
 from grail.client.liquidity.old_calls import read_old_identity
 from grail.client.liquidity.provider import Provider
@@ -20,6 +21,7 @@ from grail.simulation.calls.together import execute_plans
 from grail.simulation.engine.arguments import Owned
 from grail.simulation.engine.once import find_earlier_identity, pay_once
 from grail.simulation.engine.plans import Plan
+from grail.simulation.guards.callee_outputs import check_callee_outputs
 from grail.simulation.reading.liquidity import read_provider
 from grail.simulation.reading.markets import get_builtin_pool_state, get_exchange_state
 from grail.simulation.receipts import SimulatedReceipt
@@ -50,14 +52,14 @@ class LiquidityCalls(Owned):
     ) -> LiquidityQuote:
         """What `add_liquidity` would do now, as `Wallet.quote_add_liquidity` has it."""
         request = Request(ADD, (a, b), prices, position)
-        return run_now(quote_request(self._read_provider(pool), request))
+        return self._quote_request(pool, request)
 
     def quote_remove_liquidity(
         self, pool: Any, shares: int | str, *, position: Position = None
     ) -> LiquidityQuote:
         """What `remove_liquidity` would do now, as `Wallet.quote_remove_liquidity` has it."""
         request = Request(REMOVE, (shares,), position=position)
-        return run_now(quote_request(self._read_provider(pool), request))
+        return self._quote_request(pool, request)
 
     def add_liquidity(
         self,
@@ -77,7 +79,7 @@ class LiquidityCalls(Owned):
         check_ignored_options(options, "add_liquidity")
         request = Request(ADD, (a, b), prices, position)
         return self._send_request(
-            pool, request, slippage=slippage, min_out=min_out, deadline=deadline, once=once
+            pool, request, options, slippage=slippage, min_out=min_out, deadline=deadline, once=once
         )
 
     def remove_liquidity(
@@ -96,7 +98,7 @@ class LiquidityCalls(Owned):
         check_ignored_options(options, "remove_liquidity")
         request = Request(REMOVE, (shares,), position=position)
         return self._send_request(
-            pool, request, slippage=slippage, min_out=min_out, deadline=deadline, once=once
+            pool, request, options, slippage=slippage, min_out=min_out, deadline=deadline, once=once
         )
 
     def collect_fees(
@@ -104,23 +106,29 @@ class LiquidityCalls(Owned):
     ) -> SimulatedLiquidity:
         """Receive the unpaid fees of a range, as `Wallet.collect_fees` does."""
         check_ignored_options(options, "collect_fees")
-        return self._send_request(pool, Request(COLLECT, position=position), once=once)
+        return self._send_request(pool, Request(COLLECT, position=position), options, once=once)
 
     def _read_provider(self, pool: Any) -> Provider:
         world = self.simulation.world
         state = get_exchange_state(world, world.labels.contract(pool))
         return read_provider(world, state, self.number, self._signed_balances)
 
+    def _quote_request(self, pool: Any, request: Request) -> LiquidityQuote:
+        check_amount_types(request)
+        return run_now(quote_request(self._read_provider(pool), request))
+
     def _send_request(
         self,
         pool: Any,
         request: Request,
+        options: Mapping[str, object],
         *,
         slippage: int | str | None = None,
         min_out: Any = None,
         deadline: int | None = None,
         once: str | None = None,
     ) -> SimulatedLiquidity:
+        check_amount_types(request)
         pool, shown = split_quote(pool, request)
         deadline, limits = limit(deadline, "blocks"), Limits.from_arguments(min_out, slippage)
         world = self.simulation.world
@@ -136,6 +144,7 @@ class LiquidityCalls(Owned):
             action = SimulatedApp(self.simulation, state.app).action(quote.action)
             arguments = action.parameters.read(world, quote.arguments, {})
             plan = Plan(world, state, quote.action, arguments, self.number)
+            check_callee_outputs([plan], request.what, options.get("fee_limit"))
             limits.warn_of_low_minimums(provider, quote.terms)
             execute_plans([plan], request.what)
             receipt = SimulatedLiquidity(plan)

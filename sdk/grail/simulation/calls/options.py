@@ -6,10 +6,14 @@ import inspect
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache
+from typing import Any
 
 from grail.calls.name_hints import find_keyword_hint
 from grail.calls.user_warnings import warn
-from grail.client.arguments.call_options import read_fee_options, read_patience
+from grail.client.arguments.call_options import (
+    USE_OPTIONS,
+    SendOptions,
+)
 from grail.client.wallet import AsyncWallet
 from grail.connection.connection import Connection
 from grail.errors import InvalidInput, WrongArguments
@@ -40,15 +44,14 @@ def warn_of_rejection() -> Iterator[None]:
         warn(UserWarning(f"only a simulation accepts this call: {error}; {error.hint}"))
 
 
-def warn_of_ignored_options(options: Mapping[str, object], call: str) -> None:
+def warn_of_ignored_options(options: Mapping[str, Any], call: str) -> None:
     """Warn of an ignored option that a chain's call of this name would reject."""
     if ignored := options.keys() & IGNORED_OPTIONS:
         with warn_of_rejection():
             if unknown := ignored.difference(_list_real_parameters(call)):
                 raise WrongArguments(f"{call} has no option {min(unknown)}", hint="remove it")
-            read_fee_options(options)
-            resolve_fee_rate(options.get("fee_rate"))
-            read_patience(options.get("patience"))
+            sending = SendOptions.read(**{name: options[name] for name in ignored & USE_OPTIONS})
+            resolve_fee_rate(sending.fee_rate)
 
 
 def check_ignored_options(options: Mapping[str, object], call: str) -> None:
@@ -56,7 +59,7 @@ def check_ignored_options(options: Mapping[str, object], call: str) -> None:
     if unknown := options.keys() - IGNORED_OPTIONS:
         hint = find_keyword_hint(call, options) or f"see help(alice.{call})"
         raise WrongArguments(f"{call}: {min(unknown)} is unknown", hint=hint)
-    read_fee_options(options)
+    SendOptions.read(fee_rate=options.get("fee_rate"), fee_limit=options.get("fee_limit"))
     warn_of_ignored_options(options, call)
 
 

@@ -7,11 +7,12 @@ from dataclasses import replace
 from typing import Any
 
 from grail.apps.pool.rules import DEFAULT_FEE, Pool
+from grail.client.arguments.call_options import SendOptions
 from grail.client.exchanges.paths import build_hops
 from grail.client.exchanges.swap_order import read_swap_order
+from grail.client.guards.repeats import check_repeated_swap
 from grail.client.together.block import AtLeast, read_total_limits
 from grail.client.together.checks import check_apps_fit_one_tx
-from grail.display.amounts import get_denominations
 from grail.draft.fee_limit import FeeLimit
 from grail.payments.receipt import Opened
 from grail.simulation.calls.liquidity import LiquidityCalls
@@ -19,7 +20,8 @@ from grail.simulation.calls.options import check_ignored_options
 from grail.simulation.calls.swap_receipt import SimulatedSwap
 from grail.simulation.calls.together import SimulatedTogether, execute_plans
 from grail.simulation.calls.whole_balance import resolve_units, warn_of_untaken
-from grail.simulation.engine.once import pay_once, stamp_fee
+from grail.simulation.engine.once import find_earlier_identity, pay_once, stamp_fee
+from grail.simulation.guards.callee_outputs import check_callee_outputs
 from grail.simulation.reading.markets import (
     build_market,
     get_exchange_state,
@@ -125,6 +127,7 @@ class PoolCalls(LiquidityCalls):
                 plan_quoted_trade(world, *state_and_fill)
                 for state_and_fill in zip(states, quote.fills, strict=True)
             ]
+            check_callee_outputs(plans, "swap", options.get("fee_limit"))
             return SimulatedSwap(
                 **execute_plans(plans, "swap"),
                 _offered=0 if order.buying else order.size,
@@ -142,16 +145,14 @@ class PoolCalls(LiquidityCalls):
                 else stamp_fee(world, pay())
             )
         keys = [state.app.key for state in states]
-        identity = "swap", keys, order.give, order.written_size, order.buying
         path = build_hops([build_market(world, state) for state in states], order.give, order.gets)
         takes = [hop.take for hop in path if hop.market.siblings]
-        receipt = pay_once(self, once, (*identity, *takes), pay)
-        order.check(
-            receipt.amount_in,
-            receipt.amount_out,
-            get_denominations(receipt.gets).of_pair(*receipt.names),
-            "an earlier call with other limits made you",
-        )
+        identity = "swap", keys, order.give, order.written_size, order.buying, *takes
+        # The keys in older pickles do not say whether a swap was direct.
+        if find_earlier_identity(self, once) != identity:
+            identity = *identity, order.is_direct and not takes
+        receipt = pay_once(self, once, identity, pay)
+        check_repeated_swap(order, receipt, world.labels)
         return receipt
 
     def together(
@@ -164,5 +165,6 @@ class PoolCalls(LiquidityCalls):
     ) -> Any:
         """Use several apps in one transaction, as `Wallet.together` does."""
         check_ignored_options(options, "together")
-        limits = read_total_limits(self.simulation.world.labels, at_least, slippage)
+        fee_limit = SendOptions.read(once, fee_limit=options.get("fee_limit")).fee_limit
+        limits = read_total_limits(self.simulation.world.labels, at_least, slippage, fee_limit)
         return SimulatedTogether(self, limits, once)

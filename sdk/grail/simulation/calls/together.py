@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -11,7 +11,10 @@ from typing import Any, Self
 from grail.calls.missing_arguments import explain_missing_arguments
 from grail.calls.open_blocks import UNWATCHED, OpenBlocks, Watch
 from grail.calls.user_warnings import PrivacyWarning, warn
+from grail.client.arguments.call_options import check_preview_alone
 from grail.client.exchanges.swap_order import read_swap_order
+from grail.client.guards.call_risks import report_risks
+from grail.client.guards.repeats import check_repeat
 from grail.client.guards.total_limits import (
     TotalLimits,
     collect_accepted_risks,
@@ -55,13 +58,15 @@ from grail.simulation.engine.changes import BalanceChange, NewBalances, commit, 
 from grail.simulation.engine.once import (
     find_earlier_identity,
     find_earlier_result,
-    is_repeat,
+    has_used_key,
     make_call_identity,
+    mark_as_repeat,
     pay_once,
 )
 from grail.simulation.engine.plans import Plan, collect_effects, make_step_row
 from grail.simulation.engine.world import AppState, Deployed, World
-from grail.simulation.guards.call_warnings import check_leaks, iter_leaks
+from grail.simulation.guards.call_warnings import iter_leaks
+from grail.simulation.guards.callee_outputs import check_callee_outputs
 from grail.simulation.guards.payees import check_payments_to_apps
 from grail.simulation.reading.liquidity import read_provider
 from grail.simulation.reading.markets import build_market, get_exchange_state
@@ -104,7 +109,8 @@ class SimulatedSum(SimulatedTransaction, TogetherReceipt):
 
     def __getstate__(self) -> dict[str, Any]:
         _ = self.steps, self.gets
-        return {name: value for name, value in vars(self).items() if name != "_results"}
+        state = {name: value for name, value in vars(self).items() if name != "_results"}
+        return state | {"_gains": _list_receipt_gains(self)}
 
 
 class SimulatedPlans(Simulated, TogetherPreview):
@@ -113,21 +119,67 @@ class SimulatedPlans(Simulated, TogetherPreview):
 
 @dataclass(frozen=True)
 class _Step:
-    """A planned step. `links` has the formulas of the arguments that follow earlier steps."""
+    """A planned step.
+
+    - `identity`: what `once=` compares.
+    - `links`: the formulas of the arguments that follow earlier steps.
+    """
 
     plan: Plan
+    identity: tuple[object, ...]
     action: SimulatedAction | None = None
     values: Mapping[str, object] = field(default_factory=dict)
     links: Mapping[str, Formula] = field(default_factory=dict)
     shown: Quoted | None = None
     liquidity: LiquidityStep | None = None
 
-    def identity(self) -> object:
-        """Return what `once=` compares. A linked amount may differ when the block runs again."""
-        plan = self.plan
-        if self.liquidity is not None:
-            return plan.state.app.key, self.liquidity.words
-        return make_call_identity(plan.state.app, plan.name, plan.arguments, omitted=self.links)
+    @property
+    def app(self) -> Deployed:
+        return self.plan.state.app
+
+    @property
+    def gain(self) -> Gain:
+        [gain] = _list_gains([self.plan])
+        return gain
+
+    def make_receipt(self) -> SimulatedReceipt:
+        return SimulatedReceipt(self.plan)
+
+    def make_preview(self) -> Any:
+        return SimulatedPreview(self.plan)
+
+    def plan_now(self) -> _Step:
+        return self
+
+
+@dataclass(frozen=True)
+class _RepeatedStep:
+    """A step that an earlier run of the block has paid under its key.
+
+    The app may reject it now, so only a preview of the block calls `plan_now`.
+    """
+
+    app: Deployed
+    identity: tuple[object, ...]
+    receipt: SimulatedReceipt
+    gain: Gain
+    plan_now: Callable[[], _Step]
+
+    def make_receipt(self) -> SimulatedReceipt:
+        receipt: SimulatedReceipt = mark_as_repeat(self.receipt)
+        return receipt
+
+    def make_preview(self) -> Any:
+        plan = vars(self.receipt).get("plan")  # a pickle has only the results
+        return self.make_receipt() if plan is None else SimulatedPreview(plan)
+
+
+def _list_receipt_gains(receipt: SimulatedSum) -> Sequence[Gain]:
+    """Return what each step gave. Older pickles lack the sats that only carried a coin."""
+    members = vars(receipt)
+    if "_results" in members:
+        return _list_gains([result.plan for result in members["_results"]])
+    return members.get("_gains") or [(step.gets, 0) for step in receipt.steps]
 
 
 def _list_gains(plans: Sequence[Plan]) -> list[Gain]:
@@ -247,7 +299,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         self._limits = limits
         self._has_limit = limits.is_explicit
         self._once = once
-        self._steps: list[_Step] = []
+        self._steps: list[_Step | _RepeatedStep] = []
         self._planned_at: set[tuple[World, int, int]] = set()
 
     @property
@@ -258,16 +310,22 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
     @property
     def gets(self) -> Gets:
         """The sum of the steps so far, by token; negative for what the sender pays."""
-        if not self._steps:
-            return Gets({}, self._world.labels)
-        return self._receipt.gets if self._receipt else _sum_gets(self._build_step_receipts())
+        if self._receipt is not None:
+            return self._receipt.gets
+        return Gets(total(self._list_step_gets()), self._world.labels)
 
-    def _build_step_receipts(self) -> tuple[Any, ...]:
-        return _add_carrier_sats([SimulatedReceipt(step.plan) for step in self._steps])
+    def _list_step_gets(self) -> list[dict[str, int]]:
+        return add_carrier_sats([step.gain for step in self._steps])
+
+    def _build_step_receipts(self) -> list[Any]:
+        receipts: list[Any] = [step.make_receipt() for step in self._steps]
+        for receipt, gets in zip(receipts, self._list_step_gets(), strict=True):
+            receipt.gets = Gets(gets, self._world.labels)
+        return receipts
 
     def _check_app_unused(self, app: Deployed) -> None:
         """Reject a second step of one app before its action runs, as a chain's wallet does."""
-        apps = *(step.plan.state.app for step in self._steps), app
+        apps = *(step.app for step in self._steps), app
         check_apps_fit_one_tx(
             [SimulatedApp(self._wallet.simulation, deployed) for deployed in apps]
         )
@@ -304,7 +362,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
             for state, (name, arguments) in zip(states, calls, strict=True):
                 action = SimulatedApp(self._wallet.simulation, state.app).action(name)
                 swap.previews.append(self._add_step(action, (), arguments, warns_of_size=False))
-            if not is_repeat(self._wallet, self._once):
+            if not has_used_key(self._wallet, self._once):
                 self._limits = swap.check_quote(markets, world.height, self._limits)
         except BaseException:
             del self._steps[step_count:]
@@ -359,28 +417,36 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         state = get_exchange_state(world, world.labels.contract(call.pool))
         self._check_app_unused(state.app)
         provider = read_provider(world, state, self._wallet.number)
-        if (plan := self._find_repeated_plan((state.app.key, call.words))) is None:
-            earlier = [step.liquidity for step in self._steps]
+        identity = state.app.key, call.words
+        earlier = [step.liquidity if isinstance(step, _Step) else None for step in self._steps]
+
+        def plan_step() -> _Step:
             quote = run_now(call.plan(provider, partial(plan_request, provider), earlier))
-            plan = _plan_quote(world, state, quote, self._wallet)
-        step = _Step(plan, liquidity=call)
-        _check_steps_compatible([planned_step.plan for planned_step in (*self._steps, step)])
+            return _Step(_plan_quote(world, state, quote, self._wallet), identity, liquidity=call)
+
+        step = self._find_repeated_step(state.app, [identity], plan_step) or plan_step()
+        self._check_step_compatible(step)
         preview = self._append_step(step)
         gets = call.link_pair(provider, preview.gets, len(self._steps) - 1)
         preview.gets = Views(world, state).named(gets)
         return preview
 
-    def _find_repeated_plan(self, identity: object) -> Plan | None:
-        """Return the next step's call in the transaction that has paid under this block's key."""
+    def _find_repeated_step(
+        self, app: Deployed, identities: Sequence[object], plan_step: Callable[[], _Step]
+    ) -> _RepeatedStep | None:
+        """Return the next step as this block's key has paid it, if it has one of the identities."""
         if self._once is None:
             return None
+        paid_steps = find_earlier_identity(self._wallet, self._once)
         index = len(self._steps)
-        identities = find_earlier_identity(self._wallet, self._once)
-        if not isinstance(identities, list) or identities[index : index + 1] != [identity]:
+        if not isinstance(paid_steps, list) or len(paid_steps) <= index:
             return None
-        receipt = find_earlier_result(self._wallet, self._once).steps[index]
-        plan: Plan | None = vars(receipt).get("plan")  # a pickle has none
-        return plan
+        has_same_start = paid_steps[:index] == [step.identity for step in self._steps]
+        if not has_same_start or paid_steps[index] not in identities:
+            return None
+        receipt = find_earlier_result(self._wallet, self._once)
+        gain = _list_receipt_gains(receipt)[index]
+        return _RepeatedStep(app, paid_steps[index], receipt.steps[index], gain, plan_step)
 
     def _add_step(
         self,
@@ -391,50 +457,87 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         warns_of_size: bool,
     ) -> SimulatedPreview:
         self._check_open()
-        world = self._world
-        sender = self._wallet.number
         if isinstance(action, SimulatedPreview):
-            self._check_app_unused(action.plan.state.app)
-            plan = action.again(world, sender, args, kwargs, shows=False, keeps_max=True)
-            step = _Step(plan, shown=replace(quote_plan(action.plan), risks=action._risks))  # noqa: SLF001
+            check_preview_alone(args, kwargs)
+            step = self._read_previewed_step(action)
         else:
-            target, arguments, keywords = unpack_call(self._wallet, action, args, kwargs)
-            links = self._collect_links(target.method, arguments, keywords)
-            parsed_arguments = target.parameters.read(world, arguments, keywords)
-            state = world.state_of(target.deployed)
-            self._check_app_unused(state.app)
-            plan = Plan(world, state, target.name, parsed_arguments, sender, show_prints=False)
-            values = {**dict(zip(target.method.parameters, arguments, strict=False)), **keywords}
-            step = _Step(plan, target, values, links)
-        _check_steps_compatible([planned_step.plan for planned_step in (*self._steps, step)])
-        if warns_of_size and step.shown is None:
-            paid_tokens = (token for token, units in _list_gains([plan])[0][0].items() if units < 0)
-            if message := format_size_warning(plan, self._limits.find_accepted_loss(paid_tokens)):
+            step = self._read_call_step(action, args, kwargs)
+        self._check_step_compatible(step)
+        if warns_of_size and isinstance(step, _Step) and step.shown is None:
+            gets, _ = step.gain
+            accepted_loss = self._limits.find_accepted_loss(
+                token for token, units in gets.items() if units < 0
+            )
+            if message := format_size_warning(step.plan, accepted_loss):
                 warn(UserWarning(message))
         return self._append_step(step)
 
-    def _append_step(self, step: _Step) -> SimulatedPreview:
+    def _read_previewed_step(self, preview: SimulatedPreview) -> _Step | _RepeatedStep:
+        previewed = preview.plan
+        app = previewed.state.app
+        self._check_app_unused(app)
+        identity = make_call_identity(app, previewed.name, previewed.arguments)
+
+        def plan_step() -> _Step:
+            plan = preview.again(self._world, self._wallet.number, shows=False, keeps_max=True)
+            shown = replace(quote_plan(previewed), risks=preview._risks)  # noqa: SLF001
+            return _Step(plan, identity, shown=shown)
+
+        return self._find_repeated_step(app, [identity], plan_step) or plan_step()
+
+    def _read_call_step(
+        self, action: Any, args: Sequence[object], kwargs: Mapping[str, object]
+    ) -> _Step | _RepeatedStep:
+        target, positional, keywords = unpack_call(self._wallet, action, args, kwargs)
+        links = self._collect_links(target.method, positional, keywords)
+        arguments = target.parameters.read(self._world, positional, keywords)
+        app = self._world.state_of(target.deployed).app
+        self._check_app_unused(app)
+        values = {**dict(zip(target.method.parameters, positional, strict=False)), **keywords}
+        # A linked amount may differ when the block runs again, so it counts by its formula.
+        # The keys in older pickles lack the formulas.
+        old_identity = make_call_identity(app, target.name, arguments, omitted=links)
+        identity = *old_identity, *((name, str(formula)) for name, formula in links.items())
+
+        def plan_step() -> _Step:
+            world = self._world
+            sender = self._wallet.number
+            plan = Plan(
+                world, world.state_of(app), target.name, arguments, sender, show_prints=False
+            )
+            return _Step(plan, identity, target, values, links)
+
+        return self._find_repeated_step(app, [identity, old_identity], plan_step) or plan_step()
+
+    def _check_step_compatible(self, step: _Step | _RepeatedStep) -> None:
+        steps = *self._steps, step
+        _check_steps_compatible([each.plan for each in steps if isinstance(each, _Step)])
+
+    def _append_step(self, step: _Step | _RepeatedStep) -> SimulatedPreview:
         world = self._world
-        plan = step.plan
-        preview = SimulatedPreview(plan)
+        preview: SimulatedPreview = step.make_preview()
         gets, preview.returned = self._link_results(preview.gets, preview.returned, world.labels)
-        preview.gets = Views(world, plan.state).named(gets)
+        preview.gets = Views(world, world.state_of(step.app)).named(gets)
         self._steps.append(step)
         self._planned_at.add((world, world.count, world.height))
         self._limits = replace(self._limits, previewed=None)
         return preview
 
-    def _replan_steps(self) -> list[Plan]:
-        """Return the steps' plans for the present state. Linked amounts follow their steps."""
+    def _list_planned_steps(self) -> list[_Step]:
         self._check_ready_to_send()
+        return [step.plan_now() for step in self._steps]
+
+    def _replan_steps(self, steps: Sequence[_Step]) -> list[Plan]:
+        """Return the steps' plans for the present state. Linked amounts follow their steps."""
         world = self._world
         plans = list[Plan]()
         has_same_prices = all(
             renew_prices(world, plan.state.app, plan.name, plan.arguments) == plan.arguments
-            for plan in (step.plan for step in self._steps)
+            for plan in (step.plan for step in steps)
         )
-        if has_same_prices and self._planned_at == {(world, world.count, world.height)}:
-            return [step.plan for step in self._steps]
+        is_current = self._planned_at == {(world, world.count, world.height)}
+        if has_same_prices and is_current and all(isinstance(step, _Step) for step in self._steps):
+            return [step.plan for step in steps]
 
         def read_step_output(source: Source) -> int:
             result = SimulatedReceipt(plans[source.step])
@@ -442,10 +545,10 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
                 return source.extract_from_result(result.returned)
             return int(result.gets.get(source.token, 0))
 
-        for step in self._steps:
+        for step in steps:
             old_plan = step.plan
             state = world.state_of(old_plan.state.app)
-            if (call := step.liquidity) is not None and call.is_planned:
+            if (call := step.liquidity) is not None:
                 provider = read_provider(world, state, old_plan.sender)
                 quote = call.resize(provider, call.read_linked_amounts(read_step_output))
                 plans.append(_plan_quote(world, state, quote, self._wallet))
@@ -462,52 +565,64 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
             )
         return plans
 
-    def _check_limits(self, plans: Sequence[Plan]) -> None:
-        original_plans = [step.plan for step in self._steps]
+    def _check_limits(self, steps: Sequence[_Step], plans: Sequence[Plan]) -> None:
+        original_plans = [step.plan for step in steps]
         limits = self._limits
         gains = _list_gains(plans)
         limits.check_minimums(gains, self._world.labels)
         limits.check_minimum_scales(gains, self._world.labels)
         previews = [
             (f"{plan.app_name}: {plan.name}", step.shown, quote_plan(plan))
-            for step, plan in zip(self._steps, plans, strict=True)
+            for step, plan in zip(steps, plans, strict=True)
             if step.shown is not None
         ]
         if previews or plans != original_plans:
-            expected = replace(_quote_plans(self._steps, original_plans), written={})
+            expected = replace(_quote_plans(steps, original_plans), written={})
             replace(limits, expected=expected).check_against_previews(
-                _quote_plans(self._steps, plans), OPERATION_NAME, previews
+                _quote_plans(steps, plans), OPERATION_NAME, previews
             )
 
-    def _iter_leaks(self, plans: Sequence[Plan]) -> Iterator[PrivacyWarning]:
-        for step, plan in zip(self._steps, plans, strict=True):
+    def _iter_leaks(
+        self, steps: Sequence[_Step], plans: Sequence[Plan]
+    ) -> Iterator[PrivacyWarning]:
+        for step, plan in zip(steps, plans, strict=True):
             other_steps = [other for other in plans if other is not plan]
             yield from iter_leaks(plan, step.values.values(), other_steps)
 
     def preview(self) -> SimulatedPlans:
         """What the steps so far would do now. `send` then requires this, within `slippage`."""
-        plans = self._replan_steps()
+        steps = self._list_planned_steps()
+        plans = self._replan_steps(steps)
         _check_transaction(plans, OPERATION_NAME)
         self._limits.check_minimums(_list_gains(plans), self._world.labels)
-        risks = check_leaks(self._iter_leaks(plans), None)
-        previewed = replace(_quote_plans(self._steps, plans), risks=risks)
+        risks = report_risks(self._iter_leaks(steps, plans), None)
+        previewed = replace(_quote_plans(steps, plans), risks=risks)
         self._limits = replace(self._limits, previewed=previewed)
-        steps = _add_carrier_sats([*map(SimulatedPreview, plans)])
-        return SimulatedPlans(gets=_sum_gets(steps), steps=steps)
+        previews = _add_carrier_sats([*map(SimulatedPreview, plans)])
+        return SimulatedPlans(gets=_sum_gets(previews), steps=previews)
 
     def send(self) -> SimulatedSum:
         """Execute all steps as one transaction. The end of a `with` block calls this."""
+        limits = self._limits
 
         def pay() -> SimulatedSum:
-            self._check_limits(plans := self._replan_steps())
-            accepted = collect_accepted_risks(self._limits, (step.shown for step in self._steps))
-            check_leaks(self._iter_leaks(plans), accepted)
+            steps = self._list_planned_steps()
+            plans = self._replan_steps(steps)
+            self._check_limits(steps, plans)
+            if limits.previewed is None:
+                pairs = zip(steps, plans, strict=True)
+                unpreviewed = [plan for step, plan in pairs if step.shown is None]
+                check_callee_outputs(unpreviewed, OPERATION_NAME, limits.fee.most)
+            accepted = collect_accepted_risks(limits, (step.shown for step in steps))
+            report_risks(self._iter_leaks(steps, plans), accepted)
             return SimulatedSum(**execute_plans(plans, OPERATION_NAME))
 
         self._check_ready_to_send()
-        identity = [step.identity() for step in self._steps]
-        self._receipt = pay_once(self._wallet, self._once, identity, pay)
-        return self._receipt
+        receipt = pay_once(self._wallet, self._once, [step.identity for step in self._steps], pay)
+        if receipt.earlier:
+            check_repeat(limits, receipt, _list_receipt_gains(receipt), self._world.labels)
+        self._receipt = receipt
+        return receipt
 
     def __enter__(self) -> Self:
         self._wallet.simulation.open_blocks.enter(self, (self._world, self._wallet.number))

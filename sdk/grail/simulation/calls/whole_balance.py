@@ -56,6 +56,7 @@ def _iter_other_holdings(world: World, owner: int) -> Iterator[str]:
             yield f"{count:,} open position{'s' * (count > 1)} in {world.app_name(state.app)}"
         for declared, entries in zip(state.app.plain.maps, state.maps, strict=True):
             yield from describe_entries(world.app_name(state.app), declared.shape, entries, owner)
-    for token, units in world.balances[owner].items():
-        if units and token != SATS_NUMBER:
+    balances = world.balances[owner]
+    for token in sorted(balances, key=world.shown):
+        if (units := balances[token]) and token != SATS_NUMBER:
             yield amount(units, world.denomination(token))

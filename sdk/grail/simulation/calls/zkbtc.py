@@ -19,7 +19,7 @@ from grail.apps.zkbtc.peg_out_parts import check_total_fee, draft_parts, make_ps
 from grail.apps.zkbtc.rules import ZkBtc
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import REGTEST, Network
-from grail.client.arguments.call_options import read_patience
+from grail.client.arguments.call_options import SendOptions
 from grail.client.deposits import (
     PendingDeposit,
     check_deposit_size,
@@ -47,7 +47,7 @@ from grail.simulation.engine.world import ADDRESS_PREFIX, SATS_NUMBER, Deposited
 from grail.simulation.receipts import SimulatedPayment
 from grail.types import OutPoint, Txid, TxOut, XOnlyKey
 from grail.user_input.amount_parser import convert_amount, read_units
-from grail.user_input.quantities import MAX, is_max_word, limit, whole
+from grail.user_input.quantities import MAX, is_max_word, whole
 from grail.wallet import fee_rates
 from grail.wallet.coins import Coin
 from grail.wallet.names import DEPOSIT_OF
@@ -174,7 +174,7 @@ class ZkbtcCalls(Owned):
         once: str | None = None,
     ) -> PendingDeposit:
         """Pay sats to a deposit of this wallet, as `Wallet.deposit` does."""
-        resolve_fee_rate(fee_rate), limit(fee_limit)
+        resolve_fee_rate(SendOptions.read(once, fee_rate, fee_limit).fee_rate)
         sats = read_units(self.simulation.world.labels, sats, None)
         max_fee = whole(max_fee)
         delay = whole(delay, "blocks")
@@ -254,7 +254,7 @@ class ZkbtcCalls(Owned):
         """Take back a deposit after its delay, as `Wallet.recover` does, less the chain's fee."""
         world = self.simulation.world
         rate = resolve_fee_rate(fee_rate)
-        fee_limit = limit(fee_limit)
+        fee_limit = SendOptions.read(once, fee_rate, fee_limit).fee_limit
         PendingDeposit.check(pending)
 
         def pay() -> SimulatedPayment:
@@ -288,8 +288,7 @@ class ZkbtcCalls(Owned):
         """Burn zkBTC for as many sats, less the chain's fee, as `Wallet.peg_out` does."""
         world = self.simulation.world
         rate = resolve_fee_rate(fee_rate)
-        fee_limit = limit(fee_limit)
-        read_patience(patience)
+        fee_limit = SendOptions.read(once, fee_rate, fee_limit, patience).fee_limit
         size = self._read_zkbtc(units)
         owner = self.number if to is None else world.owner(to)
 

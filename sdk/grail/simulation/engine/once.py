@@ -27,7 +27,7 @@ T = TypeVar("T")
 
 def make_call_identity(
     app: Deployed, action: str, arguments: Sequence[object], omitted: Collection[str] = ()
-) -> object:
+) -> tuple[object, ...]:
     """Return the identity of an app's call, without prices, notes, secrets, and the `omitted`."""
     stable_arguments = {
         name: argument
@@ -87,11 +87,6 @@ def _pay_unless_repeated(
         raise make_key_reused_error(full_key[1], getattr(earlier_call[1], "what", "a deploy"))
     repeated_result: T = mark_as_repeat(earlier_call[1])
     return repeated_result
-
-
-def is_repeat(wallet: Owned, key: str | None) -> bool:
-    """Return whether the wallet has paid under this key."""
-    return key is not None and _find_earlier_call(wallet, key) is not None
 
 
 def find_earlier_identity(wallet: Owned, key: str) -> object:

@@ -11,6 +11,7 @@ from operator import ne
 from typing import Any
 
 from grail.client.guards.moved_tokens import SENDER, Move, check_moved_tokens
+from grail.client.guards.payees import make_no_owner_error
 from grail.contract.app_class.any_token.amounts import insert_before_sats
 from grail.contract.app_class.call import DEPLOY, STATE
 from grail.contract.app_class.utxo_classes import CARRIER
@@ -205,6 +206,11 @@ class Plan:
         """The name of the app in this simulation."""
         return self.world.app_name(self.state.app)
 
+    @property
+    def shares_gained(self) -> int:
+        """The units of the app's own token that the sender gets; negative if paid."""
+        return self.gets[0]
+
     def what(self) -> str:
         """Return the app's name and the action's."""
         return f"{self.app_name} {self.name}"
@@ -274,11 +280,7 @@ class Plan:
             (call, payment) for call in plans for payment in call.payments()
         ]:
             if not owner:
-                raise InvalidInput(
-                    f"{plan.app_name} would pay NOBODY, who has no address",
-                    hint="check the owner in the app's method first: "
-                    "if self.leader != grail.NOBODY",
-                )
+                raise make_no_owner_error(plan.app_name)
             payments.append((owner, [units * (candidate == token) for candidate in self.tokens]))
             if owner != self.sender:
                 gets[-1] -= CARRIER
@@ -288,12 +290,12 @@ class Plan:
                 gets[:] = map(int.__add__, gets, holds)
         self.others = [payment for payment in payments if payment[0] != self.sender]
         self.carrier = compute_carrier_sats(gets[-1], closed_coins)
-        keys = [(coin.kind, coin.fields[0]) for coin in tx.after[1:]]
+        keys = [(coin.kind, coin.fields[0]) for coin in tx.guarded_after]
         self.coins = {
             key: Position(
                 coin, state.coins[key].birth if key in self.taken else secrets.randbits(62)
             )
-            for key, coin in zip(keys, tx.after[1:], strict=True)
+            for key, coin in zip(keys, tx.guarded_after, strict=True)
         }
 
     def has_same_effects(self, other: Plan) -> bool:
@@ -439,7 +441,7 @@ class Plan:
             for outpoint in self.orders:
                 state.orders.pop(outpoint, None)
             if self.taken or self.coins:
-                entry = CoinLogEntry(row_index, tx.before[1:], tx.after[1:])
+                entry = CoinLogEntry(row_index, tx.guarded_before, tx.guarded_after)
                 record_coins(self.world.coin_logs, state.app.key, entry)
         state.log.put(row_index, row)
         state.actions = row_index + 1
@@ -466,7 +468,7 @@ class _Called(Plan):
         self.tx = tx
         self.tokens = (token, *tx.tokens())
         self.gets = tx.gets()
-        self.taken = [(coin.kind, coin.fields[0]) for coin in tx.before[1:]]
+        self.taken = [(coin.kind, coin.fields[0]) for coin in tx.guarded_before]
         self._add_other_coins()
 
     def _hides_sender(self) -> bool:

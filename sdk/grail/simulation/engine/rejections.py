@@ -12,20 +12,29 @@ from grail.wallet.rejected_amounts import CallAmounts
 
 def add_amount_hint(error: Unsatisfied, rejection: Refusal, world: World, caller: AppState) -> None:
     """Add the failed rule's numbers in whole tokens. The rule may be that of a callee."""
-    call = error.call
-    if call.has_secrets and call.replay.redact_message(rejection) is not None:
+    recorded_call = error.call
+    if recorded_call.has_secrets and recorded_call.replay.redact_message(rejection) is not None:
+        return  # the numbers may be secret
+    failed_run = rejection.call
+    if failed_run is None:
         return
-    tx = rejection.call
-    if tx is None:
-        return
-    states = (state for state in (caller, *world.apps.values()) if state.tokens[0] == tx.own[0])
-    state = next(states, None)  # None for a child that the call deploys
+    own_token, _ = failed_run.own
+    state = _find_app(world, caller, own_token)
     if state is None or (operation := find_failed_operation(rejection)) is None:
         return
     views = Views(world, state)
-    coins = [(coin.kind, coin.fields) for coin in tx.before]
-    formatter = views.make_formatter(state.pool)
     amounts = CallAmounts(
-        state.app.outline, formatter, views.token, call.name, call.arguments, coins
+        state.app.outline,
+        views.make_formatter(state.pool),
+        views.token,
+        recorded_call.name,
+        recorded_call.arguments,
+        [(coin.kind, coin.fields) for coin in failed_run.before],
     )
     amounts.add_hint(error, operation)
+
+
+def _find_app(world: World, caller: AppState, own_token: int) -> AppState | None:
+    """Return the app with this token, or None for a child that the call was deploying."""
+    states = caller, *world.apps.values()  # a deploy's `caller` is not in the world yet
+    return next((state for state in states if state.share_token == own_token), None)

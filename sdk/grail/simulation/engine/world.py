@@ -300,6 +300,11 @@ class AppState:
     actions: int = 0
     waiting: PendingPayments = field(default_factory=dict)
 
+    @property
+    def share_token(self) -> int:
+        """The number of the app's own token."""
+        return self.tokens[0]
+
     def copy(self) -> AppState:
         """Return an independent copy."""
         maps = [*map(Stored, self.maps)]
@@ -460,6 +465,10 @@ class World:
                 f"{app.outline.name} is not on this network",
                 hint="deploy it here: it belongs to another network, or its deployment was undone",
             ) from None
+
+    def balance(self, owner: int, token: int) -> int:
+        """Return an owner's units of a token."""
+        return self.balances.get(owner, {}).get(token, 0)
 
     def is_app(self, token: App) -> bool:
         """Whether a token is an app's own, even if that is a forked app that cannot run."""

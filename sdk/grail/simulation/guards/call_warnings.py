@@ -5,16 +5,15 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from grail.calls.user_warnings import PrivacyWarning, warn
 from grail.client.arguments.escrows import LIMIT
 from grail.client.exchanges.sizes import check_order
 from grail.client.guards import privacy
-from grail.client.guards.call_risks import AcceptedRisks
 from grail.client.guards.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
 from grail.client.maps.secret_trials import list_plain_results
 from grail.contract.app_class.escrow import escrows_of
-from grail.contract.compiled.private_calls import CallerPrivacy
 from grail.contract.datatypes.abi.composites import NoteType
 from grail.contract.datatypes.abi.scalars import HASH, SEAL
 from grail.contract.datatypes.abi.types import AbiType
@@ -90,7 +89,7 @@ def check_order_limit(world: World, state: AppState, order: Order, written_minim
 
 
 def can_leak_secret(app: Deployed, action: str) -> bool:
-    """Whether an action takes a note, a seal or a private value, and so needs `check_leaks`."""
+    """Whether an action takes a note, a seal or a private value, and so needs `iter_leaks`."""
     method = app.outline.method(action)
     return bool(method.private) or any(map(_has_secret, method.types.values()))
 
@@ -101,16 +100,6 @@ def _has_secret(type_: AbiType) -> bool:
     return any(map(_has_secret, type_.children.values()))
 
 
-def check_leaks(leaks: Iterable[PrivacyWarning], accepted: AcceptedRisks | None) -> tuple[str, ...]:
-    """Reject a leak that is not `accepted`; None accepts all. Warns, and returns the messages."""
-    risks = [*leaks]
-    if accepted is not None:
-        accepted.check(risks)
-    for risk in risks:
-        warn(risk)
-    return tuple(map(str, risks))
-
-
 def iter_leaks(
     plan: Plan, user_values: Iterable[object] = (), other_steps: Sequence[Plan] = ()
 ) -> Iterator[PrivacyWarning]:
@@ -118,39 +107,43 @@ def iter_leaks(
     state = plan.state
     if not can_leak_secret(state.app, plan.name):
         return
-    if any(
-        isinstance(value, Note) and value.app not in (None, bytes(state.app.contract))
-        for value in user_values
-    ):
-        yield privacy.describe_foreign_note(plan.what())
-    if seals := set(collect_numbers(plan.iter_argument_leaves(), SEAL)):
-        kinds = set()
-        for coin in (state.pool, *(position.coin for position in state.coins.values())):
-            leaves = iter_field_leaves(state.app.outline.coins[coin.kind], coin.fields)
-            if not seals.isdisjoint(collect_numbers(leaves, SEAL)):
-                kinds.add(coin.kind)
-        for kind in sorted(kinds):
-            yield privacy.describe_reused_seal(plan.what(), state.app.outline.coins[kind].name)
-    caller = classify_plain_call(state.app, plan.name, plan.tx)
-    leak = _describe_leak(plan, caller, other_steps) if caller.is_private else ""
-    if leak and (_reads_existing_hash_key(plan) or not _accepts_other_secrets(plan)):
-        yield privacy.describe_leak(plan.what(), leak)
+    label = plan.what()
+    note_apps = [value.app for value in user_values if isinstance(value, Note) and value.app]
+    secrets = privacy.SecretArguments(state.app.contract, plan.iter_argument_leaves(), note_apps)
+    stores_seal = partial(_stores_seal, state)
+    yield from privacy.iter_secret_leaks(label, state.app.outline, secrets, stores_seal)
+    if call := _read_private_call(plan, other_steps):
+        yield from privacy.iter_caller_leaks(label, call)
 
 
-def _describe_leak(plan: Plan, caller: CallerPrivacy, other_steps: Sequence[Plan]) -> str:
-    pays_in = min(plan.gets[:-1]) < 0 or plan.gets[-1] < plan.carrier
-    if pays_in and not (caller.has_private_path or _reads_existing_hash_key(plan)):
-        return ""  # a deposit, which has no earlier call to hide
+def _stores_seal(state: AppState, kind: int, seal: int) -> bool:
+    coin_class = state.app.outline.coins[kind]
+    coins = state.pool, *(position.coin for position in state.coins.values())
+    return any(
+        seal in collect_numbers(iter_field_leaves(coin_class, coin.fields), SEAL)
+        for coin in coins
+        if coin.kind == kind
+    )
+
+
+def _read_private_call(plan: Plan, other_steps: Sequence[Plan]) -> privacy.PrivateCall | None:
+    """Return what a chain's transaction would show of a private call; None for any other call."""
+    caller = classify_plain_call(plan.state.app, plan.name, plan.tx)
+    if not caller.is_private:
+        return None
+    *token_gains, sats_gain = plan.gets
     has_coins = any(plan.world.balances.get(plan.sender, {}).values())
-    prefers_coin = has_coins and not caller.avoids_coins
-    if other_steps:
-        if prefers_coin or _needs_coin([plan, *other_steps]):
-            return privacy.SHARED_TRANSACTION_LEAK
-    elif prefers_coin or not plan.pays_own_fee:
-        return privacy.format_coin_leak(
-            pays_in=pays_in, pays_others=bool(plan.tx.paid), avoids_coins=caller.avoids_coins
-        )
-    return privacy.ADDRESS_LEAK if is_address_used(plan.world, plan.sender) else ""
+    needs_coin = _needs_coin([plan, *other_steps]) if other_steps else not plan.pays_own_fee
+    return privacy.PrivateCall(
+        caller,
+        pays_in=min(token_gains) < 0 or sats_gain < plan.carrier,
+        pays_others=bool(plan.tx.paid),
+        reads_hash_key=_reads_existing_hash_key(plan),
+        spends_coin=needs_coin or (has_coins and not caller.avoids_coins),
+        shares_transaction=bool(other_steps),
+        pays_used_address=partial(is_address_used, plan.world, plan.sender),
+        accepts_other_secrets=partial(_accepts_other_secrets, plan),
+    )
 
 
 def _needs_coin(steps: Sequence[Plan]) -> bool:

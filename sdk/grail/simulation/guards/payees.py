@@ -1,22 +1,21 @@
-"""Checks a simulated call's payments to apps, as `client.guards.payees` does on a network."""
+"""Lists a simulated call's payments to apps, for `client.guards.payees`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from grail.client.guards.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
 from grail.client.guards.payees import (
+    AppPayment,
+    check_app_payments,
     find_collected_fields,
-    reject_payment_to_app,
-    report_lost_payment,
 )
 from grail.contract.app_class.utxo_classes import get_own_tokens
 from grail.contract.datatypes.abi.types import Leaf
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.execution.plain.around import iter_reachable_apps
 from grail.contract.pipeline.pooled_compiler import describe
-from grail.display import amount
 from grail.errors import GrailError
 from grail.simulation.compiling import is_edited
 from grail.simulation.engine.other_apps import build_call_context, find_state_by_token
@@ -25,39 +24,41 @@ from grail.simulation.engine.world import SATS_NUMBER, AppState, Deployed
 
 
 def check_payments_to_apps(plan: Plan) -> None:
-    """Reject, or warn of, a payment to an app that never collects it. See `report_lost_payment`."""
+    """Run `check_app_payments` for a call and its callees."""
+    if payments := list(_iter_app_payments(plan)):
+        list_arguments = partial(_iter_argument_numbers, plan)
+        list_stored = partial(_iter_stored_leaves, plan)
+        check_app_payments(plan.what(), payments, list_arguments, list_stored)
+
+
+def _iter_app_payments(plan: Plan) -> Iterator[AppPayment]:
     world = plan.world
-    for call in (plan, *plan.called):
+    calls = plan, *plan.called
+    for call in calls:
         for owner, token, units in call.payments():
-            payee = world.apps.get(world.directory.apps.get(owner, b""))
-            if payee is not None:
-                _check_can_receive(payee.app, plan)
-            if units and payee is not None and not _can_collect_token(payee, token):
-                amount_text = amount(units, world.denomination(token))
-                is_argument = _is_in_arguments(owner, plan) and not _is_owner_stored(owner, plan)
-                report_lost_payment(
-                    plan.what(), world.app_name(payee.app), amount_text, is_user_chosen=is_argument
+            if (payee := world.apps.get(world.directory.apps.get(owner, b""))) is not None:
+                yield AppPayment(
+                    world.app_name(payee.app),
+                    owner,
+                    world.denomination(token),
+                    units,
+                    is_acting=any(acting.state.app.key == payee.app.key for acting in calls),
+                    can_receive=_can_receive(payee.app),
+                    is_collected=_can_collect_token(payee, token),
                 )
 
 
-def _check_can_receive(payee: Deployed, plan: Plan) -> None:
-    """Raise as a chain does if the call pays one of its apps that cannot receive payments."""
-    is_acting = any(call.state.app.key == payee.key for call in (plan, *plan.called))
-    calls_minter = bool(get_own_tokens(payee.plain.layout.app))
-    can_receive = calls_minter or payee.plain.layout.code.uses("call", "collect", "deploy")
-    if is_acting and not can_receive:
-        reject_payment_to_app(plan.what(), plan.world.app_name(payee))
+def _can_receive(app: Deployed) -> bool:
+    layout = app.plain.layout
+    calls_minter = bool(get_own_tokens(layout.app))
+    return calls_minter or layout.code.uses("call", "collect", "deploy")
 
 
-def _is_in_arguments(owner: int, plan: Plan) -> bool:
-    messages = (argument for argument in plan.arguments if isinstance(argument, Mapping))
-    is_in_message = any(owner in message.values() for message in messages)
-    return is_in_message or owner in collect_numbers(plan.iter_argument_leaves())
-
-
-def _is_owner_stored(owner: int, plan: Plan) -> bool:
-    """Whether an owner is in a coin that the call takes, or in the state of an app that it uses."""
-    return any(leaf.number == owner for leaf in _iter_stored_leaves(plan))
+def _iter_argument_numbers(plan: Plan) -> Iterator[int]:
+    for argument in plan.arguments:
+        if isinstance(argument, Mapping):  # a signed message
+            yield from argument.values()
+    yield from collect_numbers(plan.iter_argument_leaves())
 
 
 def _iter_stored_leaves(plan: Plan) -> Iterator[Leaf]:

@@ -167,8 +167,8 @@ def _build_result(chain: SimulatedChain, after: AuditState, call: Plan) -> StepR
         _order_flows(chain, _compute_flows(call)),
         events=call.tx.events,
         found_in_map=any(any(get_map_reads(each).values()) for each in call.tx.maps),
-        taken=call.tx.before[1:],
-        left=call.tx.after[1:],
+        taken=call.tx.guarded_before,
+        left=call.tx.guarded_after,
     )
 
 

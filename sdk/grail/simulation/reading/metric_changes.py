@@ -25,7 +25,7 @@ def make_evaluator(reader: SimulatedReader, state: AppState) -> Evaluator:
     """Return the metrics of the class that `deploy` or `sim.app` got last."""
     program = state.app.metric_program
     specs = program.read_specs(state.app.outline)
-    return Evaluator(reader, state.tokens[0], specs, program.run)
+    return Evaluator(reader, state.share_token, specs, program.run)
 
 
 def freeze_context(context: CallContext) -> CallContext:
@@ -43,33 +43,48 @@ def capture_changes(plan: Plan) -> LazyChanges:
     state = plan.state
     tx = plan.tx
     reader = SimulatedReader(world, state.app)
-    arguments = dict(zip(state.app.plain.methods[plan.name].types, plan.arguments, strict=True))
-    prices = read_call_prices(
-        reader.prices, state.app.outline.method(plan.name), arguments.__getitem__
-    )
-    changes_others = plan.called or tx.collected
-    context = None if changes_others else freeze_context(build_call_context(world, state))
-    old_maps = []
-    new_maps = []
-    for stored, entries in zip(state.maps, tx.maps, strict=True):
-        writes = get_map_writes(entries)
-        old_maps.append(
-            Snapshot(stored, {key: get_map_reads(entries)[key] or () for key in writes})
-        )
-        new_maps.append(Snapshot(stored, writes))
-    shares = world.balances.get(plan.sender, {}).get(state.tokens[0], 0)
-    if state.pool is tx.main_utxo_after:  # the call is committed
-        shares -= plan.gets[0]
+    parameters = state.app.plain.methods[plan.name].types
+    arguments = dict(zip(parameters, plan.arguments, strict=True))
+    method = state.app.outline.method(plan.name)
+    prices = read_call_prices(reader.prices, method, arguments.__getitem__)
+    changes_other_apps = plan.called or tx.collected
+    context = None if changes_other_apps else freeze_context(build_call_context(world, state))
+    maps_before, maps_after = _snapshot_maps(plan)
+    shares_before = _count_shares_before(plan)
+    shares_after = shares_before + plan.shares_gained
 
     def compare() -> Iterator[MetricChange]:
         before = Moment(
-            plan.height, NOW, tx.main_utxo_before, tx.before[1:], prices, old_maps, context
+            plan.height, NOW, tx.main_utxo_before, tx.guarded_before, prices, maps_before, context
         )
-        after = replace(before, main_utxo=tx.main_utxo_after, coins=tx.after[1:], maps=new_maps)
-        if min(shares, shares + plan.gets[0]) >= 0:  # else another step of `together` brings them
-            before.shares = {plan.sender: shares}
-            after.shares = {plan.sender: shares + plan.gets[0]}
+        after = replace(
+            before, main_utxo=tx.main_utxo_after, coins=tx.guarded_after, maps=maps_after
+        )
+        # A negative number means that another step of `together` brings the shares.
+        if min(shares_before, shares_after) >= 0:
+            before.shares = {plan.sender: shares_before}
+            after.shares = {plan.sender: shares_after}
         evaluator = make_evaluator(reader, state)
-        return iter_changes(*(evaluator.list_values(each, plan.sender) for each in (before, after)))
+        values_before = evaluator.list_values(before, plan.sender)
+        return iter_changes(values_before, evaluator.list_values(after, plan.sender))
 
     return LazyChanges(compare)
+
+
+def _snapshot_maps(plan: Plan) -> tuple[list[Snapshot], list[Snapshot]]:
+    """Return the app's maps before and after a call, whether it is committed or not."""
+    maps_before = []
+    maps_after = []
+    for stored, entries in zip(plan.state.maps, plan.tx.maps, strict=True):
+        reads = get_map_reads(entries)
+        writes = get_map_writes(entries)
+        overwritten = {key: reads[key] or () for key in writes}  # () removes a new key
+        maps_before.append(Snapshot(stored, overwritten))
+        maps_after.append(Snapshot(stored, writes))
+    return maps_before, maps_after
+
+
+def _count_shares_before(plan: Plan) -> int:
+    shares = plan.world.balance(plan.sender, plan.state.share_token)
+    is_committed = plan.state.pool is plan.tx.main_utxo_after
+    return shares - plan.shares_gained if is_committed else shares

@@ -8,7 +8,7 @@ import pytest
 
 import grail
 from grail import SATS, U64, Interface, Map, Owner, PooledApp, action
-from grail.client.chain.apps import callees
+from grail.client.guards import callee_outputs
 from grail.client.guards.trade_limits import Quoted
 from grail.errors import LimitMissed
 from grail.page.api import formatting
@@ -174,7 +174,6 @@ def test_a_callee_may_get_less_by_what_the_sender_saves(net):
     assert bob.use(preview, slippage=0).gets == {"sats": -40_000}
 
 
-@on_a_chain
 def test_G26_the_outputs_of_unknown_callees_have_a_limit(net, monkeypatch):
     alice, bob, portal = net.wallet("alice"), net.wallet("bob"), net.app("PORTAL")
     toll = alice.deploy(Toll(owner=alice))
@@ -182,7 +181,7 @@ def test_G26_the_outputs_of_unknown_callees_have_a_limit(net, monkeypatch):
     alice.use(portal.change(toll, alice))
     net.mine()
     bob.use(portal.give())
-    monkeypatch.setattr(callees, "DEFAULT_OUTPUT_LIMIT", 2)
+    monkeypatch.setattr(callee_outputs, "DEFAULT_OUTPUT_LIMIT", 2)
     for send in (bob.use, lambda call: sent_together(bob, call)):
         with pytest.raises(LimitMissed) as refusal:
             send(portal.give())

@@ -7,7 +7,7 @@ from sample_apps.map_apps import SIZE, Ledger, PrivatePool
 from scenarios.risks import rejected
 
 from grail import SATS, U64, Escrow, PooledApp, Token, action
-from grail.client.guards.privacy import PrivacyWarning
+from grail.calls.user_warnings import PrivacyWarning
 
 pytestmark = pytest.mark.devnet
 

@@ -9,11 +9,9 @@ from grail.client.app_coins import CoinViews
 from grail.client.app_results import CalledApp, find_spent_coins
 from grail.client.chain.app_reader import AppReader
 from grail.client.chain.apps import past_calls, related_apps
-from grail.client.guards.trade_limits import stale
+from grail.client.guards.callee_outputs import check_output_cost
 from grail.client.results.changes import CoinChanges
-from grail.display import amount
 from grail.draft.app_call import NO_COIN, Called, Planned
-from grail.draft.draft import CARRIER
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import Unavailable
 from grail.payments.session import Session
@@ -21,9 +19,6 @@ from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract, script_fe
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin
-
-DEFAULT_OUTPUT_LIMIT = 16
-"""How many new outputs of unknown callees a sender pays for unasked: two actions' payments."""
 
 
 def describe_planned_callees(session: Session, planned: Planned) -> tuple[CalledApp, ...]:
@@ -81,22 +76,9 @@ def _select_app_coins(app: Contract, coins: Iterable[Coin]) -> list[Coin]:
 
 
 def check_callee_output_cost(plans: Sequence[Planned], label: str, limit: FeeLimit) -> None:
-    """Raise `LimitMissed` if apps behind an interface make the sender pay for many outputs.
-
-    Neither `pay=` nor the operators count the sats that carry an output (threat G26).
-    """
-    sats = CARRIER * sum(map(_count_invoked_outputs, plans))
-    fee = plans[0].built.fee
-    max_sats = max(CARRIER * DEFAULT_OUTPUT_LIMIT * len(plans), (limit.most or 0) - fee)
-    if sats > max_sats:
-        raise stale(
-            f"{label} calls apps through an interface that take {amount(sats)} of yours for their "
-            f"outputs, expected at most {max_sats:,}",
-            sats,
-            max_sats,
-            f"nothing was sent. Check a preview, and send it; or allow these sats and the fee "
-            f"with fee_limit={sats + fee}, or --fee-limit",
-        )
+    """Run `check_output_cost` for the steps of one transaction."""
+    output_counts = list(map(_count_invoked_outputs, plans))
+    check_output_cost(label, output_counts, plans[0].built.fee, limit.most)
 
 
 def _count_invoked_outputs(planned: Planned) -> int:

@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from functools import partial
 
 from grail.client.guards.leaf_values import (
-    collect_numbers,
     iter_field_leaves,
     iter_row_leaves,
     read_state_fields,
 )
 from grail.client.guards.payees import (
+    AppPayment,
+    check_app_payments,
     find_collected_tokens,
-    reject_payment_to_app,
+    make_no_owner_error,
     report_lost_payment,
 )
 from grail.contract.datatypes.abi.types import Leaf
 from grail.display import amount
+from grail.display.amounts import SATS_DENOMINATION
 from grail.draft.app_call import AppOnChain, Called, Planned
 from grail.draft.draft import CARRIER
 from grail.errors import InvalidInput
@@ -24,25 +27,16 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.fact_list import OWN, ZKBTC, AppRef, FieldRef
 from grail.protocol.charms.state import kind_of
-from grail.runtime.web_wording import advice
 from grail.wallet.app_addresses import find_payable_apps
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Ledger
 from grail.wallet.payee import owner_here
 
-_NO_OWNER_HINT = advice(
-    "the app's method must test the owner first: if self.leader != grail.NOBODY",
-    web="tell the app's author that this action pays an owner who is not set",
-)
-
 
 def find_payee_script(session: Session, app_name: str, owner: int) -> bytes:
     """Return the script of an owner whom an app pays. Raises `InvalidInput` if there is none."""
     if not owner:
-        raise InvalidInput(
-            f"{app_name} would pay NOBODY, who has no address",
-            hint=_NO_OWNER_HINT,
-        )
+        raise make_no_owner_error(app_name)
     if script := session.ledger.owner_script(owner):
         return script
     if script := owner_here(owner, session.store, session.network.chain):
@@ -59,60 +53,54 @@ def find_payee_script(session: Session, app_name: str, owner: int) -> bytes:
 def check_payments_collectable(
     session: Session, planned: Planned, label: str, arguments: Collection[int]
 ) -> None:
-    """Reject, or warn of, a payment to an app that never collects its token.
-
-    `arguments` has the numbers of the leaves of the call's arguments.
-    """
+    """Run `check_app_payments`. `arguments` has the numbers of the call's arguments."""
     calls: list[Planned | Called] = [planned, *planned.called]
-    paying_calls = [call for call in calls if call.outcome.way.payments]
-    if paying_calls:
-        _check_apps_can_receive(session, calls, label)
-    apps = find_payable_apps(session.ledger) if paying_calls else {}
-    scripts = {script_fe(script): script for script in apps}
-    show = session.labels.show
-    for call in paying_calls:
-        outcome = call.outcome
-        main_fields = [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]
-        for payment in outcome.way.payments:
-            if (script := scripts.get(owner := outcome.value(payment.to))) is None:
-                continue
-            amounts: dict[App | None, int] = {None: outcome.value(payment.sats) - CARRIER}
-            amounts.update(call.app.units(outcome, payment.units, main_fields).items())
-            for token, units in amounts.items():
-                if units > 0 and not _can_collect(session.ledger, apps[script], script, token):
-                    lost_amount = amount(
-                        units, "sats" if token is None else session.labels.denomination(token)
-                    )
-                    is_user_chosen = owner in arguments and not _is_stored_owner(
-                        owner, planned.app, calls
-                    )
-                    report_lost_payment(
-                        label, show(apps[script].token), lost_amount, is_user_chosen=is_user_chosen
-                    )
+    if any(call.outcome.way.payments for call in calls):
+        payments = list(_iter_app_payments(session, calls))
+        list_stored = partial(_iter_stored_leaves, planned.app, calls)
+        check_app_payments(label, payments, lambda: arguments, list_stored)
 
 
-def _check_apps_can_receive(
-    session: Session, calls: Sequence[Planned | Called], label: str
-) -> None:
-    """Explain the rule that a payment to one of the call's own apps would break."""
+def _iter_app_payments(session: Session, calls: Sequence[Planned | Called]) -> Iterator[AppPayment]:
     ledger = session.ledger
-    outcomes = [call.outcome for call in calls]
-    payees = {outcome.value(payment.to) for outcome in outcomes for payment in outcome.way.payments}
-    for contract in (call.app.contract for call in calls):
-        bundle = ledger.bundles.get(contract.vk)
-        if bundle is not None and not bundle.receives:
-            scripts = ledger.record.guarded(contract, ledger.network)
-            if not payees.isdisjoint(map(script_fe, scripts)):
-                reject_payment_to_app(label, session.labels.show(contract.token))
+    labels = session.labels
+    acting_apps = {call.app.contract for call in calls}
+    apps = dict(find_payable_apps(ledger))
+    for app in acting_apps:
+        if (bundle := ledger.bundles.get(app.vk)) is not None and not bundle.receives:
+            apps |= dict.fromkeys(ledger.record.guarded(app, ledger.network), app)
+    scripts = {script_fe(script): script for script in apps}
+    for call in calls:
+        for owner, token, units in _iter_payments(call):
+            if (script := scripts.get(owner)) is not None:
+                app = apps[script]
+                yield AppPayment(
+                    labels.show(app.token),
+                    owner,
+                    SATS_DENOMINATION if token is None else labels.denomination(token),
+                    units,
+                    is_acting=app in acting_apps,
+                    can_receive=ledger.bundles[app.vk].receives,
+                    is_collected=_can_collect(ledger, app, script, token),
+                )
 
 
-def _is_stored_owner(owner: int, app: AppOnChain, calls: Sequence[Planned | Called]) -> bool:
-    """Whether an owner is in a coin that the call takes, or in the state of an app that it uses."""
+def _iter_payments(call: Planned | Called) -> Iterator[tuple[int, App | None, int]]:
+    """Yield the owner, the token and the units of each payment. None stands for sats."""
+    outcome = call.outcome
+    main_fields = [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]
+    for payment in outcome.way.payments:
+        owner = outcome.value(payment.to)
+        yield owner, None, outcome.value(payment.sats) - CARRIER
+        for token, units in call.app.units(outcome, payment.units, main_fields).items():
+            yield owner, token, units
+
+
+def _iter_stored_leaves(app: AppOnChain, calls: Sequence[Planned | Called]) -> Iterator[Leaf]:
     for call in calls:
         for coin in call.asked.coins:
-            if owner in collect_numbers(_iter_coin_leaves(call.app, coin)):
-                return True
-    return any(leaf.number == owner for leaf in _iter_state_leaves(app))
+            yield from _iter_coin_leaves(call.app, coin)
+    yield from _iter_state_leaves(app)
 
 
 def _iter_coin_leaves(app: AppOnChain, coin: Coin) -> Iterator[Leaf]:

@@ -11,6 +11,7 @@ from typing import TypeVar
 import anyio
 
 from grail.calls.user_warnings import warn
+from grail.client.arguments.call_options import SendOptions
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.exchanges.dry_runs import DryRuns
 from grail.client.chain.exchanges.known_classes import attach_known_class
@@ -36,6 +37,7 @@ from grail.client.exchanges.paths import (
 from grail.client.exchanges.swap_order import Order, describe_last_quote
 from grail.client.exchanges.trade_fees import TradeFee, report_trade_fee
 from grail.client.guards.name_clashes import AppWarning
+from grail.client.guards.repeats import check_repeated_swap
 from grail.client.together.checks import check_apps_fit_one_tx
 from grail.client.together.linked import Source
 from grail.client.together.receipts import SwapReceipt, TogetherReceipt
@@ -173,16 +175,9 @@ async def find_output_token(
     return build_hops(markets, labels.token(give), read_output_tokens(labels, get))[-1].take
 
 
-async def swap_along(
-    wallet: Payer,
-    order: Order,
-    *,
-    fee_limit: int | None,
-    once: str | None,
-    patience: float,
-    fee_rate: int | None = None,
-) -> SwapReceipt:
+async def swap_along(wallet: Payer, order: Order, options: SendOptions) -> SwapReceipt:
     """Send a swap over a path of pools."""
+    once, fee_rate, fee_limit, patience = options
     session = wallet.session
     labels = wallet.labels
     apps = [await find_exchange(session, pool) for pool in order.pools]
@@ -236,18 +231,12 @@ async def swap_along(
         receipt = await sender.send(once, patience, fee_rate)
     amount_in = -receipt.steps[0].gets[names[0]]
     amount_out = receipt.steps[-1].gets[names[-1]]
-    order.check(
-        amount_in,
-        amount_out,
-        labels.denominations.of_pair(names[0], names[-1]),
-        f"an earlier call with other limits, {receipt.txid}, made you",
-    )
     fee = TradeFee(0)
     if len(apps) == 1:
         # After a conflict, only the last quote has the state in which the swap was made.
         [(market, side)] = quotes[-1].hops if quotes else path
         fee = report_trade_fee(market, side, amount_in, amount_out, is_repeat=receipt.earlier)
-    return SwapReceipt(  # type: ignore[call-arg]  # mypy misses the InitVar
+    swap_receipt = SwapReceipt(  # type: ignore[call-arg]  # mypy misses the InitVar
         **{name: getattr(receipt, name) for name in TogetherReceipt.__dataclass_fields__},
         amount_in=amount_in,
         amount_out=amount_out,
@@ -259,3 +248,5 @@ async def swap_along(
         _offered=0 if order.buying else order.size,
         names=(names[0], names[-1]),
     )
+    check_repeated_swap(order, swap_receipt, labels)
+    return swap_receipt

@@ -11,6 +11,7 @@ from typing import Any
 from grail.apps.pool.quotes import pool_port
 from grail.calls.open_payments import tracks_payments
 from grail.client.arguments.app_arguments import Arguments
+from grail.client.arguments.call_options import SendOptions
 from grail.client.async_app import JUST_MOVED, ActionOperation, AppReceipt, AsyncDeployedApp
 from grail.client.chain.apps import related_apps
 from grail.client.chain.exchanges.known_classes import attach_known_class, record_handle_classes
@@ -310,7 +311,8 @@ async def send_request(
     """Send a request, or the quote that stands in the place of `pool`."""
     reject_forked_pool(pool)
     pool, shown = split_quote(pool, request)
-    fee_rate, max_fee = limit(fee_rate, "sat/vB"), FeeLimit(limit(fee_limit))
+    options = SendOptions.read(once, fee_rate, fee_limit)
+    max_fee = FeeLimit(options.fee_limit)
     deadline, limits = limit(deadline, "blocks"), Limits.from_arguments(min_out, slippage)
     app = await open_pool(wallet, pool)
     identity = _choose_identity(wallet, app, shown or request, once)
@@ -339,7 +341,7 @@ async def send_request(
         with ExitStack() as explanations:
             for balance in call.balances.values() if request.what == REMOVE else ():
                 explanations.enter_context(balance.explain_missed_limit())
-            receipt = await app.send(wallet, operation, once=once, fee_rate=fee_rate)
+            receipt = await app.send(wallet, operation, once=once, fee_rate=options.fee_rate)
         return LiquidityReceipt.from_receipt(receipt, call.find_sent_quote(receipt))
     except GrailError as error:
         # A user who was told of a missed limit gets new limits with the next call.

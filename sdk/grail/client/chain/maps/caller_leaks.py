@@ -2,19 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import replace
 from functools import partial
 
 from grail.bitcoin.tx import Tx
-from grail.calls.user_warnings import PrivacyWarning as PrivacyWarning  # noqa: PLC0414 -- exports it
 from grail.client.chain.apps.payee_checks import find_payee_script
 from grail.client.guards.leaf_values import flatten_inputs, iter_field_leaves, iter_row_leaves
 from grail.client.guards.privacy import (
-    ADDRESS_LEAK,
-    SHARED_TRANSACTION_LEAK,
-    describe_leak,
-    format_coin_leak,
+    PrivateCall,
 )
 from grail.client.maps.reads import reads_existing_hash_key
 from grail.client.maps.secret_trials import list_plain_results, vary_secrets
@@ -28,31 +24,22 @@ from grail.protocol.charms.app import script_fe
 from grail.types import OutPoint, Txid
 
 
-def iter_caller_leaks(session: Session, planned: Planned, what: str) -> Iterator[PrivacyWarning]:
-    """Yield a risk if a private call spends a user's coin, or pays an address that is in use."""
-    pays_in = planned.sats < 0 or any(units < 0 for units in planned.flows.values())
+def read_private_call(session: Session, planned: Planned, what: str) -> PrivateCall | None:
+    """Return what a planned transaction shows of a private call, or None for any other call."""
     description = planned.app.description
     caller = classify_outcome(description, planned.asked.method, planned.outcome)
     if not caller.is_private:
-        return
-    finds_key = reads_existing_hash_key(planned.outcome, description.maps)
-    if pays_in and not (caller.has_private_path or finds_key):
-        return  # a deposit, which has no earlier call to hide
-    spends_a_coin = any(spend.guarded is None for spend in planned.built.spends)
-    if spends_a_coin and len(planned.built.acts) > 1:
-        leak = SHARED_TRANSACTION_LEAK
-    elif spends_a_coin:
-        leak = format_coin_leak(
-            pays_in=pays_in,
-            pays_others=bool(planned.outcome.way.payments),
-            avoids_coins=caller.avoids_coins,
-        )
-    elif _find_uses(session, _find_caller_chosen_payees(planned)):
-        leak = ADDRESS_LEAK
-    else:
-        return
-    if finds_key or not _accepts_other_secrets(session, planned, what):
-        yield describe_leak(what, leak)
+        return None
+    return PrivateCall(
+        caller,
+        pays_in=planned.sats < 0 or any(units < 0 for units in planned.flows.values()),
+        pays_others=bool(planned.outcome.way.payments),
+        reads_hash_key=reads_existing_hash_key(planned.outcome, description.maps),
+        spends_coin=any(spend.guarded is None for spend in planned.built.spends),
+        shares_transaction=len(planned.built.acts) > 1,
+        pays_used_address=lambda: bool(_find_uses(session, _find_caller_chosen_payees(planned))),
+        accepts_other_secrets=partial(_accepts_other_secrets, session, planned, what),
+    )
 
 
 def _accepts_other_secrets(session: Session, planned: Planned, what: str) -> bool:

@@ -99,6 +99,7 @@ async def _list_other_holdings(wallet: MoneyOwner) -> list[str]:
     texts += await list_map_entries(wallet.session, wallet.account.script)
     holdings = wallet.get_known_balance()
     for tokens in (holdings.balance.tokens, holdings.dropped.tokens, holdings.unchecked):
-        texts += (amount(n, abbreviate_token(labels.denomination(t))) for t, n in tokens.items())
+        for token in sorted(tokens, key=labels.show):
+            texts.append(amount(tokens[token], abbreviate_token(labels.denomination(token))))
     texts += (f"an NFT of {abbreviate_id(labels.show(app))}" for app in holdings.balance.nfts)
     return texts
