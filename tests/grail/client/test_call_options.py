@@ -1,5 +1,7 @@
 """Chains and simulations read a call's options alike, whatever an author's fields are called."""
 
+import gc
+
 import pytest
 
 import grail
@@ -74,6 +76,15 @@ def test_a_deploy_warns_of_locked_shares_and_of_a_mistyped_price(net):
     assert len(caught) == 1
     with pytest.warns(UserWarning, match="10,000,000 USD"):
         alice.deploy(Priced(gold=gold, usd=usd, price=10**7))
+
+
+def test_a_wrong_option_adds_no_warning_of_an_unsent_call(net, recwarn):
+    alice = net.wallet("alice")
+    app = alice.deploy(Namesake, decimals=0)
+    with pytest.raises(InvalidInput):
+        alice.use(app.trade(1), slippage=20_000)
+    gc.collect()
+    assert RuntimeWarning not in {warning.category for warning in recwarn}
 
 
 def test_a_simulation_warns_of_a_harmless_option_that_a_chain_rejects(net):
