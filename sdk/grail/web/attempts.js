@@ -13,6 +13,9 @@
 
 const OUTCOME_POLL_MS = 1000;
 
+// Thousands with one kind of separator. In 1 000,500 and 0,500 the comma is a decimal one.
+const GROUPED = /^-?[1-9]\d{0,2}([,'_ \u00a0\u202f])\d{3}(\1\d{3})*$/;
+
 // In Jupyter, the pages of several networks share one storage. So do a visitor's wallets.
 function storagePrefix() {
   return `grail call ${document.body.dataset.network}${shownAddress} `;
@@ -51,7 +54,7 @@ function loadAttempts() {
     const names = Object.keys(storage).filter((name) => name.startsWith(storagePrefix()));
     unansweredAttempts.clear();
     for (const name of names) {
-      const attempt = JSON.parse(storage.getItem(name));
+      const attempt = upgradeAttempt(JSON.parse(storage.getItem(name)));
       unansweredAttempts.set(attempt.key, attempt);
     }
   });
@@ -59,10 +62,20 @@ function loadAttempts() {
 
 // ---- a form's attempt
 
+// A typed field as one text, in which 1,000 sats equal 1000 sats. It is only compared, never sent.
+// Stored attempts have these texts, so another spelling would make their repeats pay again.
+function spellTypedField(_, field) {
+  if (field?.$typed === undefined) return field;
+  const { $typed: typed, unit, decimals } = field;
+  const isInteger = decimals === 0 || unit === undefined;
+  const text = isInteger && GROUPED.test(typed) ? typed.replace(/[^\d-]/g, "") : typed;
+  return unit && !hasTypedUnit(text) ? `${text} ${unit}` : text;
+}
+
 function requestText(form, fields) {
   // Another limit or another display does not make another payment.
   const { slippage_percent, in_btc, ...payment } = fields;
-  return JSON.stringify([form.dataset.post, payment]);
+  return JSON.stringify([form.dataset.post, payment], spellTypedField);
 }
 
 function attemptOf(form, fields) {
@@ -217,7 +230,7 @@ window.addEventListener("storage", ({ key, newValue }) => {
   if (!isPlayWallet() || !key?.startsWith(storagePrefix())) return;
   const attemptKey = key.slice(storagePrefix().length);
   if (!newValue) unansweredAttempts.delete(attemptKey);
-  else if (!unansweredAttempts.has(attemptKey)) unansweredAttempts.set(attemptKey, JSON.parse(newValue));
+  else if (!unansweredAttempts.has(attemptKey)) unansweredAttempts.set(attemptKey, upgradeAttempt(JSON.parse(newValue)));
   showOutcomes();
 });
 // After Back, a browser may bring back a view that has missed the calls of later views.

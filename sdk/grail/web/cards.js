@@ -28,7 +28,8 @@ function isLive(form) {
 
 async function fetchCard(form, fields, attempt, accepted) {
   const card = await callOnce(`card/${form.dataset.post}`, { ...fields, accepted });
-  const notices = await earlierCallNotices(form, attempt, card.cancels);
+  // A cancellation is no second payment, and its form names the calls that it affects.
+  const notices = form.dataset.answer === "receipt" ? await earlierCallNotices(form, attempt, card.cancels) : [];
   // Only the user knows whether this is a second payment. A swap's card only says so.
   if (form !== swapForm() && isLive(form) && notices.some((each) => each.matches(".bad"))) card.consent ||= "Send anyway";
   return { card, notices };
@@ -67,7 +68,7 @@ async function confirmCard(form, fields, attempt, button) {
     // Scripts and the Back button change fields without an input event.
     if (!isCurrent) reloadCard(form);
     if (!isCurrent || !consentToLiveCard(state)) return false;
-  } else if (!button?.hasAttribute("data-confirm") || !(isCurrent || (attempt.wasSent && attempt.preview))) {
+  } else if (!button?.hasAttribute("data-confirm") || !(isCurrent || attempt.wasSent)) {
     await showAskedCard(form, fields, attempt);
     return false;
   }
@@ -79,10 +80,9 @@ async function confirmCard(form, fields, attempt, button) {
 }
 
 // The request for an attempt's terms.
-function paymentBody(fields, { preview }) {
-  if (typeof preview !== "string") return { ...preview, arguments: fields.arguments };
-  // Up to 0.14.0, a stored attempt had the id of an action's preview, which knows its slippage.
-  return { ...fields, preview, slippage_percent: undefined };
+function paymentBody(form, fields, attempt) {
+  if (typeof attempt.preview !== "object") return oldPaymentBody(form, fields, attempt);
+  return { ...attempt.preview, arguments: fields.arguments };
 }
 
 // ---- a card that the user asks for
