@@ -60,6 +60,7 @@ def _render_call(wallet: str, call: Pending, summaries: Mapping[str, str]) -> Ht
             label,
             render_hidden_field("request", json.dumps(request), data_fields=""),
             tag("small", note),
+            card="asked" if path == "cancel" else "",
             answer=answer,
             output=OUTPUT_ID,
             accessible_name=f"{label}: {call.summary}. {note}".strip(),
@@ -73,7 +74,7 @@ def _render_call(wallet: str, call: Pending, summaries: Mapping[str, str]) -> Ht
         note = f"Finishes this call. {caveat or 'It pays only once.'}"
         buttons.append(render_button("retry", "Retry", "retry", note, call.retry))
     if call.cancel is not None:
-        note = "Cancels this call, for a miners' fee."
+        note = "Cancels this call. You first see its miners' fee."
         buttons.append(render_button("cancel", "Cancel", "cancellation", note, call.cancel))
     if call.state in UNPAID_STATES:
         buttons.append(render_button("dismiss", "Dismiss", "nothing"))

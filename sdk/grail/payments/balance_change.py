@@ -35,6 +35,10 @@ class BalanceBounds(NamedTuple):
     limits: Mapping[str, int]
     is_exact: bool = False
 
+    def deduct(self, sats: int) -> BalanceBounds:
+        """Return the bounds that are left after a payment of these sats."""
+        return self._replace(limits={**self.limits, SATS: self.limits.get(SATS, 0) + sats})
+
 
 @dataclass(frozen=True)
 class BalanceChange:

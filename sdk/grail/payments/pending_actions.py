@@ -6,10 +6,11 @@ may affect, and nothing is sent if it would affect any more. Repeating a request
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 
 from grail.bitcoin.tx import Tx
+from grail.draft.assembled import Assembled
 from grail.errors import CoinsTaken, GrailError, InvalidInput
 from grail.payments import ancestor_fees, coin_selection, recovery
 from grail.payments.flow import flow_of
@@ -65,11 +66,18 @@ async def retry_call(
 
 
 async def cancel_call(
-    session: Session, account: Account, txid: Txid, affects: Collection[Txid], fee_rate: int | None
+    session: Session,
+    account: Account,
+    txid: Txid,
+    affects: Collection[Txid],
+    fee_rate: int | None,
+    *,
+    check: Callable[[Assembled], None] | None = None,
 ) -> Receipt | None:
     """Cancel one call. Returns the cancellation's receipt, or None if none was needed any more.
 
-    Raises `AlreadyPaid`, `PendingChanged` or `InsufficientFunds`.
+    `check` sees the transaction before it is signed. Raises `AlreadyPaid`, `PendingChanged` or
+    `InsufficientFunds`.
     """
     script = account.script
 
@@ -92,7 +100,7 @@ async def cancel_call(
         targets = [call, *_require_accepted("cancelled", call, affected, affects)]
         others = [other for other in calls if other not in targets]
         rate = max(session.fee_rate(fee_rate), _compute_replacement_rate(targets))
-        receipt = await _double_spend(session, account, targets, others, rate)
+        receipt = await _double_spend(session, account, targets, others, rate, check=check)
         _keep_listed(session, targets)
         return receipt
 
@@ -131,6 +139,8 @@ async def _double_spend(
     targets: Sequence[PendingCall],
     others: Sequence[PendingCall],
     fee_rate: int,
+    *,
+    check: Callable[[Assembled], None] | None,
 ) -> Receipt:
     """Spend a coin of each attempt of `targets`, and no coin that `others` need."""
     script = account.script
@@ -142,7 +152,7 @@ async def _double_spend(
     fee_coins = [coin for outpoint, coin in available.items() if outpoint not in needed]
     coins = coin_selection.pick_covering_coins(groups)
     return await recovery.send_cancellation(
-        session, account, coins, replace(funding, coins=fee_coins), fee_rate
+        session, account, coins, replace(funding, coins=fee_coins), fee_rate, check=check
     )
 
 

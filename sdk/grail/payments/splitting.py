@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
+from itertools import zip_longest
 
 from grail.calls.open_payments import PaymentScope, call_context, use_context
 from grail.display import amount, notebook
@@ -16,11 +17,49 @@ from grail.payments.operation import CoinPolicy, Operation
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
 from grail.types import OutPoint
+from grail.wallet.coins import Coin
 
 OPERATION_NAME = "tokens set apart"
 
 MAX_UNCAPPED_SPLITS = 2
 """Number of coins that a call without a fee limit sets apart even for more than `SMALL_FEE`."""
+
+
+def _build_split(
+    session: Session, error: TooManyTokens, outpoint: OutPoint, funding: Purse
+) -> Assembled:
+    draft = Draft(session.context())
+    draft.spend(*(coin for coin in funding.coins if coin.outpoint == outpoint))
+    if not draft.spends:  # another call was faster
+        raise error
+    draft.spend_first(funding)
+    draft.keep_apart(funding.keep_at, needed=set(error.tokens) & set(draft.surplus()))
+    draft.fund(funding)
+    return draft.assemble()
+
+
+def _apply_split(funding: Purse, split: Assembled) -> Purse:
+    """Return the funding that is left once a block has confirmed a split."""
+    spent = {spend.coin.outpoint for spend in split.spends}
+    coins = [coin for coin in funding.coins if coin.outpoint not in spent]
+    outputs = zip_longest(split.tx.outputs, split.spell.outs if split.spell else ())
+    coins += (
+        Coin(split.tx.outpoint(index), output, charms or {}, split.context.height)
+        for index, (output, charms) in enumerate(outputs)
+        if output.script == funding.keep_at
+    )
+    return replace(funding, coins=coins, first=())
+
+
+def draft_splits(
+    session: Session, error: TooManyTokens, funding: Purse
+) -> tuple[list[Assembled], Purse]:
+    """Return the transactions that `split_off_tokens` would send, and the funding after them."""
+    splits = list[Assembled]()
+    for outpoint in error.coins:
+        splits.append(_build_split(session, error, outpoint, funding))
+        funding = _apply_split(funding, splits[-1])
+    return splits, funding
 
 
 async def split_off_tokens(
@@ -38,17 +77,7 @@ async def split_off_tokens(
     their fees with the `usable_funding` coins exceed the limit; without one, see
     `MAX_UNCAPPED_SPLITS`.
     """
-
-    def build_split(outpoint: OutPoint, funding: Purse) -> Assembled:
-        draft = Draft(session.context())
-        draft.spend(*(coin for coin in funding.coins if coin.outpoint == outpoint))
-        if not draft.spends:  # another call was faster
-            raise error
-        draft.spend_first(funding)
-        draft.keep_apart(funding.keep_at, needed=set(error.tokens) & set(draft.surplus()))
-        draft.fund(funding)
-        return draft.assemble()
-
+    build_split = partial(_build_split, session, error)
     names = " and ".join(map(session.labels.show, error.tokens))
     max_fee = fee_limit.most
     cap = SMALL_FEE if max_fee is None and len(error.coins) > MAX_UNCAPPED_SPLITS else max_fee

@@ -44,6 +44,18 @@ def net(_net):
         yield _net
 
 
+@pytest.mark.parametrize("to", ["alice", "bob"])
+def test_the_card_of_several_transactions_has_their_sums(net, to):
+    with Served(net) as served:
+        card = served.post("card/peg-out", wallet="alice", to=to, amount="max")
+        assert ["transactions", "3"] in card["rows"]
+        served.post("peg-out", 400, **card["terms"], fee_rate=9)
+        assert served.units("alice", "zkBTC") == -int(card["balance_changes"]["zkBTC"])
+        receipt = served.post("peg-out", **card["terms"])
+    assert receipt["balance_changes"] == card["balance_changes"]
+    assert card["rows"][-1] == ["miners' fee", f"{int(receipt['fee']):,} sats"]
+
+
 def test_max_leaves_no_zkbtc_and_costs_what_its_preview_says(net):
     alice, bob = net.wallet("alice"), net.wallet("bob")
     before, preview = bob.balance("sats"), alice.preview_peg_out("max", bob)

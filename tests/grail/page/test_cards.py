@@ -7,6 +7,7 @@ from pathlib import Path
 import play_provider
 import pytest
 from browsers.tabs import expect, open_form
+from generators.mixed_coins import issue_many, put_in_one_coin
 from scenarios.page_world import Served
 
 import grail
@@ -49,7 +50,7 @@ def check_contract(served, card, receipt, before, after):
 
 def test_every_route_that_spends_from_a_wallet_has_a_card():
     paying = {route.path for route in ROUTES if getattr(route, "pays", False)}
-    assert paying - {"faucet"} == OFFERS.keys()
+    assert paying - {"faucet"} | {"cancel"} == OFFERS.keys()
 
 
 def test_a_card_sends_nothing_and_its_terms_pay_exactly_what_it_shows(net):
@@ -103,6 +104,49 @@ def test_an_update_keeps_the_accepted_limits_until_they_cannot_be_met(net):
 
         assert served.post("card/swap", **wish, slippage_percent="50")["consent"]
         assert served.post("card/swap", **wish | {"amount": "200000 USD"})["terms"] is None
+
+
+def test_a_consent_names_both_a_loss_and_a_high_slippage(net):
+    play_provider.deploy_pool(net, "v2")
+    wish = {"wallet": "alice", "give": "USD", "get": "zkBTC", "amount": "600000 USD"}
+    with Served(net) as served:
+        loss = served.post("card/swap", **wish)["consent"]
+        card = served.post("card/swap", **wish, slippage_percent="50")
+    assert re.search(r"33\.\d+ %", loss)
+    assert loss in card["consent"]
+    assert "50 %" in card["consent"]
+    assert len(card["warnings"]) == 2
+
+
+def test_max_after_incoming_coins_needs_a_new_consent(net):
+    play_provider.deploy_pool(net, "v2")
+    wish = {"wallet": "tom", "give": "USD", "get": "zkBTC", "amount": "max"}
+    with Served(net) as served:
+        first = served.post("card/swap", **wish)
+        assert not served.post("card/swap", **wish, accepted=first["terms"])["has_worsened"]
+        net.wallet("alice").transfer("USD", "50 USD", "tom")
+        card = served.post("card/swap", **wish, accepted=first["terms"])
+    assert card["has_worsened"]
+    assert card["numbers"]["USD"] == "100,050.00"
+
+
+def test_a_card_includes_and_limits_the_split_of_a_coin_with_many_tokens(net):
+    play_provider.deploy_pool(net, "v2")
+    tom = net.wallet("tom")
+    issue_many(net, tom, 30)
+    put_in_one_coin(net, tom)
+    with Served(net) as served:
+        before, height = read_balances(served, "tom"), net.height
+        card = served.post("card/swap", wallet="tom", give="USD", get="zkBTC", amount="100 USD")
+        [note] = card["notes"]
+        dearer = served.post("swap", 409, **card["terms"], fee_rate=9)
+        assert (dearer["error_code"], net.height) == ("limit_missed", height)
+        receipt = served.post("swap", **card["terms"])
+        after = read_balances(served, "tom")
+    changes = {name: after[name] - before[name] for name in ("USD", "zkBTC", "sats")}
+    assert changes == {name: int(units) for name, units in card["balance_changes"].items()}
+    total_fee = int(re.match(r"[\d,]+", card["rows"][-1][1])[0].replace(",", ""))
+    assert f"{total_fee - int(receipt['fee']):,} sats" in note
 
 
 def test_an_update_does_not_keep_a_removal_whose_position_has_grown(net):

@@ -1,4 +1,4 @@
-"""The receipt of a cancelled order says where its sats have gone."""
+"""The card and the receipt of a cancelled order say where its sats have gone."""
 
 import play_provider
 from scenarios.page_world import Served
@@ -15,6 +15,9 @@ def test_a_returned_tip_in_a_token_output_is_not_reported_as_spendable():
         grail.OrderDesk.deploy(net, alice, "BOOK")
         order = {"give": "USD", "amount": "100 USD", "price": "50000 USD"}
         placed = served.post("apps/BOOK/orders/place", wallet="tom", **order)
-        receipt = served.post("apps/BOOK/orders/cancel", wallet="tom", order=placed["escrow"])
+        card = served.post("card/apps/BOOK/orders/cancel", wallet="tom", order=placed["escrow"])
+        receipt = served.post("apps/BOOK/orders/cancel", **card["terms"])
+    sats_gotten = [text for label, text in card["rows"] if label == "tom gets" and "sats" in text]
+    assert sats_gotten == ["1,500 sats, in a token output"]
     assert int(receipt["balance_changes"]["sats"]) == -int(receipt["fee"])
     assert receipt["summary"].endswith("2,500 sats in token outputs")

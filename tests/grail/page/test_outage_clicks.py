@@ -1,7 +1,5 @@
 """In Chromium, a user finishes or cancels the swaps that an outage has interrupted."""
 
-import re
-
 import pytest
 from browsers import tabs
 from browsers.tabs import expect
@@ -11,9 +9,6 @@ import grail
 from grail.errors import Unavailable
 
 pytestmark = pytest.mark.ext
-
-NEW_CALL = re.compile("This is a new call|Pending calls have reserved")
-"""A card names a pending call, also if that has left it no coins."""
 
 
 @pytest.fixture
@@ -76,8 +71,9 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
 
     switch_zone(tab, served, "Start", "zone-a")
     tab.goto(served.url + "apps/POOL")
+    tab.get_by_label("Token to pay").select_option("TOK")
     tab.get_by_label("You pay").fill("1,000")
-    expect(tab.locator("#swap-notices")).to_contain_text(NEW_CALL)
+    expect(tab.locator("#swap-notices")).to_contain_text("Pending calls have reserved 10,000 TOK")
     pending.get_by_role("button", name="Retry: alice's").dblclick()
     expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
     expect(pending.locator("li")).to_have_count(0)
@@ -104,8 +100,13 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     served.post("zones/zone-a/stop")
     send_swap(tab, "Not signed")
     quote_swap(tab).get_by_role("button", name="Make it a second call").click()
-    expect(tab.locator("form#swap")).to_contain_text(NEW_CALL)
+    expect(tab.locator("#swap-notices")).to_contain_text("Pending calls have reserved 7,000 TOK")
     pending.get_by_role("button", name="Cancel: alice's").click()
+    fee = tabs.find_row(pending, "miners' fee").inner_text()
+    expect(pending).not_to_contain_text("in addition to")
+    assert [call["state"] for call in served.get("wallets/alice/pending")] == ["pending"]
+    pending.get_by_role("button", name="Send as alice").click()
+    expect(pending.locator("output.done")).to_contain_text(fee)
     expect(pending).to_contain_text("Cancelled, but may still pay")
     served.net.mine(5)
     expect(pending).to_contain_text("never will")

@@ -132,6 +132,19 @@ def test_a_cancelled_call_may_still_pay_until_the_cancellation_is_final(served):
     assert served.units("bob", "TOK") == 9_000
 
 
+def test_a_cancellation_has_a_card_and_keeps_to_its_fee(served):
+    [call] = interrupt_swaps(served, "first")
+    request = {"wallet": "bob", **call["cancel"]}
+    card = served.post("card/cancel", **request)
+    assert list_states(served) == {"first": "pending"}
+    dearer = served.post("cancel", 409, **card["terms"], fee_rate=50)
+    assert (dearer["error_code"], list_states(served)) == ("limit_missed", {"first": "pending"})
+    receipt = served.post("cancel", **card["terms"])["receipt"]
+    assert receipt["balance_changes"] == card["balance_changes"]
+    assert card["rows"] == [["miners' fee", f"{int(receipt['fee']):,} sats"]]
+    assert served.post("card/cancel", 409, **request)["error"] == "PendingChanged"
+
+
 def test_of_a_simultaneous_retry_and_cancel_only_one_succeeds(served):
     [call] = interrupt_swaps(served, "first")
     retried, cancelled = press_at_once(served, call, "retry", "cancel")

@@ -8,6 +8,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from grail.client.wallet import AsyncWallet
+from grail.draft.assembled import Assembled
 from grail.errors import LimitMissed, NodeError, Refused
 from grail.page.api.formatting import format_amounts
 from grail.page.api.values import (
@@ -16,9 +17,11 @@ from grail.page.api.values import (
     Receipt,
     WalletName,
     open_local_wallet,
+    open_payer,
     to_api_receipt,
 )
 from grail.payments import pending_actions
+from grail.payments.balance_change import BalanceChange, Drafted
 from grail.payments.flow import NOBODY, flow_of
 from grail.payments.hints import CANCELLATION, PEG_IN
 from grail.payments.operation import get_idempotency_key
@@ -262,12 +265,24 @@ async def cancel(call: ApiCall, body: CancelRequest) -> Cancellation:
     This needs no operators. The call may still pay until the cancellation is final.
     """
     session = call.session
-    wallet = open_local_wallet(session, body.wallet)
+    wallet = open_payer(call, body.wallet, body.balance_limits)
     txid = pasted_text.txid(body.txid)
     affects = set(map(pasted_text.txid, body.affects))
+
+    def check(draft: Assembled) -> None:
+        if wallet.balance_limits is not None:
+            change = BalanceChange.from_drafts([draft], wallet.script, wallet.labels)
+            change.check(wallet.balance_limits, wallet.labels)
+        if wallet.is_dry_run:
+            raise Drafted(draft)
+
     receipt = await pending_actions.cancel_call(
-        session, wallet.account, txid, affects, body.fee_rate
+        session, wallet.account, txid, affects, body.fee_rate, check=check
     )
+    if wallet.is_dry_run:
+        raise pending_actions.PendingChanged(
+            "the call needs no further cancellation", hint=pending_actions.RELOAD_HINT
+        )
     return await _describe_cancellation(wallet, receipt)
 
 

@@ -19,7 +19,7 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 from grail.display import amount
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
-from grail.errors import GrailError, TooManyTokens
+from grail.errors import GrailError
 from grail.page.api.balance_rows import (
     Row,
     format_sats_change,
@@ -42,6 +42,7 @@ OFFERS: Mapping[str, Callable[[ApiCall, Any], Awaitable[Offer]]] = {
     "peg-in": offers.offer_peg_in,
     "recover": offers.offer_recovery,
     "peg-out": offers.offer_peg_out,
+    "cancel": offers.offer_cancellation,
     "swap": offers.offer_swap,
     "apps/{app}/use/{action}": offers.offer_action,
     "apps/{app}/place": offers.offer_escrow,
@@ -64,11 +65,6 @@ _LIMIT_FIELDS = "min_out", "terms", "balance_limits"
 """The fields of a request that follow the market."""
 
 _SIZE_FIELDS = "amount", "terms"
-
-_SPLIT_WARNING = (
-    "Your coins hold too many different tokens for this call. The wallet first separates them, in "
-    "further transactions whose fees this card cannot show."
-)
 
 Terms = dict[str, Any]
 
@@ -151,12 +147,7 @@ async def _make_card(call: ApiCall, route: Endpoint, offer: Offer, body: Any) ->
     if shortfall := _describe_shortfall(call, offer, payer, reader):
         card.button = shortfall
         return card
-    try:
-        deal = await _make_deal(call, route, offer)
-    except TooManyTokens:
-        card.warnings.append(_SPLIT_WARNING)
-        card.terms = _to_terms(offer.request)
-        return card
+    deal = await _make_deal(call, route, offer)
     if body.accepted is not None and _may_be_worse(deal, body.accepted):
         kept_deal = await _keep_accepted(call, route, offer, deal, body.accepted)
         card.has_worsened = kept_deal is None
@@ -194,7 +185,7 @@ async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
     labels = call.session.labels
     # A name can pass to a newer token before the card is sent.
     by_id = {name if name == SATS else str(labels.token(name)): n for name, n in limits.items()}
-    if len(drafts) > 1:  # the wallet checks each transaction alone, and only the fee as a sum
+    if offer.drafts:  # the wallet checks each transaction alone, and only the fee as a sum
         fee_limit = change.fee + change.fee // FEE_MARGIN_DIVISOR
         part_limits = {name: str(min(units, 0)) for name, units in by_id.items()}
         request = msgspec.structs.replace(
@@ -258,7 +249,7 @@ async def _keep_accepted(
     with suppress(GrailError, msgspec.ValidationError):
         request = msgspec.convert(accepted, type(fresh.request))
         is_same_call = without_limits(request) == without_limits(fresh.request)
-        if is_same_call and offer.fits(request) and len(fresh.drafts) == 1:
+        if is_same_call and offer.fits(request) and not offer.drafts:
             drafts = await _draft(call, route, request)
             limits = read_balance_limits(call.session.labels, request.balance_limits or {})
             if SATS in limits:
@@ -318,6 +309,13 @@ def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Re
         *offer.rows,
         _format_fee_row(change.fee, offer, reader),
     ]
+    if not offer.drafts and (splits := deal.drafts[:-1]):
+        note = (
+            "The wallet's coins hold too many different tokens for this call, so it first "
+            f"separates them. That takes {amount(sum(split.fee for split in splits))} of the "
+            "miners' fee, even if the call then fails."
+        )
+        card.notes = [*card.notes, note]
     sats_rows = [*iter_sats_rows(change)]
     if deal.limits[SATS] != change.sats:
         sats_rows.append(("at worst", format_sats_change(deal.limits[SATS])))

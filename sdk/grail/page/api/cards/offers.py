@@ -19,7 +19,7 @@ from grail.display import amount
 from grail.display.key_figures import disambiguate_figure
 from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput
-from grail.page.api import actions, liquidity_calls, orders, swaps, wallets
+from grail.page.api import actions, liquidity_calls, orders, pending, swaps, wallets
 from grail.page.api.balance_rows import Row, make_reader
 from grail.page.api.values import (
     AmountOrMax,
@@ -115,6 +115,12 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
         return Offer(body, "Peg out", names_payment=True)
     rows = [("transactions", f"{len(drafts):,}")]
     return Offer(body, "Peg out", names_payment=True, rows=rows, drafts=drafts)
+
+
+async def offer_cancellation(_: ApiCall, body: pending.CancelRequest) -> Offer:
+    """The card for cancelling a pending call."""
+    note = "This cancels the pending call, by spending one of its coins back to the wallet."
+    return Offer(body, "Send", details={"notes": [note]})
 
 
 # ---- swaps and orders
