@@ -28,8 +28,8 @@ function isLive(form) {
 
 async function fetchCard(form, fields, attempt, accepted) {
   const card = await callOnce(`card/${form.dataset.post}`, { ...fields, accepted });
-  // A cancellation is no second payment, and its form names the calls that it affects.
-  const notices = form.dataset.answer === "receipt" ? await earlierCallNotices(form, attempt, card.cancels) : [];
+  // Neither a card that cannot be sent nor a cancellation is a second payment.
+  const notices = card.terms && form.dataset.answer === "receipt" ? await earlierCallNotices(form, attempt, card.cancels) : [];
   // Only the user knows whether this is a second payment. A swap's card only says so.
   if (form !== swapForm() && isLive(form) && notices.some((each) => each.matches(".bad"))) card.consent ||= "Send anyway";
   return { card, notices };

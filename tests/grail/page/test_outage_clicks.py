@@ -71,8 +71,11 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
 
     switch_zone(tab, served, "Start", "zone-a")
     tab.goto(served.url + "apps/POOL")
-    tab.get_by_label("Token to pay").select_option("TOK")
+    tab.get_by_label("Token to pay").select_option("GOLD")
     tab.get_by_label("You pay").fill("1,000")
+    expect(tab.locator("#swap > .main")).to_have_text("alice has only 0 GOLD")
+    expect(tab.locator("#swap-notices")).to_be_empty()
+    tab.get_by_label("Token to pay").select_option("TOK")
     expect(tab.locator("#swap-notices")).to_contain_text("Pending calls have reserved 10,000 TOK")
     pending.get_by_role("button", name="Retry: alice's").dblclick()
     expect(pending).to_contain_text("Done: alice paid 1,000 TOK")
