@@ -88,7 +88,7 @@ class BalanceChange:
     @classmethod
     def _from_outputs(cls, spent: Sequence[_Output], created: Sequence[_Output]) -> BalanceChange:
         tokens = Counter[str]()
-        sats = fee = token_output_sats = 0
+        sats = fee = token_output_sats = others_carriers = 0
         for sign, outputs in (-1, spent), (1, created):
             for output in outputs:
                 fee -= sign * output.sats
@@ -98,7 +98,11 @@ class BalanceChange:
                     token_output_sats += sign * output.sats
                     tokens.update({name: sign * (n or 0) for name, n in output.charms.items()})
                 else:  # any further sats, such as an order's tip, are a payment
-                    token_output_sats += sign * min(output.sats, CARRIER)
+                    others_carriers += sign * min(output.sats, CARRIER)
+        if others_carriers < 0:  # a closed coin's sats may return to its owner, not to this wallet
+            paid_out = sum(each.sats for each in created if not (each.is_own or each.charms))
+            others_carriers = min(others_carriers + paid_out, 0)
+        token_output_sats += others_carriers
         return cls({name: n for name, n in tokens.items() if n}, sats, fee, token_output_sats)
 
     @property
