@@ -46,13 +46,14 @@ def take_screenshot(url):
 
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS)
-        tab = browser.new_page(viewport={"width": 1280, "height": 900}, device_scale_factor=1.5)
+        tab = browser.new_page(viewport={"width": 1280, "height": 1090}, device_scale_factor=1.5)
         tab.set_default_timeout(PATIENCE)
         tab.goto(url + "apps/POOL")
         quote_swap(tab, "2500", "USD").locator(".main").click()
         expect(tab.locator("#swap-status")).to_have_text("Confirmed")
         quote_swap(tab, "100", "USD")
         tab.locator("h1").click()  # takes the focus and the pointer off the card
+        tab.evaluate("scrollTo(0, 0)")
         tab.screenshot(path=PICTURE)
 
 
