@@ -82,7 +82,10 @@ async function confirmCard(form, fields, attempt, button) {
 // The request for an attempt's terms.
 function paymentBody(form, fields, attempt) {
   if (typeof attempt.preview !== "object") return oldPaymentBody(form, fields, attempt);
-  return { ...attempt.preview, arguments: fields.arguments };
+  const body = { ...attempt.preview, arguments: fields.arguments };
+  // A repeat also keeps to the slippage on display, which the user may have lowered since the card.
+  const hasSlippage = form !== swapForm() && form.querySelector(".slippage:not(.unneeded)");
+  return attempt.wasSent && hasSlippage ? { ...body, slippage_percent: fields.slippage_percent } : body;
 }
 
 // ---- a card that the user asks for

@@ -18,7 +18,11 @@ import grail
 from grail.storage import network_file
 from grail_devnet.backend.bitcoind_process import free_ports
 
-pytestmark = [pytest.mark.devnet, pytest.mark.nightly]
+pytestmark = [
+    pytest.mark.devnet,
+    pytest.mark.nightly,
+    pytest.mark.usefixtures("interruptible_children"),
+]
 
 
 COMMAND = [sys.executable, "-c", "from grail.cli import main; main()", "devnet"]

@@ -60,3 +60,10 @@ def test_a_number_with_two_meanings_is_rejected(meaning):
 )
 def test_a_lines_separator_is_told_from_its_numbers_comma(line, amount):
     assert read(f"\n{line}\n", kinds=["owner", "number"]) == [["bob", amount]]
+
+
+def test_a_decimal_comma_does_not_split_a_lists_line():
+    lines = read("bob: 0,5 USD\nuser1,5", kinds=["owner", "number"])
+    assert lines == [["bob", "0,5 USD"], ["user1", "5"]]
+    with pytest.raises(InvalidInput, match="0,5 USD"):
+        read("rent 0,5 USD", kinds=["text", "number"])
