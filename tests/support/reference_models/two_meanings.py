@@ -123,7 +123,7 @@ class Compiled:
         self.source, self.name = source, name
         self.app = app_of(source)
         pooled_compiler.syntax.check_app(self.app)
-        self.layout, self.ways, self.recorders = Layout(self.app), [], {}
+        self.layout, self.paths, self.recorders = Layout(self.app), [], {}
         self.found = branches.find_execution_paths(self.layout, name)
         one, paths = Field.constant(1), list[ExecutionPath | FailingPath]()
         for each in self.found:
@@ -135,7 +135,7 @@ class Compiled:
             circuit.enforce(one, one, one)
             way = describe_execution_path(self.layout, call, circuit, tried.inputs, name)
             paths.append(way)
-            self.ways.append((way, way.program, way.r1cs))
+            self.paths.append((way, way.program, way.r1cs))
             self.recorders[way.answers] = call.recorder
         self.method = Method(name, True, "", {}, {}, tuple(paths))
 
@@ -152,7 +152,7 @@ class Compiled:
         self, facts: Mapping[Any, int], private: Mapping[str, int], trees: Sequence[Tree] = ()
     ) -> list[Outcome]:
         """What each way that allows this transaction comes to."""
-        runs = [way.run(facts, private, trees) for way, _, _ in self.ways]
+        runs = [way.run(facts, private, trees) for way, _, _ in self.paths]
         return [outcome for outcome, failed in runs if failed is None]
 
 
@@ -270,7 +270,7 @@ def circuit_says(
         method.method.follow(facts, private, trees=trees)
     except Unsatisfied as error:
         _, answers, rule = error.ending
-        [way] = [each for each in method.method.ways if each.answers == answers]
+        [way] = [each for each in method.method.paths if each.answers == answers]
         # if all that follows a branch refuses, the circuit blames the branch
         is_early = rule is None and way.line != error.line
         return Refused(None if is_early else error.line)

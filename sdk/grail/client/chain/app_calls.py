@@ -176,7 +176,7 @@ async def use(
     return await app.send(wallet, operation, once=once, patience=patience, fee_rate=fee_rate)
 
 
-def _omit_none(**options: object) -> dict[str, object]:
+def _omit_none(**options: object) -> dict[str, Any]:
     return {name: value for name, value in options.items() if value is not None}
 
 

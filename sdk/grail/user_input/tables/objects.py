@@ -92,7 +92,9 @@ def _iter_inner_tables(
 
 def _read_layout(node: dict[Any, Any], spec: TableSpec, *, may_wrap: bool) -> Table | None:
     """Return the table that a dict is. With `may_wrap`, it may also have a title or a status."""
-    parts = {key: value for key, value in node.items() if isinstance(value, list | dict)}
+    parts: dict[Any, Any] = {
+        key: value for key, value in node.items() if isinstance(value, list | dict)
+    }
     if not parts or not (may_wrap or len(parts) == len(node)):
         return _read_split_series(node)
     if table := _read_split_series(node) or _read_split_frame(node) or _read_typed_rows(node):

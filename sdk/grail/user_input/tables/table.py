@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import islice
 from numbers import Integral
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 from grail.errors import InvalidInput, TooLarge
 from grail.user_input.name_checks import nearest
@@ -67,7 +67,7 @@ class TableSpec:
     has_entries: Callable[[dict[Any, Any]], bool] = lambda _: False
     searches_dicts: bool = False
     parse_float: Callable[[str], object] = float
-    errors: str = "strict"
+    errors: Literal["strict", "replace"] = "strict"
 
 
 @dataclass(frozen=True)
