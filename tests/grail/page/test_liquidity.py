@@ -13,6 +13,7 @@ from scenarios.public_world import FAUCET_SATS, VisitorClient
 from uniswap_v3 import PoolV3
 
 import grail
+from grail.client.chain.exchanges import routing
 from grail.client.together import routes
 from grail.commands import pool as pool_commands
 from grail.errors import InvalidInput
@@ -140,14 +141,15 @@ def test_the_chart_sums_all_ranges_on_a_chain_in_a_simulation_and_in_the_api(ser
 
 @pytest.mark.parametrize(("search", "pool"), [("quote_path", "POOL"), ("find_best_path", "")])
 def test_V5_another_request_is_answered_during_a_swaps_quote(served, monkeypatch, search, pool):
-    run_search = getattr(routes, search)
+    module = routing if pool else routes
+    run_search = getattr(module, search)
     statuses = []
 
     def search_beside_a_request(*arguments, **options):
         statuses.append(served.http.get("network").status_code)
         return run_search(*arguments, **options)
 
-    monkeypatch.setattr(routes, search, search_beside_a_request)
+    monkeypatch.setattr(module, search, search_beside_a_request)
     quote = served.get("quote", give="USD", get="zkBTC", buy="0.01 BTC", pool=pool)
     assert (quote["min_out"], set(statuses)) == ("1000000", {200})
 
