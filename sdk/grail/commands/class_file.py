@@ -5,7 +5,6 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import sys
-import tokenize
 import traceback
 from contextlib import AbstractContextManager, redirect_stdout
 from importlib.machinery import SourceFileLoader
@@ -87,8 +86,7 @@ def _import_from_file(path: Path) -> ModuleType:
     if not path.is_file():
         raise InvalidInput(f"{path}: no such file", hint="pass the path of a Python file")
     try:
-        with tokenize.open(path) as file:
-            file.read()
+        importlib.util.decode_source(path.read_bytes())
     except (SyntaxError, UnicodeDecodeError) as exc:
         raise InvalidInput(
             f"{path}: Python cannot decode the file",

@@ -184,9 +184,11 @@ class Gets(_ByName[int]):
             self.denominations = units.denominations
         elif labels is not None and labels.decimals:
             self.denominations = labels.denominations
+        # Maps a token's id to its key here.
         self._names: dict[str, str] = dict(units._names) if isinstance(units, Gets) else {}  # noqa: SLF001 -- the same class
         for name in self.keys() - self._names.values():
-            if labels is not None and "/" not in name and (token := labels.known(name)):
+            is_id = "/" in name
+            if labels is not None and not is_id and (token := labels.known(name)):
                 self._names[str(token)] = name
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -210,7 +212,8 @@ class Gets(_ByName[int]):
             return raw_key
         # the token may have got its name after these amounts were made
         name = id_ if labels is None or self._has_exact_key(id_) else labels.show(token)
-        return id_ if name in self._names.values() else name
+        belongs_to_another_token = name in self._names.values()
+        return id_ if belongs_to_another_token else name
 
 
 class ByOwner(_ByName[V]):

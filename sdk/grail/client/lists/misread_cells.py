@@ -20,7 +20,11 @@ _SPLIT_AT_ZERO = re.compile(r"[-$€£]?\d{1,3},0\d\d(\.\d+)?")
 
 
 def check_split_numbers(table: Table, choice: Mapping[EntryField, int]) -> None:
-    """Raise `InvalidInput` if `1,000` may fill two columns, the second unused or optional."""
+    """Raise `InvalidInput` if `1,000` may fill two columns, the second unused or optional.
+
+    `choice` has each field's column. `bob,1,050` is always rejected. `bob,1,500` is rejected only
+    if other rows have no number in that column, or are shorter.
+    """
     fields = {index: field for field, index in choice.items()}
     shortest = min(map(len, table.rows), default=0)
     omitted = [field for index, field in fields.items() if index >= shortest]
@@ -76,9 +80,10 @@ def check_keys_are_no_row_labels(schema: RowSchema, table: Table, reader: CellRe
         return
     [key] = schema.keys
     label, first = next(iter(rows.items()))
-    for name in (
-        first if len(first) > len(schema.values[:1]) and reader.can_read(key, label) else ()
-    ):
+    has_spare_column = len(first) > (1 if schema.values else 0)
+    if not has_spare_column or not reader.can_read(key, label):
+        return
+    for name in first:
         is_field = normalize_name(str(name)) in (schema.record_names or VALUE_WORDS)
         is_likely = (
             schema.is_set or isinstance(key.abi, TextType) or list_words(str(name)) & KEY_WORDS

@@ -53,7 +53,8 @@ class AppSharer:
         files = {name: self._store.read(f"{APPS}/{name}") for name in names}
         if self._cached[0] != (height, files):
             apps = self._collect_apps(files, height)
-            self._cached = None if apps.problems else (height, files), apps
+            key = None if apps.problems else (height, files)  # a problem is tried again
+            self._cached = key, apps
         return self._cached[1]
 
     def _collect_apps(self, files: Mapping[str, bytes | None], height: int) -> TeacherApps:
@@ -82,6 +83,7 @@ class AppSharer:
                 parts = sign_standing_price(
                     self._oracle_cache, secret, price, height, scope, names_token=names_token
                 )
+                base, quote = pair
                 yield SharedPrice(
-                    *pair, price.value, price.token, price.key, names_token, dict(parts)
+                    base, quote, price.value, price.token, price.key, names_token, dict(parts)
                 )

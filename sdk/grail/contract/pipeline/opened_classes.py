@@ -10,7 +10,6 @@ Only the opening of an app reads an entry. A deploy and `verify_app` always comp
 
 from __future__ import annotations
 
-import linecache
 import warnings
 from collections.abc import Sequence
 from contextlib import suppress
@@ -41,6 +40,7 @@ from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.pipeline.pooled_compiler import describe, describe_unless_warned
 from grail.contract.pipeline.traced_app import hash_class
 from grail.contract.reflection.dependencies import UnknownDependency
+from grail.contract.reflection.source_text import read_file
 from grail.errors import InvalidInput
 from grail.runtime.code_origin import SDK, find_origin
 
@@ -77,7 +77,7 @@ class OpenedClass:
                 (code.co_qualname, files.index(code.co_filename), list(code.co_lines()))
                 for code in codes
             ]
-            texts = list(map(linecache.getlines, files))
+            texts = list(map(read_file, files))
             options = str(PACKAGE), list_size_limits(), branches.list_search_options(app)
             entry = CacheEntry("opened", (vk, versions, lines, texts, options))
             return cls([layout.app for layout in layouts], files, entry)
