@@ -9,6 +9,7 @@ import pytest
 
 import grail
 from grail.contract import shipped_cache
+from grail.contract.checks import review
 from grail.contract.circuits.key_cache import Cache
 from grail.contract.compiled import app_bytes, cache_entry, parsed_cache
 from grail.contract.pipeline import pooled_compiler
@@ -238,6 +239,18 @@ def test_a_warning_that_was_given_or_ignored_before_appears_for_each_new_process
         net.app(contract := deploy(net, app), app)
     for _ in range(2):
         with pytest.warns(UserWarning, match="only empties"):
+            net.app(contract, load(*edit))
+
+
+def test_a_flaw_that_was_reported_before_is_reported_to_each_new_process(net, load, monkeypatch):
+    edit = 'tx.require(tx.sender == self.owner, "not the owner")', "assert key > 1, key < 7"
+    monkeypatch.setattr(review, "raise_flaws", lambda _: None)  # an earlier release deployed it
+    with warnings.catch_warnings(action="ignore"):
+        contract = deploy(net, app := load(*edit))
+        pooled_compiler.describe(app)
+        net.app(contract, app)
+    for _ in range(2):
+        with pytest.warns(UserWarning, match="key < 7"):
             net.app(contract, load(*edit))
 
 
