@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import binascii
-import json
 from collections import Counter
 from collections.abc import Callable
 
@@ -15,6 +14,7 @@ from grail.user_input.text_files import decode_text
 
 def decode_json_file(raw: bytes, parse_float: Callable[[str], object] = float) -> object:
     """Decode a JSON file in any encoding of `decode_text`. Raises `InvalidInput`."""
+    import json  # `grail --help` imports this module, and must start quickly
 
     def reject_duplicate_keys(pairs: list[tuple[str, object]]) -> dict[str, object]:
         if len(mapping := dict(pairs)) < len(pairs):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import Literal
 
 from grail.errors import InvalidInput
@@ -15,6 +14,8 @@ def decode_text(raw: bytes, name: str, errors: Literal["strict", "replace"] = "s
     quotes none of the content, which may be secret. `errors="replace"` turns invalid bytes into
     U+FFFD instead, and is only safe for a file of which nothing but ASCII numbers is used.
     """
+    import json  # `grail --help` imports this module, and must start quickly
+
     try:
         return raw.decode(json.detect_encoding(raw), errors)
     except UnicodeDecodeError as exc:

@@ -83,7 +83,8 @@ def test_displays_count_btc_and_parse_back_to_zkbtc(net):
         for markup in [*render(*results, receipt), str(app.history())]:
             text = re.sub("<[^>]*>", "", markup)
             assert 10**6 in map(net.parse_units, re.findall(f"{NUMBER} BTC of zkBTC", text))
-        for text in render(*results, receipt, pool, app.state, alice.balance(), net.balances()):
+        assert all("zkBTC in BTC" in text for text in render(alice.balance()))
+        for text in render(*results, receipt, pool, app.state, net.balances()):
             assert "BTC of zkBTC" in text
             assert "sats of zkBTC" not in text
         with pytest.raises(InvalidInput):
