@@ -56,6 +56,22 @@ def test_the_card_of_several_transactions_has_their_sums(net, to):
     assert card["rows"][-1] == ["miners' fee", f"{int(receipt['fee']):,} sats"]
 
 
+def test_the_card_of_several_transactions_keeps_the_default_fee_limit(net):
+    preview = net.wallet("alice").preview_peg_out("max", fee_rate=1)
+    fee_rate = preview.units * 6 // 10 // preview.fee
+    with Served(net) as served:
+        error = served.post("card/peg-out", 400, wallet="alice", amount="max", fee_rate=fee_rate)
+    assert error["error"] == "InvalidInput"
+
+
+def test_the_card_of_several_transactions_keeps_the_users_fee_limit(net):
+    fee = net.wallet("alice").preview_peg_out("max").fee
+    with Served(net) as served:
+        card = served.post("card/peg-out", wallet="alice", amount="max", fee_limit=fee)
+        assert card["terms"]["fee_limit"] == fee
+        served.post("card/peg-out", 400, wallet="alice", amount="max", fee_limit=fee - 1)
+
+
 def test_max_leaves_no_zkbtc_and_costs_what_its_preview_says(net):
     alice, bob = net.wallet("alice"), net.wallet("bob")
     before, preview = bob.balance("sats"), alice.preview_peg_out("max", bob)

@@ -186,7 +186,7 @@ async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
     # A name can pass to a newer token before the card is sent.
     by_id = {name if name == SATS else str(labels.token(name)): n for name, n in limits.items()}
     if offer.drafts:  # the wallet checks each transaction alone, and only the fee as a sum
-        fee_limit = change.fee + change.fee // FEE_MARGIN_DIVISOR
+        fee_limit = min(change.fee + change.fee // FEE_MARGIN_DIVISOR, offer.request.fee_limit)
         part_limits = {name: str(min(units, 0)) for name, units in by_id.items()}
         request = msgspec.structs.replace(
             offer.request, balance_limits=part_limits, fee_limit=fee_limit

@@ -10,6 +10,7 @@ from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, structs
 
+from grail.apps.zkbtc.peg_out_parts import check_total_fee
 from grail.client.chain.max_amount.whole_balance import WholeBalance
 from grail.client.chain.peg_outs import draft_peg_outs
 from grail.client.liquidity.prices import format_significant
@@ -18,6 +19,7 @@ from grail.client.liquidity.terms import LiquidityTerms
 from grail.display import amount
 from grail.display.key_figures import disambiguate_figure
 from grail.draft.assembled import Assembled
+from grail.draft.fee_limit import SHARE
 from grail.errors import InvalidInput
 from grail.page.api import actions, liquidity_calls, orders, pending, swaps, wallets
 from grail.page.api.balance_rows import Row, make_reader
@@ -113,6 +115,10 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     body = structs.replace(body, amount=str(burn), sats=UNSET)
     if len(drafts) == 1:
         return Offer(body, "Peg out", names_payment=True)
+    # The card's own `fee_limit` replaces the default one, so it must not allow more.
+    check_total_fee(drafts, burn, body.fee_limit)
+    if body.fee_limit is None:
+        body = structs.replace(body, fee_limit=burn // SHARE)
     rows = [("transactions", f"{len(drafts):,}")]
     return Offer(body, "Peg out", names_payment=True, rows=rows, drafts=drafts)
 
