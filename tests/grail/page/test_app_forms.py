@@ -85,6 +85,7 @@ def previewed(tab, action, **typed):
     form.locator("output").evaluate("shown => shown.className = ''")  # not the last preview's
     form.get_by_role("button", name="Preview").click()
     expect(form.locator("output.offer, output.failed")).to_be_visible()
+    expect(form).not_to_have_attribute("aria-busy", "true")  # until then, a placeholder shows
     return form
 
 
