@@ -8,6 +8,7 @@ names a deposit and the output that pays the depositor.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from grail.apps.zkbtc.deposit import Deposit
@@ -211,9 +212,10 @@ def prove_ignoring_rules(assembled: Assembled) -> Assembled:
 
 
 def list_broken_rules(assembled: Assembled) -> list[str]:
-    """Return the names of all rules of apps and tokens that a transaction breaks."""
+    """Return the names of the rules of apps and tokens that a transaction is known to break."""
     broken_rules = set[str]()
-    _check_ignoring_rules(assembled, broken_rules)
+    with suppress(SpellIncorrect):
+        _check_ignoring_rules(assembled, broken_rules)
     return sorted(broken_rules)
 
 
@@ -226,6 +228,8 @@ def _check_ignoring_rules(assembled: Assembled, skipped_rules: set[str]) -> Chec
             if exc.rule in skipped_rules:
                 raise
             skipped_rules.add(exc.rule)
+            if exc.rule == "PortCount":  # the later rules need the coins that it has found missing
+                raise
 
 
 def _check_remaining_rules(assembled: Assembled, skipped_rules: set[str]) -> CheckedTx:
