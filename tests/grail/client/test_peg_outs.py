@@ -64,6 +64,14 @@ def test_the_card_of_several_transactions_keeps_the_default_fee_limit(net):
     assert error["error"] == "InvalidInput"
 
 
+def test_the_card_binds_a_fee_that_comes_out_of_another_wallets_payout(net):
+    net.wallet("payee")
+    with Served(net) as served:
+        card = served.post("card/peg-out", wallet="alice", amount="50000", to="payee", fee_rate=2)
+        error = served.post("peg-out", 400, **card["terms"] | {"fee_rate": 3})
+    assert error["error"] == "InvalidInput"
+
+
 def test_the_card_of_several_transactions_keeps_the_users_fee_limit(net):
     fee = net.wallet("alice").preview_peg_out("max").fee
     with Served(net) as served:

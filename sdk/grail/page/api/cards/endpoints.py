@@ -28,7 +28,7 @@ from grail.page.api.balance_rows import (
     make_reader,
 )
 from grail.page.api.cards import offers
-from grail.page.api.cards.offers import Offer
+from grail.page.api.cards.offers import FEE_MARGIN_DIVISOR, Offer
 from grail.page.api.pending import list_cancelled
 from grail.page.api.values import Change, DryRun, Rows, open_local_wallet, read_balance_limits
 from grail.payments.balance_change import SATS, BalanceChange, Drafted
@@ -54,9 +54,6 @@ OFFERS: Mapping[str, Callable[[ApiCall, Any], Awaitable[Offer]]] = {
     "apps/{app}/orders/cancel": offers.offer_order_cancellation,
 }
 """The offer of each route that spends from a user's wallet."""
-
-FEE_MARGIN_DIVISOR = 4
-"""The fee may grow by a quarter before the call is sent, as when a swap crosses further ranges."""
 
 HIGH_SLIPPAGE = 500
 """Above these basis points, the user must confirm the slippage."""
@@ -186,11 +183,8 @@ async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
     # A name can pass to a newer token before the card is sent.
     by_id = {name if name == SATS else str(labels.token(name)): n for name, n in limits.items()}
     if offer.drafts:  # the wallet checks each transaction alone, and only the fee as a sum
-        fee_limit = min(change.fee + change.fee // FEE_MARGIN_DIVISOR, offer.request.fee_limit)
         part_limits = {name: str(min(units, 0)) for name, units in by_id.items()}
-        request = msgspec.structs.replace(
-            offer.request, balance_limits=part_limits, fee_limit=fee_limit
-        )
+        request = msgspec.structs.replace(offer.request, balance_limits=part_limits)
         return _Deal(request, drafts, change, limits)
     texts = {name: str(units) for name, units in by_id.items()}
     request = msgspec.structs.replace(offer.request, balance_limits=texts)

@@ -38,6 +38,9 @@ from grail.user_input.quantities import MAX, SLIPPAGE, is_max_word
 from grail.web.api import ApiCall
 from grail.web.error_texts import Reader
 
+FEE_MARGIN_DIVISOR = 4
+"""The fee may grow by a quarter before the call is sent, as when a swap crosses further ranges."""
+
 HIGH_IMPACT_PERCENT = 3
 
 RATE_DIGITS = 5
@@ -113,12 +116,14 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
         balance = WholeBalance(wallet, call.session.zkbtc.token, b"")
         call.warnings.extend(filter(None, [balance.describe_remainder()]))
     body = structs.replace(body, amount=str(burn), sats=UNSET)
+    # The fee comes out of the payout, so only `fee_limit` binds it if another wallet is paid.
+    # That limit replaces the default one, so it must not allow more.
+    check_total_fee(drafts, burn, body.fee_limit)
+    fee = sum(draft.fee for draft in drafts)
+    allowed_fee = burn // SHARE if body.fee_limit is None else body.fee_limit
+    body = structs.replace(body, fee_limit=min(fee + fee // FEE_MARGIN_DIVISOR, allowed_fee))
     if len(drafts) == 1:
         return Offer(body, "Peg out", names_payment=True)
-    # The card's own `fee_limit` replaces the default one, so it must not allow more.
-    check_total_fee(drafts, burn, body.fee_limit)
-    if body.fee_limit is None:
-        body = structs.replace(body, fee_limit=burn // SHARE)
     rows = [("transactions", f"{len(drafts):,}")]
     return Offer(body, "Peg out", names_payment=True, rows=rows, drafts=drafts)
 
