@@ -160,11 +160,17 @@ class Layout:
         return own_enums.union(*(Layout(app).enums for app in other_apps))
 
     def may_use_enums(self, method: str) -> bool:
-        """Return whether a method, or `before`, may get a symbolic member of one of `enums`."""
+        """Return whether a method, or `before`, may get a symbolic member of one of `enums`.
+
+        Any `is` counts too. Only a class with enums may have one, and only merging can judge it.
+        """
         if self.code.has_dynamic_lookup or self.is_open:
             return True
         functions = self.code.find_called_functions(method, "before")
-        names = {name for each in functions for name in summarize_bytecode(each.__code__).names}
+        summaries = [summarize_bytecode(function.__code__) for function in functions]
+        if any("IS_OP" in summary.opnames for summary in summaries):
+            return True
+        names = {name for summary in summaries for name in summary.names}
         other_apps = get_app_fields(self.app)
         if any(Layout(other_apps[name]).enums for name in names & other_apps.keys()):
             return True

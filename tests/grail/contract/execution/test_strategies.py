@@ -65,6 +65,21 @@ def test_a_method_that_reads_an_enum_keeps_merging(read, members):
     assert Layout(app).may_use_enums("put")
 
 
+@pytest.mark.parametrize(
+    ("test", "helper"),
+    [
+        ("self.spots[0] is self.spots[0]", ""),
+        ("self._is_same()", "def _is_same(self): return self.spots[0] is self.spots[0]"),
+    ],
+)
+def test_an_unused_enum_does_not_let_an_identity_test_pass(test, helper):
+    above = f"{ABOVE}@dataclass(frozen=True)\nclass Spot:\n    x: U64 = 0\n"
+    members = f"{COLOUR}\nspots: Map[U64, Spot]\n{helper}"
+    app, _ = write_app(f"self.total = 1 if {test} else 2", above, members)
+    with pytest.raises(InvalidInput, match="identity"):
+        check_without_keys(app)
+
+
 def test_a_real_mistake_is_still_reported_at_its_line():
     app, [place] = write_app(f"{FORMATTED}\nself.total = n / 2 #!", ABOVE, COLOUR)
     with pytest.raises(InvalidInput, match=place):
