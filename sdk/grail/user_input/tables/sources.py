@@ -54,9 +54,9 @@ def read_table(data: Any, spec: TableSpec) -> Table:
         return read_csv_rows((data.line_num, cells) for cells in data)
     if hasattr(data, "items"):
         return Table.from_dict(data)
-    return read_list(
-        data.tolist() if hasattr(data, "tolist") and getattr(data, "ndim", 1) else data
-    )
+    if hasattr(data, "tolist") and getattr(data, "ndim", None) != 0:  # an array, and no scalar
+        return read_list(data.tolist())
+    return read_list(data)
 
 
 def get_file_name(data: object) -> str:
