@@ -26,7 +26,7 @@ from grail.errors import (
     Unsatisfied,
 )
 from grail.payments.pending_actions import AlreadyPaid
-from grail.wallet.coins import RENEW, Balance, Coin
+from grail.wallet.coins import Balance, Coin
 from grail.wallet.names import Labels
 from grail.wallet.rejected_amounts import get_amount_hint
 from grail.web.hints import select_page_hint
@@ -204,7 +204,7 @@ def _describe_shortfall(error: GrailError, reader: Reader, text: ErrorText) -> E
         hint = "retry or cancel those under Pending calls, or use a smaller amount"
     elif unconfirmed and unconfirmed >= (error.missing or 0):
         hint = reader.advise_waiting("send the form again")
-    elif RENEW in error.hint or "unchecked" in details or "immature" in details:
+    elif details.keys() & {"has_old_coins", "unchecked", "immature"}:
         hint = text.hint
     elif error.token != "sats":  # noqa: S105 -- not a password
         hint = "use a smaller amount, or get more of this token first"
