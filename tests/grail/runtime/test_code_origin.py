@@ -52,7 +52,6 @@ OTHER_PURPOSES = {
     "commands/shared_options.py": {"grail.connection.connection"},
     "contract/datatypes/declarations/type_hints.py": {"grail"},
     "verification/objects.py": {"grail"},
-    "web/hints.py": {"grail."},  # a word in a hint's text
 }
 
 

@@ -12,7 +12,6 @@ import pytest
 
 import grail
 from grail import I64, SATS, U64, U128, Map, Owner, Set, Token, action
-from grail.client.guards.name_clashes import AppWarning
 from grail.errors import InvalidInput, NotOnThisNetwork
 from grail.simulation.cheats import minting
 from grail.types import MAX_MONEY
@@ -308,9 +307,10 @@ def test_set_keeps_the_fields_that_it_is_not_given(sim, name):
     assert app.state.fields[name]["alice"] == (None, 1, (-1, 12))
 
 
-def test_set_warns_of_a_guessed_column(sim, store):
-    with pytest.warns(AppWarning, match="time"):
+def test_set_rejects_a_column_that_it_would_have_to_guess(sim, store):
+    with pytest.raises(InvalidInput) as caught:
         sim.set(store, credit=io.StringIO("time,address\n5,bob\n"))
+    assert caught.value.error_code == "ambiguous_column"
 
 
 def test_funding_many_wallets_counts_each_supply_at_most_once(sim, store):
