@@ -78,21 +78,31 @@ def _is_data_row(row: Sequence[str]) -> bool:
     return any(map(_is_data, row))
 
 
+def _find_data_start(sample: Sequence[Sequence[str]], are_data: Sequence[bool]) -> int:
+    """Return the first row that is neither a title nor a part of the header."""
+    # One row with a date may still be a title, such as `Exported,2025-03-14`.
+    start = next((n for n in range(len(sample)) if all(are_data[n : n + 2])), len(sample))
+    first = next((n for n in range(start) if cells.is_number(sample[n][0])), start)
+    # In a single column, a word below a number is a faulty price, unless it names the prices.
+    rows = sample[first : start + 1]
+    return start if any(len(row) > 1 or find_price_keyword(row[0]) for row in rows) else first
+
+
 def _split_header(source: Table) -> Table:
     """Split off the header, and the titles around it. They have no numbers and no dates."""
     is_comment = [row[0].startswith(("# ", "```")) for row in source.rows]
     source = source.select_rows(n for n in range(len(is_comment)) if not is_comment[n])
     sample = source.rows[:SAMPLE_ROWS]
     are_data = list(map(_is_data_row, sample))
-    # One row with a date may still be a title, such as `Exported,2025-03-14`.
-    start = next((n for n in range(len(sample)) if all(are_data[n : n + 2])), len(sample))
-    text_rows = [n for n in range(start) if not are_data[n]]
+    text_rows = [n for n in range(_find_data_start(sample, are_data)) if not are_data[n]]
     if not text_rows:
         is_numbered = sample and len(sample[0]) > 2 and is_row_numbering(filter(None, sample[0]))
         return source.split_header([0], bool) if is_numbered else source
     table = source.split_header(reversed(text_rows), lambda name: bool(find_price_keyword(name)))
     head = [name for [name] in table.labels]
-    further_rows = {source.numbers[n]: sample[n] for n in text_rows}
+    # One name has no second row, so a faulty price follows. `ETH price 2024` is only a title.
+    is_single_name = len(head) == 1 and not any(map(cells.is_number, re.split("[ =]", head[0])))
+    further_rows = {} if is_single_name else {source.numbers[n]: sample[n] for n in text_rows}
     table = table.select_rows(
         n
         for n, row in enumerate(table.rows)

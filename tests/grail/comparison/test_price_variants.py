@@ -304,3 +304,15 @@ def test_a_count_and_a_price_are_not_joined_into_one_number():
 def test_a_frames_row_is_named_by_its_plain_index():
     with pytest.raises(InvalidInput, match=r"index 2065\)"):
         read(pd.Series([1, -1, 2], [7, 2065, 9]))
+
+
+@pytest.mark.parametrize("cell", ["error", "inf", "about 101.5"])
+@pytest.mark.parametrize("above", ["price", "Report\nClose", "price\n100", "ETH\n100", "100"])
+def test_a_faulty_price_at_the_top_of_a_single_column_is_rejected(above, cell):
+    with pytest.raises(InvalidInput, match=f"line {len(above.splitlines()) + 1}.*{cell}"):
+        read(f"{above}\n{cell}\n102\n103")
+
+
+@pytest.mark.parametrize("above", ["2024\nprice", "ETH price 2024\nvalue", "Report\nMarch 2025"])
+def test_a_title_with_a_number_above_a_single_column_is_skipped(above):
+    assert read(f"{above}\n102\n103").path == [102, 103]
