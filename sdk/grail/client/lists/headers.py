@@ -9,6 +9,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 from difflib import get_close_matches
+from itertools import takewhile
 
 from grail.client.lists.cells import CellReader
 from grail.client.lists.column_names import has_header_word, is_list_name, is_usual_name
@@ -34,9 +35,9 @@ _DATA = re.compile(r"(?i)\W*\d.*|#.+|n/?a|nan|none|null|nil|tb[adc]|todo|unknown
 def split_header(schema: RowSchema, table: Table, reader: CellReader) -> Table:
     """Split the header off the rows of CSV, if they have one."""
     sample = table.rows[:SAMPLE_ROWS]
-    are_entries = (_may_be_entry(schema, cells, reader) for cells in sample)
-    count = next((row for row, is_entry in enumerate(are_entries) if is_entry), len(sample))
-    candidates = [row for row in range(count) if _may_be_header(schema, sample[row])]
+    rows = range(_count_titles(schema, sample, reader), len(sample))
+    above_entries = takewhile(lambda row: not _may_be_entry(schema, sample[row], reader), rows)
+    candidates = [row for row in above_entries if _may_be_header(schema, sample[row])]
     return table.split_header(
         candidates, lambda name: has_header_word(schema, name) + is_usual_name(schema, name)
     )
@@ -78,6 +79,28 @@ def _list_typed_cells(schema: RowSchema, cells: Sequence[str]) -> list[tuple[Ent
     return [(field, cell) for field, cell in pairs if not isinstance(field.value_type, TextType)]
 
 
+def _count_titles(schema: RowSchema, rows: Sequence[Sequence[str]], reader: CellReader) -> int:
+    """Count the rows above the header of a single column.
+
+    A title such as `Round 2` is as wide as an entry, so only a header below it tells them apart.
+    """
+    field, *others = schema.columns
+    if others or field.children:
+        return 0
+    for row, cells in enumerate(rows):
+        if not _may_be_entry(schema, cells, reader) and _may_be_header(schema, cells):
+            # A title may look like a header too, as `Exported,2025-04-11` does.
+            return row + any(
+                len(below) == 1
+                and is_usual_name(schema, below[0])
+                and not _may_be_entry(schema, below, reader)
+                for below in rows[row + 1 : row + 2]
+            )
+        if any(_ADDRESS.match(cell) or reader.can_read(field, cell) for cell in cells if cell):
+            break
+    return 0
+
+
 def _may_be_entry(schema: RowSchema, cells: Sequence[str], reader: CellReader) -> bool:
     filled = list(filter(None, cells))
     if not filled or _names_fields(schema, cells):
@@ -104,6 +127,10 @@ def _may_be_entry(schema: RowSchema, cells: Sequence[str], reader: CellReader) -
     are_valid = [reader.can_read(field, cell) for field, cell in typed_cells]
     if any(are_valid):
         return all(are_valid) or not all(are_named)  # a wallet may be called "owner"
+    has_only_owners = all(field.abi is OWNER for field, _ in typed_cells)
+    plain_cells = (cell for cell in cells if not any(map(str.isdigit, cell)))
+    if has_only_owners and not any(has_header_word(schema, cell) for cell in plain_cells):
+        are_named = [False] * len(typed_cells)  # `user 7` may be a mistyped wallet
     return any(
         not is_named and _may_be_mistyped(field, cell)
         for (field, cell), is_named in zip(typed_cells, are_named, strict=True)

@@ -143,3 +143,45 @@ def test_a_name_that_suggests_amounts_does_not_refuse_a_column_of_texts():
     alice = grail.simulate().wallet("alice")
     club = alice.deploy(Club, members=[], prizes=io.StringIO("prize,rank\ngold,1"))
     assert club.state.prizes == {"gold": 1}
+
+
+class Raffle(grail.PooledApp):
+    guests: Set[Owner] = Set()
+    tickets: Set[U64] = Set()
+
+    @grail.action
+    def enter(self, tx, ticket: U64):
+        self.guests.add(tx.sender)
+        self.tickets.add(ticket)
+
+
+@pytest.fixture(scope="module")
+def read_set():
+    sim = grail.simulate()
+    sim.wallet("bob")
+    app = sim.wallet("alice").deploy(Raffle)
+
+    def read(field, text):
+        with sim.undo():
+            sim.set(app, **{field: io.StringIO(text)})
+            return sorted(map(str, getattr(app.state, field)))
+
+    return read
+
+
+@pytest.mark.parametrize(
+    "title", ["Round 2", "2025-04-11", "# Exported: 2025-04-11\n# Source: X", "Holders of May 2025"]
+)
+def test_a_title_with_a_number_above_a_sets_header_is_skipped(read_set, title):
+    assert read_set("guests", f"{title}\nWallet Address\nalice\nbob") == ["alice", "bob"]
+    assert read_set("tickets", f"{title}\nid\n11\n12") == ["11", "12"]
+
+
+def test_a_title_of_two_cells_above_a_sets_header_is_skipped(read_set):
+    assert read_set("tickets", "Exported,2025-04-11\nid\n11\n12") == ["11", "12"]
+
+
+@pytest.mark.parametrize("first", ["user 7", "Round 2", "bob\naddress", f"{ETHEREUM}\naddress"])
+def test_a_sets_first_line_that_may_be_a_member_is_not_skipped(read_set, first):
+    with pytest.raises(InvalidInput, match=r"line [12]"):
+        read_set("guests", f"{first}\nalice")
