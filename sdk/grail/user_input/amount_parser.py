@@ -57,6 +57,9 @@ MAX_PRICE_ROUNDING = Fraction(1, 10_000)
 _MAX_TYPED_DECIMALS = 200
 """No valid number has more: it has under 100 characters, and an exponent of at least -99."""
 
+_AMOUNT_HINT = 'write it as in "1.5 USD", "0.01 BTC" or "100 units"'
+_PRICE_HINT = 'write a price as in "65000 USD per BTC"'
+
 
 class ParsedAmount(NamedTuple):
     """Smallest units, and their token: zkBTC also for plain sats, and None for `100 units`."""
@@ -65,11 +68,10 @@ class ParsedAmount(NamedTuple):
     token: App | None
 
 
-def read_amount_text(text: object) -> AmountText:
+def read_amount_text(text: object, hint: str = _AMOUNT_HINT) -> AmountText:
     """Split a user's amount. Raises `InvalidInput` unless it has a number and a unit."""
     written = split_amount(text)
     if written is None:
-        hint = 'write it as in "1.5 USD", "0.01 BTC" or "100 units"'
         raise InvalidInput(
             f"got {as_given(text)}, expected a string with a number and its unit",
             hint=TOO_LARGE_HINT if isinstance(text, str) and is_huge_number(text) else hint,
@@ -179,7 +181,8 @@ def parse_price(
     finer = replace(denomination, decimals=denomination.decimals + PRICE_DECIMALS)
     if may_round and (rounded := _round_price(number, finer, base_scale)):
         return ParsedPrice(rounded, base, quote)
-    value, remainder = divmod(finer.parse_number(number), base_scale)
+    units = finer.parse_number(number, per=text.partition(" per ")[2])
+    value, remainder = divmod(units, base_scale)
     if remainder:
         hint = "round the price"
         if may_round:
@@ -192,7 +195,8 @@ def parse_price(
 
 def find_price_token(labels: Labels, text: str, pair: Collection[App]) -> Asset:
     """Return the token in which a price counts: USD for "70000 USD". Raises `InvalidInput`."""
-    unit = read_amount_text(text.partition(" per ")[0] if isinstance(text, str) else text)
+    worth = text.partition(" per ")[0] if isinstance(text, str) else text
+    unit = read_amount_text(worth, _PRICE_HINT)
     return parse_amount(labels, replace(unit, number="1"), pair).token
 
 
@@ -205,11 +209,12 @@ def parse_exchange_rate(labels: Labels, text: str, sold: App, bought: App) -> Fr
     base = sold if quote == bought else bought
     number, _, base_scale, _, denomination = _resolve_price(labels, text, base)
     finest = replace(denomination, decimals=denomination.decimals + _MAX_TYPED_DECIMALS)
-    price = Fraction(finest.parse_number(number), base_scale * 10**_MAX_TYPED_DECIMALS)
+    units = finest.parse_number(number, per=text.partition(" per ")[2])
+    price = Fraction(units, base_scale * 10**_MAX_TYPED_DECIMALS)
     if quote is None or price <= 0:
         raise InvalidInput(
             f"got {as_given(text)}, expected a price above 0 that names its token",
-            hint='write a price as in "65000 USD per BTC"',
+            hint=_PRICE_HINT,
         )
     return price if base == sold else 1 / price
 
@@ -219,7 +224,7 @@ def _resolve_price(
 ) -> tuple[str, App, int, App | None, Denomination]:
     """Return a price's number, its base and the units that it is for, and its quote's unit."""
     worth, _, base_name = text.partition(" per ")
-    written = read_amount_text(worth)
+    written = read_amount_text(worth, _PRICE_HINT)
     if base_name:
         one = read_amount_text(f"1 {base_name}")
         if not one.raw and labels.known(one.unit) == labels.zkbtc:
@@ -232,7 +237,7 @@ def _resolve_price(
     if base is None or base == quote:
         raise InvalidInput(
             f"got {as_given(text)}, expected a price with two different tokens",
-            hint='write a price as in "65000 USD per BTC"',
+            hint=_PRICE_HINT,
         )
     return written.number, base, base_scale, quote, denomination
 

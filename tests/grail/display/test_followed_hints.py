@@ -15,6 +15,7 @@ from grail.apps.pool.rules import Pool
 from grail.client.arguments.call_options import read_slippage
 from grail.commands.amounts import split_token_amount
 from grail.errors import InvalidInput, Refused
+from grail.user_input.amount_parser import parse_exchange_rate, parse_price
 from grail.user_input.quantities import whole
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
@@ -182,3 +183,30 @@ def test_the_warning_of_a_loose_limit_offers_a_tight_one(sim, alice, size, keywo
 @pytest.mark.parametrize("unit", ["shares", "sat/vB", "blocks"])
 def test_a_ratio_is_not_rounded_up_to_one(unit):
     assert list_offers(get_hint(whole, 0.5, unit)) == []
+
+
+@pytest.mark.parametrize("text", ["1,880 usd", "1,880 USD"])
+def test_both_readings_of_a_comma_are_offered_as_a_form_takes_them(sim, text):
+    offers = list_offers(get_hint(sim.parse_units, text))
+    assert [sim.parse_units(offer) for offer in offers] == [1_880_000, 1_880 * 10**6]
+    assert [offer for offer in offers if "_" in offer] == []
+
+
+@pytest.mark.parametrize(("base", "scale"), [("EUR", 1), ("units of EUR", 10**6)])
+def test_both_readings_of_a_prices_comma_keep_its_base(sim, base, scale):
+    text = f"59,900 USD per {base}"
+    rates = [Fraction("59.9") * scale, 59_900 * scale]
+    pair = sim.token("EUR"), sim.token("USD")
+    offers = list_offers(get_hint(parse_price, sim.world.labels, text, None))
+    assert [parse_price(sim.world.labels, offer, None).value / 10**8 for offer in offers] == [
+        *map(float, rates)
+    ]
+    offers = list_offers(get_hint(parse_exchange_rate, sim.world.labels, text, *pair))
+    assert [parse_exchange_rate(sim.world.labels, offer, *pair) for offer in offers] == rates
+
+
+def test_a_price_without_a_unit_is_only_offered_prices(sim):
+    pair = sim.zkbtc, sim.token("USD")
+    [offer] = list_offers(get_hint(parse_exchange_rate, sim.world.labels, "59,900", *pair))
+    assert parse_exchange_rate(sim.world.labels, offer, *pair) > 0
+    assert list_offers(get_hint(parse_price, sim.world.labels, "59,900", sim.zkbtc)) == [offer]
