@@ -14,6 +14,7 @@ from grail.bitcoin.script import Op
 from grail.bitcoin.tx import Tx
 from grail.display import Cell, Html, amount, tag, transfers
 from grail.display.amounts import (
+    BTC,
     DenominatedDict,
     Denominations,
     attach_denominations,
@@ -118,12 +119,13 @@ class Flow:
         """Return the flow as people see it: see `Denominations.for_display`."""
         return self.with_btc() if self.denominations.decimals else self
 
-    def with_btc(self) -> Flow:
-        """Return the flow with zkBTC counted in BTC."""
-        tokens = self.denominations.with_btc()
+    def with_btc(self, name: str = "zkBTC") -> Flow:
+        """Return the flow with zkBTC counted in BTC, under a name that no other token has."""
+        tokens = Denominations({**self.denominations.decimals, name: BTC.decimals})
 
         def convert(part: Part) -> Part:
-            return replace(part, charms=attach_denominations(part.charms, tokens))
+            charms = {name if key == "zkBTC" else key: n for key, n in part.charms.items()}
+            return replace(part, charms=attach_denominations(charms, tokens))
 
         spent = tuple(map(convert, self.spent))
         return replace(self, spent=spent, made=tuple(map(convert, self.made)))

@@ -35,6 +35,10 @@ def read_balances(served, wallet):
     return {name: units.get(name, 0) for name in BALANCES} | {"sats": int(report["sats"])}
 
 
+def read_numbers(text):
+    return [int(number.replace(",", "")) for number in re.findall(r"\d[\d,]*", text)]
+
+
 def check_contract(served, card, receipt, before, after):
     """The balances have moved as the receipt says, and within the card's limits."""
     labels = served.net.session.labels
@@ -147,6 +151,38 @@ def test_a_card_includes_and_limits_the_split_of_a_coin_with_many_tokens(net):
     assert changes == {name: int(units) for name, units in card["balance_changes"].items()}
     total_fee = int(re.match(r"[\d,]+", card["rows"][-1][1])[0].replace(",", ""))
     assert f"{total_fee - int(receipt['fee']):,} sats" in note
+    assert receipt["balance_changes"] == card["balance_changes"]
+    assert receipt["sats_rows"] == card["sats_rows"][:-1]
+    assert read_numbers(receipt["rows"][-1][1]) == [total_fee, total_fee - int(receipt["fee"])]
+
+
+def test_a_peg_outs_card_shows_the_payout_after_the_fee(net):
+    play_provider.deploy_pool(net, "v2")
+    with Served(net) as served:
+        card = served.post("card/peg-out", wallet="tom", sats="60000")
+        to_other = served.post("card/peg-out", wallet="tom", sats="max", to="alice")
+        receipt = served.post("peg-out", **card["terms"])
+    rows = dict(card["rows"])
+    minimum = 60_000 - card["terms"]["fee_limit"]
+    assert read_numbers(rows["tom gets"]) == [int(receipt["balance_changes"]["sats"])]
+    assert read_numbers(rows["at least"]) == [minimum]
+    assert read_numbers(card["summary"]) == [60_000, minimum]
+    assert "tom gets" not in dict(to_other["rows"])
+
+
+@pytest.mark.parametrize(("is_name_taken", "unit"), [(False, "BTC"), (True, "BTC of zkBTC")])
+def test_a_card_and_its_receipt_count_zkbtc_in_one_unit(net, is_name_taken, unit):
+    play_provider.deploy_pool(net, "v2")
+    if is_name_taken:
+        net.wallet("alice").issue(1_000, "BTC")
+    wish = {"wallet": "tom", "give": "zkBTC", "get": "USD", "amount": "1000000", "in_btc": True}
+    with Served(net) as served:
+        card = served.post("card/swap", **wish)
+        receipt = served.post("swap", **card["terms"])
+    rows = dict(card["rows"])
+    assert rows["tom pays"] == f"0.01 {unit}"
+    assert rows["swap fee"].startswith(f"0.00003 {unit} (")
+    assert f"{rows['tom pays']} and got {rows['tom gets']}" in receipt["summary"]
 
 
 def test_an_update_does_not_keep_a_removal_whose_position_has_grown(net):

@@ -47,6 +47,7 @@ def test_the_author_places_follows_and_cancels_limit_orders(net, tab):
         expect(form.get_by_label("For at least")).to_have_text("0.01")
         form.get_by_role("button", name="Place order").click()
         expect(form.locator("output.done")).to_contain_text("Placed: ")
+        expect(form.locator("output.done")).not_to_contain_text("of zkBTC")  # as on its card
         expect(orders).to_contain_text("Open")
 
         form.get_by_label("Flip").click()

@@ -250,6 +250,16 @@ def interrupt_peg_in(served):
     return deposit, list_pending(served)["peg"]
 
 
+def test_a_pending_peg_out_shows_the_payout_that_its_receipt_has(served):
+    served.net.mint(served.net.zkbtc, 100_000, served.net.wallet("bob"))
+    served.net.mine()
+    with outage(served):
+        served.post("peg-out", 503, "out", wallet="bob", sats="60000")
+    call = list_pending(served)["out"]
+    receipt = press(served, "retry", call)
+    assert f"gets {int(receipt['balance_changes']['sats']):,} sats" in call["summary"]
+
+
 def test_a_peg_in_can_be_retried_but_not_cancelled(served):
     _, call = interrupt_peg_in(served)
     assert call["cancel"] is None

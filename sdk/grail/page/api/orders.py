@@ -25,6 +25,7 @@ from grail.client.orders.terms import OrderTerms
 from grail.client.orders.views import PlacedOrder, State
 from grail.display import amount
 from grail.errors import GrailError, InvalidInput
+from grail.page.api.balance_rows import make_reader
 from grail.page.api.values import (
     Amount,
     AmountInput,
@@ -231,8 +232,12 @@ async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
     with suppress(GrailError):  # it has paid, so it must get its receipt
         # A repeat has the first call's limit, and not that of `terms`.
         if (order := (await desk.status(receipt)).order) is not None:
-            sold = amount(order.amount_in, terms.direction.sold)
-            bought = amount(order.least, terms.direction.bought)
+            reader = make_reader(call, in_btc=body.in_btc)
+            sold_unit, bought_unit = (
+                reader.get_unit(token.name) if body.in_btc else token
+                for token in (terms.direction.sold, terms.direction.bought)
+            )
+            sold, bought = amount(order.amount_in, sold_unit), amount(order.least, bought_unit)
             api_receipt.summary = f"an order to sell {sold} for at least {bought}"
             expiry = f"with block {order.expires:,}"
             api_receipt.rows = [("expires", expiry), ("tip", amount(order.tip)), *api_receipt.rows]

@@ -174,7 +174,7 @@ def summarize_call(session: Session, job: Outgoing) -> str:
     if flow is None or not owner:
         return title
     flow = flow.for_display()
-    changes = flow.gets(owner, job.fee)
+    changes = flow.gets(owner, 0 if flow.is_fee_deducted(owner) else job.fee)
     recipients = sorted(
         {part.whose for part in flow.made} - {part.whose for part in flow.spent} - {NOBODY, owner}
     )

@@ -290,13 +290,18 @@ def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Re
     limits = {**deal.limits, SATS: gets[SATS]}
     if SATS in offer.limits:
         limits[SATS] -= offer.gets[SATS] - offer.limits[SATS]
+    is_fee_deducted = offer.max_deducted_fee is not None and gets[SATS] > 0
+    if is_fee_deducted:
+        gets[SATS] -= change.fee
+        limits[SATS] = max(limits[SATS] - (offer.max_deducted_fee or 0), 0)
     card.terms = _to_terms(deal.request)
     amount_rows = [*iter_amount_rows(payer, gets, limits, reader)]
-    if 0 < gets[SATS] <= change.token_output_sats:  # as the tip of a cancelled order
+    is_in_token_output = 0 < gets[SATS] <= change.token_output_sats  # as a cancelled order's tip
+    if is_fee_deducted or is_in_token_output:
         sats = amount(gets[SATS])
+        remark = "after the fee" if is_fee_deducted else "in a token output"
         amount_rows = [
-            (label, f"{text}, in a token output" if text == sats else text)
-            for label, text in amount_rows
+            (label, f"{text}, {remark}" if text == sats else text) for label, text in amount_rows
         ]
     card.rows = [
         *amount_rows,

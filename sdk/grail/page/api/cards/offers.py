@@ -56,6 +56,7 @@ class Offer:
     - `limits`: the worst amounts that `request` accepts. Any other amount is fixed by the draft.
     - `is_exact`: whether the route accepts only the drafted changes, without a margin for the fee.
     - `drafts`: the transactions, if a dry run would show only the first of several.
+    - `max_deducted_fee`: the limit of the miners' fee, if that comes out of a payout.
     - `sat_value`: the name of a token, and the units of it that one sat is worth.
     - `fits`: whether an earlier request still stands for the user's words, such as "50%".
     - `details`: further fields of the card.
@@ -71,6 +72,7 @@ class Offer:
     numbers: Mapping[str, int] = field(default_factory=dict)
     is_exact: bool = False
     drafts: Sequence[Assembled] = ()
+    max_deducted_fee: int | None = None
     sat_value: tuple[str, Fraction] | None = None
     fits: Callable[[Any], bool] = lambda _: True
     details: dict[str, Any] = field(default_factory=dict)
@@ -122,10 +124,10 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     fee = sum(draft.fee for draft in drafts)
     allowed_fee = burn // SHARE if body.fee_limit is None else body.fee_limit
     body = structs.replace(body, fee_limit=min(fee + fee // FEE_MARGIN_DIVISOR, allowed_fee))
-    if len(drafts) == 1:
-        return Offer(body, "Peg out", names_payment=True)
-    rows = [("transactions", f"{len(drafts):,}")]
-    return Offer(body, "Peg out", names_payment=True, rows=rows, drafts=drafts)
+    offer = Offer(body, "Peg out", names_payment=True, max_deducted_fee=body.fee_limit)
+    if len(drafts) > 1:
+        offer.rows, offer.drafts = [("transactions", f"{len(drafts):,}")], drafts
+    return offer
 
 
 async def offer_cancellation(_: ApiCall, body: pending.CancelRequest) -> Offer:
