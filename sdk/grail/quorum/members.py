@@ -115,7 +115,7 @@ class Survey:
                 hint="check your connection, or ask an operator for a newer invite",
             )
         tally = f"{self.attested_count} of {len(self.members)} operators are attested"
-        tally += f", and {self.roster.quorum} are needed"
+        tally += f", and {self.roster.quorum} {'is' if self.roster.quorum == 1 else 'are'} needed"
         faulty = [member for member in self.members if member.verdict not in (ATTESTED, SILENT)]
         if faulty:
             rule = Counter(member.verdict for member in faulty).most_common(1)[0][0]

@@ -146,6 +146,10 @@ def test_a_report_says_how_many_and_names_who():
     assert len(error.replies) == 16
 
 
+def test_a_quorum_of_one_is_reported_in_the_singular():
+    assert "1 is needed" in str(Report().failure("voted", 0, 1))
+
+
 def test_a_report_takes_the_rule_of_most_refusals_when_they_made_it_impossible():
     report = Report()
     for operator in range(16):
