@@ -98,7 +98,7 @@ def test_an_unknown_value_has_its_reason_as_text(served):
     assert "<b>no data" not in html
 
 
-@pytest.mark.parametrize("typed", ["999.99", " 999,99 USD ", "999.99 USD per GOLD"])
+@pytest.mark.parametrize("typed", ["999.99", " 999,99 USD ", "999.99 usd", "999.99 USD per GOLD"])
 def test_a_price_is_read_as_people_type_it(served, typed):
     result = served.post("apps/SHOP/price", wallet="olga", price=typed, unit="USD per GOLD")
     assert [price["number"] for price in result["prices"]] == [999.99]

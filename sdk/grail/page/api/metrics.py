@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 
 from msgspec import Struct
 
@@ -117,4 +118,5 @@ def _add_unit(price: str, unit: str) -> str:
     if not unit or "per" in price.split():
         return price
     quote = unit.partition(" per ")[0]
-    return f"{price.strip().removesuffix(quote).rstrip()} {unit}"
+    number = re.sub(rf"{re.escape(quote)}$", "", price.strip(), flags=re.IGNORECASE)
+    return f"{number.rstrip()} {unit}"
