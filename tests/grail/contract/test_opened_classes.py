@@ -232,6 +232,42 @@ def test_a_class_that_reads_its_environment_always_compiles(net, load, monkeypat
         net.app(contract, app)
 
 
+@pytest.mark.parametrize(
+    ("owner", "expression"),
+    [
+        (grail, "grail.MOST"),
+        (grail, "helpers.sdk.MOST"),
+        (grail.PooledApp, "self.MOST"),
+        (grail.errors, "grail.errors.MOST"),
+        (grail.I64, "grail.I64.MOST"),
+        (grail.action, "action.MOST"),
+    ],
+    ids=["module", "alias", "base class", "submodule", "class", "function"],
+)
+def test_a_constant_that_is_set_on_the_sdk_counts(net, load, monkeypatch, owner, expression):
+    monkeypatch.setattr(owner, "MOST", 500, raising=False)
+    app = load('helpers.LIMITS["most"]', expression)
+    sys.modules["opened_helpers"].sdk = grail
+    net.app(contract := deploy(net, app), app)
+    monkeypatch.setattr(owner, "MOST", 501)
+    with pytest.raises(InvalidInput, match=OTHER_CLASS):
+        net.app(contract, app)
+
+
+def test_an_entry_does_not_depend_on_which_parts_of_the_sdk_are_loaded(
+    net, load, work, monkeypatch
+):
+    importlib.import_module("grail.keeper")
+    text = APP.replace("helpers.charge(sats)", "grail.isqrt(sats) + self.keeper")
+    app = load("    owner: Owner\n", "    owner: Owner\n    keeper: U64 = 1\n", text)
+    net.app(contract := deploy(net, app), app)
+    work.clear()
+    for name in ("isqrt", "keeper"):
+        monkeypatch.delitem(vars(grail), name)
+    net.app(contract, app)
+    assert "compile" not in work
+
+
 def test_a_warning_that_was_given_or_ignored_before_appears_for_each_new_process(net, load):
     edit = "return self.tips.after(0, 99)", "return self.tips[0]"  # `del` now keeps the key
     with warnings.catch_warnings(action="ignore"):

@@ -242,6 +242,13 @@ def test_a_constant_that_changes_after_the_definition_counts():
     assert deploy(app)[0]
 
 
+def test_a_constant_that_is_set_on_the_sdk_counts(monkeypatch):
+    for count in (2, 20):
+        monkeypatch.setattr(grail, "COUNT", count, raising=False)
+        app = write_app("for i in range(grail.COUNT): tx.emit('Step', n=n)", "import grail")[0]
+        assert bool(deploy(app)[0]) == (count == 20)
+
+
 def test_a_constant_that_the_forecast_rounds_warns_on_every_run():
     for _ in range(2):
         app = write_app(

@@ -24,7 +24,11 @@ from types import (
 from typing import Any, NamedTuple
 
 from grail.contract.reflection import source
-from grail.contract.reflection.instructions import list_code_parts, summarize_bytecode
+from grail.contract.reflection.instructions import (
+    AttributePath,
+    list_code_parts,
+    summarize_bytecode,
+)
 from grail.contract.reflection.source_text import unwrap_code
 from grail.runtime.code_origin import LANGUAGE, SDK, Origin, find_module_origin
 
@@ -87,7 +91,7 @@ class _DependencyWalk:
         self._numbers: dict[int, int] = {}
         self._values: list[object] = []
         self._deferred: list[tuple[str, object, object]] = []
-        """Methods of the app and members of modules. Each counts once a function names it."""
+        """Methods of the app, and members of modules and the SDK. Each counts once it is named."""
 
     def run(self, roots: list[object]) -> Dependencies:
         hasher = hashlib.sha256()
@@ -119,7 +123,9 @@ class _DependencyWalk:
         if isinstance(value, ModuleType):
             if self._is_authors(value.__name__) and "__getattr__" in vars(value):
                 raise UnknownDependency(value.__name__)
-            if find_module_origin(value.__name__) not in SDK:
+            if find_module_origin(value.__name__) in SDK:
+                self._defer_sdk_attributes(value)
+            else:
                 self._deferred += [(name, value, member) for name, member in vars(value).items()]
             return value.__name__
         if isinstance(value, FunctionType):
@@ -135,6 +141,25 @@ class _DependencyWalk:
                 raise UnknownDependency(value.__name__)
             return value.__name__, value.__self__
         return type(value), self._describe_state(value)
+
+    def _defer_sdk_attributes(self, owner: ModuleType | type | FunctionType) -> None:
+        """The compiler's hash misses what an author has set, as with `grail.FEE = 30`."""
+        # A package gets its submodules and its lazy exports only once the process has used them.
+        is_lazy = isinstance(owner, ModuleType) and "__dir__" in vars(owner)
+        lazy_names = dir(owner) if is_lazy else ()
+        self._deferred += [
+            (name, owner, member)
+            for name, member in list(vars(owner).items())  # another thread may import
+            if not name.startswith("__") and name not in lazy_names and self._may_be_authors(member)
+        ]
+
+    def _may_be_authors(self, member: object) -> bool:
+        """Return whether a member of the SDK is data, or a module or a method of the author."""
+        if isinstance(member, ModuleType):
+            return source.is_user_module(member.__name__, self._modules)
+        if function := source.unwrap_function(member):
+            return source.is_user_module(function.__module__, self._modules)
+        return not hasattr(type(member), "__get__")
 
     def _is_authors(self, module: str) -> bool:
         """Return False for the SDK and stateless parts of Python. Raises for any other library."""
@@ -161,6 +186,8 @@ class _DependencyWalk:
                 is_harmless = code.co_name in _HARMLESS_FUNCTIONS or code.co_name.startswith("_")
                 if module in _INTROSPECTING_MODULES and not is_harmless:
                     raise UnknownDependency(code.co_name)
+                if find_module_origin(module) in SDK:
+                    self._defer_sdk_attributes(function)
                 return module, code.co_qualname, cells
             _check_readable(function, code)
             self._functions.append(function)
@@ -171,13 +198,17 @@ class _DependencyWalk:
         scope = vars(builtins) | function.__globals__
         variables = tuple((name, scope[name]) for name in summary.globals if name in scope)
         defaults = function.__defaults__, function.__kwdefaults__
-        return function.__name__, code, cells, variables, defaults, vars(function)
+        sdk_members = tuple(_iter_sdk_members(function, summary.paths))
+        return function.__name__, code, cells, variables, sdk_members, defaults, vars(function)
 
     def _describe_class(self, class_: type) -> object:
         if not self._is_authors(class_.__module__):
             # `exec` and `make_dataclass` give the author's classes one of Python's modules.
             if class_.__module__ in {"abc", "builtins", "types"} and _is_made_at_run_time(class_):
                 raise UnknownDependency(class_.__name__)
+            for base in class_.__mro__:
+                if find_module_origin(base.__module__) in SDK:
+                    self._defer_sdk_attributes(base)
             return self._name_foreign(class_.__module__, class_.__qualname__)
         if isinstance(class_, ABCMeta) and class_ not in self._app.__mro__:
             raise UnknownDependency(class_.__name__)  # `isinstance` reads its hidden registry
@@ -222,6 +253,16 @@ class _DependencyWalk:
         if isinstance(value, Iterator) or isinstance(reduced := value.__reduce_ex__(4), str):
             raise UnknownDependency(kind.__qualname__)
         return attributes, reduced[1:3], *(tuple(items or ()) for items in reduced[3:5])
+
+
+def _iter_sdk_members(function: FunctionType, paths: Iterable[AttributePath]) -> Iterator[object]:
+    """Yield what paths such as `grail.U64` and `grail.errors.Refused` take from the SDK."""
+    for name, *attributes in paths:
+        value = source.resolve_name(function, name)
+        if isinstance(value, ModuleType) and find_module_origin(value.__name__) in SDK:
+            while attributes and isinstance(value, ModuleType):
+                value = getattr(value, attributes.pop(0), None)
+            yield value
 
 
 def _check_readable(function: FunctionType, code: CodeType) -> None:
