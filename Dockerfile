@@ -1,8 +1,9 @@
 # JupyterLab with this project's notebooks, and a whole network to run them on:
 #     docker build -t grail .
 #     docker run -p 127.0.0.1:8888:8888 grail
-# BASE is Debian 13, whose Rust is the oldest that the crate builds with.
 ARG BASE=debian:trixie-slim
+# Debian's own Rust is too old for the crate, so rustup installs this one.
+ARG RUST=1.100.1
 # A folder with what a clone has compiled already; `make docker` fills one, and saves half an hour.
 ARG READY=docker
 
@@ -40,13 +41,16 @@ WORKDIR /src
 ARG READY
 COPY ${READY} /ready
 RUN if [ ! -f /ready/_native.abi3.so ]; then apt-get update && apt-get install -y --no-install-recommends \
-        ca-certificates cargo g++ python3; fi
+        ca-certificates g++ python3 rustup; fi
+ARG RUST
+RUN --mount=type=secret,id=ca,target=/etc/ssl/certs/ca-certificates.crt \
+    if [ ! -f /ready/_native.abi3.so ]; then rustup set profile minimal && rustup default ${RUST}; fi
 COPY sdk/native sdk/native
 RUN --mount=type=secret,id=ca,target=/etc/ssl/certs/ca-certificates.crt \
     --mount=type=cache,target=/root/.cargo/registry \
     --mount=type=cache,target=/src/sdk/native/target \
     if [ ! -f /ready/_native.abi3.so ]; then cd sdk/native && PYO3_BUILD_EXTENSION_MODULE=1 cargo build --release --locked \
-        --features "$(python3 features.py)" && cp target/release/lib_native.so /ready/_native.abi3.so; fi
+        && cp target/release/lib_native.so /ready/_native.abi3.so; fi
 
 # The dependencies, as locked, less 100 MB of tests and of maps for JupyterLab's own developers.
 FROM ${BASE} AS python
@@ -106,7 +110,7 @@ FROM lab AS devcontainer
 USER root
 # The make targets need Rust and a compiler, and install further Debian packages with sudo.
 RUN apt-get update && apt-get install -y --no-install-recommends \
-        ca-certificates cargo curl g++ git make python3-dev python3-venv rust-clippy rustfmt sudo \
+        ca-certificates curl g++ git make python3-dev python3-venv rustup sudo \
     && rm -rf /var/lib/apt/lists/* && usermod --shell /bin/bash grail \
     && echo 'grail ALL=(root) NOPASSWD: ALL' > /etc/sudoers.d/grail && chmod 440 /etc/sudoers.d/grail
 # `%pip install` needs pip, which uv leaves out, and write access to the environment.
@@ -115,6 +119,8 @@ RUN python -m ensurepip --default-pip \
     && groupadd --system python && usermod --append --groups python grail \
     && chgrp -R python /opt/grail && chmod -R g+w /opt/grail
 USER grail
+ARG RUST
+RUN rustup default ${RUST}
 HEALTHCHECK NONE
 
 # `docker build` makes the last stage.

@@ -18,8 +18,9 @@ for crate in bitcoin bitcoinconsensus pyo3; do profile+=(--config "profile.relea
 # a check costs as much as the addition. Our own crate and all others keep their checks.
 for crate in ark-ff ark-bn254; do profile+=(--config "profile.release.package.$crate.overflow-checks=false"); done
 
+# --ignore-rust-version: this is conda-forge's newest Rust for Emscripten.
 # --oformat=bare: the step after linking in Emscripten 4.0.9 cannot read Rust's symbol names.
-cargo rustc --manifest-path ../../sdk/native/Cargo.toml --locked --release --lib "${profile[@]}" \
+cargo rustc --manifest-path ../../sdk/native/Cargo.toml --locked --ignore-rust-version --release --lib "${profile[@]}" \
     --crate-type cdylib --target $target --features pyo3/extension-module \
     -- -C link-arg=-sSIDE_MODULE=2 -C link-arg=--oformat=bare
 cp target/$target/release/_native.wasm .

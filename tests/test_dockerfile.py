@@ -91,7 +91,7 @@ def test_the_dev_container_installs_what_the_make_targets_need() -> None:
     [installed] = re.findall(r"apt-get install ([^&]*)", stage)
     lines = (ROOT / ".ci/build-packages.txt").read_text().splitlines()
     needed = {line for line in lines if not line.startswith("#")}
-    assert needed | {"cargo", "git", "make", "sudo"} <= set(installed.split())
+    assert needed | {"git", "make", "rustup", "sudo"} <= set(installed.split())
 
 
 def test_jupyterlab_starts_and_prints_a_link(tmp_path: Path) -> None:
@@ -114,8 +114,9 @@ def test_jupyterlab_starts_and_prints_a_link(tmp_path: Path) -> None:
             assert link is not None
             with urllib.request.urlopen(link[0]) as got:
                 assert got.status == 200
-            with pytest.raises(urllib.error.HTTPError, match="403"):
+            with pytest.raises(urllib.error.HTTPError, match="403") as caught:
                 urllib.request.urlopen(f"http://127.0.0.1:{port}/api/contents")
+            caught.value.close()
             check = [sys.executable, "-c", f"import lab; lab.main({port})", "--check"]
             assert subprocess.run(check, env=environment, check=False).returncode == 0
         finally:

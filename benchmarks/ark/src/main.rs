@@ -36,8 +36,8 @@ fn prove(key: &str, witness: &str) -> Outcome<()> {
             Fr::rand(&mut OsRng),
             Fr::rand(&mut OsRng),
             &key.matrices,
-            key.matrices.num_instance_variables,
-            key.matrices.num_constraints,
+            key.proving.vk.gamma_abc_g1.len(),
+            key.matrices[0].len(),
             &wires,
         )?;
         let (wall, cpu) = (wall.elapsed().as_secs_f64(), cpu.elapsed().as_secs_f64());

@@ -5,8 +5,8 @@
 use ark_ff::PrimeField;
 use ark_groth16::r1cs_to_qap::{evaluate_constraint, LibsnarkReduction, R1CSToQAP};
 use ark_poly::EvaluationDomain;
-use ark_relations::r1cs::{
-    ConstraintMatrices, ConstraintSystemRef, Result as Qap, SynthesisError::*,
+use ark_relations::gr1cs::{
+    ConstraintSystemRef, Matrix, Result as Qap, SynthesisError::*,
 };
 use rayon::prelude::*;
 
@@ -23,7 +23,7 @@ impl R1CSToQAP for Snarkjs {
 
     /// The matrices hold the rows of the public wires already.
     fn witness_map_from_matrices<F: PrimeField, D: EvaluationDomain<F>>(
-        matrices: &ConstraintMatrices<F>,
+        matrices: &[Matrix<F>],
         _inputs: usize,
         constraints: usize,
         wires: &[F],
@@ -32,10 +32,10 @@ impl R1CSToQAP for Snarkjs {
         let root = F::get_root_of_unity(2 * rows.size() as u64).ok_or(PolynomialDegreeTooLarge)?;
         let between = rows.get_coset(root).ok_or(PolynomialDegreeTooLarge)?;
         let column = |matrix: &[Vec<(F, usize)>]| -> Vec<F> {
-            let row = |terms: &Vec<(F, usize)>| evaluate_constraint::<F, F, F>(terms, wires);
+            let row = |terms: &Vec<(F, usize)>| evaluate_constraint(terms, wires);
             matrix.par_iter().map(row).collect()
         };
-        let (mut a, mut b) = (column(&matrices.a), column(&matrices.b));
+        let (mut a, mut b) = (column(&matrices[0]), column(&matrices[1]));
         let mut c = rows.mul_polynomials_in_evaluation_domain(&a, &b);
         for values in [&mut a, &mut b, &mut c] {
             rows.ifft_in_place(values);

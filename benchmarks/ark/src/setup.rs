@@ -3,7 +3,7 @@
 use ark_bn254::{Fr, G1Projective, G2Projective};
 use ark_ec::PrimeGroup;
 use ark_ff::{Field, PrimeField, UniformRand};
-use ark_relations::r1cs::{
+use ark_relations::gr1cs::{
     ConstraintSynthesizer, ConstraintSystemRef, LinearCombination, SynthesisError, Variable,
 };
 use rand::SeedableRng;
@@ -53,21 +53,21 @@ impl ConstraintSynthesizer<Fr> for &Circuit {
     fn generate_constraints(self, cs: ConstraintSystemRef<Fr>) -> Result<(), SynthesisError> {
         let unassigned = || Err(SynthesisError::AssignmentMissing);
         for _ in 1..self.instance {
-            cs.new_input_variable(unassigned)?;
+            let _ = cs.new_input_variable(unassigned)?;
         }
         for _ in self.instance..self.wires {
-            cs.new_witness_variable(unassigned)?;
+            let _ = cs.new_witness_variable(unassigned)?;
         }
         let variable = |wire: usize| match wire {
             0 => Variable::One,
-            wire if wire < self.instance => Variable::Instance(wire),
-            wire => Variable::Witness(wire - self.instance),
+            wire if wire < self.instance => Variable::instance(wire),
+            wire => Variable::witness(wire - self.instance),
         };
         for row in &self.rows {
             let [a, b, c] = row.each_ref().map(|terms| {
                 LinearCombination(terms.iter().map(|(x, wire)| (*x, variable(*wire))).collect())
             });
-            cs.enforce_constraint(a, b, c)?;
+            cs.enforce_r1cs_constraint(|| a, || b, || c)?;
         }
         Ok(())
     }

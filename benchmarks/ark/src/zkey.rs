@@ -2,9 +2,9 @@
 //! Montgomery form, and coefficients are converted to it twice. The identity is a point of zeros.
 
 use ark_bn254::{Bn254, Fq, Fq2, Fr, G1Affine, G2Affine};
-use ark_ff::{AdditiveGroup, BigInteger, BigInteger256, PrimeField, Zero};
+use ark_ff::{BigInteger, BigInteger256, PrimeField, Zero};
 use ark_groth16::{ProvingKey, VerifyingKey};
-use ark_relations::r1cs::ConstraintMatrices;
+use ark_relations::gr1cs::Matrix;
 
 use crate::setup::{Circuit, Terms};
 
@@ -80,7 +80,7 @@ pub struct Key {
     /// Its points.
     pub proving: ProvingKey<Bn254>,
     /// A and B; C is not in the file.
-    pub matrices: ConstraintMatrices<Fr>,
+    pub matrices: [Matrix<Fr>; 2],
 }
 
 /// Reads a key.
@@ -111,26 +111,14 @@ pub fn read(raw: &[u8]) -> Key {
         h_query: g1s(9, rows),
         l_query: g1s(8, wires - publics - 1),
     };
-    let mut both = [vec![Terms::new(); rows], vec![Terms::new(); rows]];
+    let mut matrices = [vec![Terms::new(); rows], vec![Terms::new(); rows]];
     let mut terms = section(raw, 4);
     for _ in 0..terms.u32() {
         let (matrix, row, wire) = (terms.u32(), terms.u32(), terms.u32());
         let once = Fr::new_unchecked(terms.limbs());
         let value = Fr::new_unchecked(once.into_bigint());
-        both[matrix][row].push((value, wire));
+        matrices[matrix][row].push((value, wire));
     }
-    let [a, b] = both;
-    let matrices = ConstraintMatrices {
-        num_instance_variables: publics + 1,
-        num_witness_variables: wires - publics - 1,
-        num_constraints: rows,
-        a_num_non_zero: a.iter().map(Vec::len).sum(),
-        b_num_non_zero: b.iter().map(Vec::len).sum(),
-        c_num_non_zero: 0,
-        a,
-        b,
-        c: Vec::new(),
-    };
     Key { proving, matrices }
 }
 
@@ -140,13 +128,13 @@ fn put_limbs(out: &mut Vec<u8>, limbs: &BigInteger256) {
 
 fn put_g1(out: &mut Vec<u8>, point: &G1Affine) {
     for coordinate in [point.x, point.y] {
-        put_limbs(out, if point.infinity { &Fq::ZERO.0 } else { &coordinate.0 });
+        put_limbs(out, &coordinate.0);
     }
 }
 
 fn put_g2(out: &mut Vec<u8>, point: &G2Affine) {
     for coordinate in [point.x.c0, point.x.c1, point.y.c0, point.y.c1] {
-        put_limbs(out, if point.infinity { &Fq::ZERO.0 } else { &coordinate.0 });
+        put_limbs(out, &coordinate.0);
     }
 }
 

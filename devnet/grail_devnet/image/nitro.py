@@ -110,6 +110,7 @@ def _build_native_crate(
         stamp.touch()
     target.mkdir(exist_ok=True)
     command = ["cargo", "build", "--release", "--lib", "--locked", "--offline"]
+    command += ["--no-default-features"]  # an enclave makes no proofs
     command += ["--config", 'source.crates-io.replace-with="vendored"']
     command += ["--config", 'source.vendored.directory="/vendor"']
     sandbox.run(

@@ -8,7 +8,7 @@ from typing import Final
 
 from grail_devnet.image.commands import run_command
 
-RELEASE_RUST: Final = "rustc 1.95.0 (59807616e 2026-04-14)"
+RELEASE_RUST: Final = "rustc 1.100.1 (20ddd0171 2026-11-25)"
 """What `rustc --version` prints for the toolchain that builds this release's image.
 
 A distribution's build of the same version prints more, and gives another image."""

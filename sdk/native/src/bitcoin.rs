@@ -9,7 +9,7 @@ mod sighash;
 pub(crate) mod taproot;
 pub(crate) mod transaction;
 
-use ::bitcoin::hashes::{sha256d, Hash as _};
+use ::bitcoin::hashes::{Hash as _, sha256d};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
 

@@ -46,20 +46,20 @@ fn array<'py>(
 
 /// Appends a value. It runs no Python code, so no list can change meanwhile.
 fn write(value: &Bound<'_, PyAny>, depth: u8, to: &mut Vec<u8>) -> Option<()> {
-    if let Ok(raw) = value.downcast_exact::<PyBytes>() {
+    if let Ok(raw) = value.cast_exact::<PyBytes>() {
         string(BYTES, raw.as_bytes(), to);
-    } else if let Ok(number) = value.downcast_exact::<PyInt>() {
+    } else if let Ok(number) = value.cast_exact::<PyInt>() {
         head(UNSIGNED, number.extract().ok()?, to);
-    } else if let Ok(items) = value.downcast_exact::<PyList>() {
+    } else if let Ok(items) = value.cast_exact::<PyList>() {
         array(items.iter(), depth, to)?;
-    } else if let Ok(text) = value.downcast_exact::<PyString>() {
+    } else if let Ok(text) = value.cast_exact::<PyString>() {
         string(TEXT, text.to_str().ok()?.as_bytes(), to);
-    } else if let Ok(items) = value.downcast_exact::<PyTuple>() {
+    } else if let Ok(items) = value.cast_exact::<PyTuple>() {
         array(items.iter(), depth, to)?;
     } else if value.is_none() {
         to.push(NULL);
     } else {
-        let holds = value.downcast_exact::<PyBool>().ok()?.is_true();
+        let holds = value.cast_exact::<PyBool>().ok()?.is_true();
         to.push(if holds { TRUE } else { FALSE });
     }
     Some(())

@@ -1,6 +1,6 @@
 //! Wraps every call from Python: releases the GIL, and turns faults and panics into exceptions.
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;

@@ -22,7 +22,7 @@ type RawGroup<'py> = (u16, Vec<u8>, Bound<'py, PyAny>);
 
 /// Reads a Python mapping from seats to bytes.
 fn by_seat(mapping: &Bound<'_, PyAny>) -> PyResult<BySeat> {
-    let items = mapping.downcast::<PyMapping>()?.items()?;
+    let items = mapping.cast::<PyMapping>()?.items()?;
     items.iter().map(|item| item.extract()).collect()
 }
 

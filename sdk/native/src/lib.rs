@@ -14,7 +14,8 @@ pub mod fuzz;
 mod noise;
 mod zk;
 
-#[pymodule]
+// No test runs without the GIL, so a free-threaded Python must turn it on.
+#[pymodule(gil_used = true)]
 fn _native(module: &Bound<'_, PyModule>) -> PyResult<()> {
     edge::register(module)?;
     bitcoin::register(module)?;

@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use pyo3::prelude::*;
 use snow::{Builder, HandshakeState, TransportState};
 
-use crate::edge::{outside, Fault, Outcome};
+use crate::edge::{Fault, Outcome, outside};
 
 const SUITE: &str = "Noise_XX_25519_ChaChaPoly_SHA256";
 /// The longest message of Noise (revision 34, section 3).

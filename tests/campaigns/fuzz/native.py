@@ -110,9 +110,10 @@ def build() -> Path:
     host = subprocess.run(["rustc", "-vV"], capture_output=True, text=True, check=True).stdout
     triple = re.search(r"host: (\S+)", host)
     assert triple is not None, host
+    write_config = [sys.executable, ROOT / ".ci/pyo3_config.py"]
     environment = {
         **os.environ,
-        "PYO3_PYTHON": sys.executable,
+        "PYO3_CONFIG_FILE": subprocess.check_output(write_config, text=True),
         "RUSTFLAGS": " ".join([*FLAGS, "-Ccodegen-units=1", "--cfg=fuzzing"]),
     }
     # A target of its own name keeps the flags away from build scripts and macros.

@@ -74,6 +74,7 @@ def install(cargo, site):
     run(
         *("cargo", "rustc", "--quiet", "--locked", "--release", "--lib", "--crate-type", "cdylib"),
         *("--manifest-path", "sdk/native/Cargo.toml", "--features", "pyo3/extension-module"),
+        "--ignore-rust-version",  # conda-forge has no newer Rust for this target
         env=cargo,
     )
     locked = site.with_name("locked.txt")

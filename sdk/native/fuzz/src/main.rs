@@ -6,7 +6,7 @@
 
 use std::sync::OnceLock;
 
-use _native::fuzz::{Decoder, DECODERS};
+use _native::fuzz::{DECODERS, Decoder};
 use libfuzzer_sys::fuzz_target;
 
 static CHOSEN: OnceLock<Decoder> = OnceLock::new();

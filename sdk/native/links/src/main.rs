@@ -10,9 +10,9 @@
 use std::error::Error;
 use std::io::stdin;
 
-use chacha20poly1305::aead::AeadInPlace;
+use chacha20poly1305::aead::AeadInOut;
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit, Nonce, Tag};
-use hex_conservative::{DisplayHex, FromHex};
+use hex_conservative::{DisplayHex, decode_to_vec};
 use snow::params::{DHChoice, HashChoice};
 use snow::resolvers::{CryptoResolver, DefaultResolver};
 
@@ -44,7 +44,7 @@ fn cipher(key: &[u8], nonce: &[u8]) -> Answer<(ChaCha20Poly1305, Nonce)> {
 fn seal(key: &[u8], nonce: &[u8], data: &[u8], message: &[u8]) -> Answer<String> {
     let (cipher, nonce) = cipher(key, nonce)?;
     let mut text = message.to_vec();
-    let tag = cipher.encrypt_in_place_detached(&nonce, data, &mut text);
+    let tag = cipher.encrypt_inout_detached(&nonce, data, text.as_mut_slice().into());
     text.extend(tag.map_err(|_| "too long to be sealed")?);
     Ok(text.to_lower_hex_string())
 }
@@ -53,13 +53,14 @@ fn open(key: &[u8], nonce: &[u8], data: &[u8], sealed: &[u8]) -> Answer<String> 
     let (cipher, nonce) = cipher(key, nonce)?;
     let (text, tag) = sealed.split_last_chunk::<16>().ok_or("no tag")?;
     let mut text = text.to_vec();
-    let opened = cipher.decrypt_in_place_detached(&nonce, data, &mut text, &Tag::from(*tag));
+    let opened =
+        cipher.decrypt_inout_detached(&nonce, data, text.as_mut_slice().into(), &Tag::from(*tag));
     Ok(opened.map_or("refused".into(), |()| text.to_lower_hex_string()))
 }
 
 fn answer(question: &str) -> Answer<String> {
     let (name, rest) = question.split_once(' ').ok_or("nothing is asked")?;
-    let bytes: Result<Vec<_>, _> = rest.split(' ').map(Vec::from_hex).collect();
+    let bytes: Result<Vec<_>, _> = rest.split(' ').map(decode_to_vec).collect();
     let bytes = bytes?;
     let bytes: Vec<&[u8]> = bytes.iter().map(Vec::as_slice).collect();
     match (name, bytes.as_slice()) {

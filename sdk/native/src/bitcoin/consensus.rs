@@ -8,12 +8,12 @@ use bitcoin::ecdsa;
 use bitcoin::key::CompressedPublicKey;
 use bitcoin::secp256k1::{Message, XOnlyPublicKey};
 use bitcoin::sighash::{EcdsaSighashType, Prevouts, SighashCache};
-use bitcoin::{taproot, Transaction, TxOut};
-use bitcoinconsensus::{verify_with_flags, Error, Utxo, VERIFY_ALL_PRE_TAPROOT, VERIFY_TAPROOT};
+use bitcoin::{Transaction, TxOut, taproot};
+use bitcoinconsensus::{Error, Utxo, VERIFY_ALL_PRE_TAPROOT, VERIFY_TAPROOT, verify_with_flags};
 
 use super::keys::secp;
 use super::sighash::outputs;
-use super::{transaction, Prevout};
+use super::{Prevout, transaction};
 use crate::edge::{Fault, Outcome};
 
 /// Refuses the first of these inputs whose script or witness is invalid, or that has no prevout.
@@ -52,7 +52,7 @@ pub fn verify_inputs(raw: &[u8], prevouts: &[Prevout], indexes: &[usize]) -> Out
             Err(Error::ERR_SCRIPT) => {
                 return Err(Fault::Script(format!(
                     "input {index}: script or witness is invalid"
-                )))
+                )));
             }
             Err(other) => return Err(Fault::input(format!("input {index}: {other}"))),
         }
@@ -109,8 +109,8 @@ mod tests {
     use bitcoin::consensus::serialize;
     use bitcoin::transaction::Version;
     use bitcoin::{Amount, ScriptBuf, Transaction, TxIn, TxOut};
-    use pyo3::types::PyBytes;
     use pyo3::Python;
+    use pyo3::types::PyBytes;
 
     /// The verdict on an input without witness that spends an output with this script.
     fn verdict(script: &[u8]) -> Outcome<()> {

@@ -2,11 +2,11 @@
 
 use std::sync::OnceLock;
 
+use bitcoin::NetworkKind;
 use bitcoin::bip32::{ChildNumber, Xpriv};
 use bitcoin::secp256k1::ecdh::shared_secret_point;
 use bitcoin::secp256k1::schnorr::Signature;
 use bitcoin::secp256k1::{All, Keypair, Message, Parity, PublicKey, Scalar, Secp256k1};
-use bitcoin::NetworkKind;
 
 use super::taproot::xonly;
 use crate::edge::{Fault, Outcome};

@@ -1,8 +1,8 @@
 //! Reads a PSBT of version 0. The PSBT must be in canonical order and have allowed fields only;
 //! rust-bitcoin checks each value.
 
-use bitcoin::psbt::{Error, Psbt};
 use bitcoin::TxIn;
+use bitcoin::psbt::{Error, Psbt};
 
 use super::transaction;
 use crate::edge::{Fault, Kind, Outcome};

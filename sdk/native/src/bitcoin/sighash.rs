@@ -4,7 +4,7 @@ use bitcoin::hashes::Hash;
 use bitcoin::sighash::{EcdsaSighashType, Prevouts, SighashCache, TapSighashType};
 use bitcoin::{Amount, Script, ScriptBuf, TapLeafHash, TxOut};
 
-use super::{transaction, Prevout};
+use super::{Prevout, transaction};
 use crate::edge::{Fault, Outcome};
 
 /// A leaf's signatures commit to the last OP_CODESEPARATOR; this says that there was none.

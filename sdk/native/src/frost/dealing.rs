@@ -3,17 +3,17 @@
 
 use std::collections::BTreeMap;
 
+use frost_secp256k1_tr::Signature;
 use frost_secp256k1_tr::keys::dkg::{self, round1};
 use frost_secp256k1_tr::keys::{Tweak, VerifiableSecretSharingCommitment};
-use frost_secp256k1_tr::Signature;
 use k256::{ProjectivePoint, Scalar};
 use rand::rngs::OsRng;
 use zeroize::Zeroizing;
 
 use super::dealt::Dealt;
-use super::group::{blame, fault, identifier, seat, BySeat, Group};
-use super::polynomial::{points, POINT};
-use super::sealing::{is_open, seal, Keys};
+use super::group::{BySeat, Group, blame, fault, identifier, seat};
+use super::polynomial::{POINT, points};
+use super::sealing::{Keys, is_open, seal};
 use super::signing::Share;
 use crate::edge::{Fault, Outcome};
 

@@ -1,7 +1,7 @@
 //! The parts that dealers give to one member, and the share that is their sum.
 
-use frost_secp256k1_tr::keys::{KeyPackage, PublicKeyPackage, SigningShare, VerifyingShare};
 use frost_secp256k1_tr::VerifyingKey;
+use frost_secp256k1_tr::keys::{KeyPackage, PublicKeyPackage, SigningShare, VerifyingShare};
 use k256::{ProjectivePoint, Scalar};
 use zeroize::Zeroizing;
 

@@ -7,15 +7,15 @@
 //! (Chaum and Pedersen, CRYPTO 1992) that its factor is the secret behind the member's verifying
 //! share.
 
-use bitcoin::hashes::{sha256t_hash_newtype, Hash, HashEngine};
+use bitcoin::hashes::{Hash, HashEngine, sha256t_hash_newtype};
 use k256::elliptic_curve::ops::Reduce;
 use k256::{ProjectivePoint, Scalar, U256};
-use rand::rngs::OsRng;
 use rand::RngCore;
+use rand::rngs::OsRng;
 use zeroize::Zeroizing;
 
-use super::group::{blame, fault, identifier, BySeat, Group};
-use super::polynomial::{encoded, place, points, reach, scalar, POINT};
+use super::group::{BySeat, Group, blame, fault, identifier};
+use super::polynomial::{POINT, encoded, place, points, reach, scalar};
 use super::signing::Share;
 use crate::edge::{Fault, Outcome};
 

@@ -1,8 +1,8 @@
 //! Polynomials whose values are shares: each member knows one value, and everybody knows the
 //! commitments.
 
-use k256::elliptic_curve::sec1::{FromEncodedPoint, ToEncodedPoint};
 use k256::elliptic_curve::PrimeField;
+use k256::elliptic_curve::sec1::{FromEncodedPoint, ToEncodedPoint};
 use k256::{AffinePoint, EncodedPoint, ProjectivePoint, Scalar};
 
 use crate::edge::{Fault, Outcome};

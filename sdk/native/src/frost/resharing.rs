@@ -11,9 +11,9 @@ use rand::rngs::OsRng;
 use zeroize::Zeroizing;
 
 use super::dealt::Dealt;
-use super::group::{blame, fault, identifier, BySeat, Group};
-use super::polynomial::{encoded, place, points, scalar, weights, POINT};
-use super::sealing::{is_open, seal, Keys, OVERHEAD};
+use super::group::{BySeat, Group, blame, fault, identifier};
+use super::polynomial::{POINT, encoded, place, points, scalar, weights};
+use super::sealing::{Keys, OVERHEAD, is_open, seal};
 use super::signing::Share;
 use crate::edge::{Fault, Outcome};
 

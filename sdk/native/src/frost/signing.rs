@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use bitcoin::hashes::Hash;
 use bitcoin::key::TapTweak;
-use bitcoin::secp256k1::{schnorr, Message};
+use bitcoin::secp256k1::{Message, schnorr};
 use bitcoin::taproot::TapNodeHash;
 use frost_core::round1::Nonce;
-use frost_core::{aggregate_custom, verify_signature_share, CheaterDetection};
+use frost_core::{CheaterDetection, aggregate_custom, verify_signature_share};
 use frost_secp256k1_tr::keys::{EvenY, KeyPackage, PublicKeyPackage, SigningShare, Tweak};
 use frost_secp256k1_tr::round1::{NonceCommitment, SigningCommitments, SigningNonces};
-use frost_secp256k1_tr::round2::{sign_with_tweak, SignatureShare};
+use frost_secp256k1_tr::round2::{SignatureShare, sign_with_tweak};
 use frost_secp256k1_tr::{Identifier, SigningKey, SigningPackage, VerifyingKey};
 use rand::rngs::OsRng;
 use zeroize::Zeroizing;
 
-use super::group::{blame, fault, identifier, seat, BySeat, Group};
+use super::group::{BySeat, Group, blame, fault, identifier, seat};
 use crate::bitcoin::{keys::secp, taproot::xonly};
 use crate::edge::{Fault, Outcome};
 

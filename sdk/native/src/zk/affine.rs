@@ -4,10 +4,11 @@
 //! costs six multiplications. Equal points, opposite points and the identity are added in the same
 //! way.
 
+use ark_ec::AffineRepr;
 use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
 use ark_ff::{AdditiveGroup, Field, Zero};
 
-use super::buckets::{self, buckets, Adder, Pick, FEWEST_PAIRS};
+use super::buckets::{self, Adder, FEWEST_PAIRS, Pick, buckets};
 use super::inverse::invert;
 use super::scalars::Endomorphism;
 
@@ -73,7 +74,7 @@ fn pairs<'a, P: SWCurveConfig>(
 
 /// The denominator of the slope of the line through two points; zero where there is no line.
 fn denominator<P: SWCurveConfig>(p: &Affine<P>, q: &Affine<P>) -> P::BaseField {
-    if p.infinity || q.infinity {
+    if p.is_zero() || q.is_zero() {
         P::BaseField::ZERO
     } else if p.x != q.x {
         q.x - p.x
@@ -86,10 +87,10 @@ fn denominator<P: SWCurveConfig>(p: &Affine<P>, q: &Affine<P>) -> P::BaseField {
 
 /// The sum of two points, given the inverse of their denominator.
 fn added<P: SWCurveConfig>(p: &Affine<P>, q: &Affine<P>, inverse: P::BaseField) -> Affine<P> {
-    if p.infinity {
+    if p.is_zero() {
         return *q;
     }
-    if q.infinity {
+    if q.is_zero() {
         return *p;
     }
     if inverse.is_zero() {

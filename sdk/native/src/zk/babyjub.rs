@@ -78,10 +78,10 @@ fn is_upper(x: &Fr) -> bool {
 pub fn pack(x: &Fr, y: &Fr) -> Vec<u8> {
     let mut raw = Vec::with_capacity(field::SIZE);
     field::write_le(y, &mut raw);
-    if is_upper(x) {
-        if let Some(last) = raw.last_mut() {
-            *last |= SIGN;
-        }
+    if is_upper(x)
+        && let Some(last) = raw.last_mut()
+    {
+        *last |= SIGN;
     }
     raw
 }

@@ -8,9 +8,9 @@
 use ark_bn254::{Bn254, Fr};
 use ark_ff::{BigInteger, PrimeField, UniformRand};
 use ark_groth16::VerifyingKey;
-use bitcoin::hashes::{sha256, Hash, HashEngine};
-use rand::rngs::OsRng;
+use bitcoin::hashes::{Hash, HashEngine, sha256};
 use rand::SeedableRng;
+use rand::rngs::OsRng;
 use rand_chacha::ChaCha20Rng;
 
 use super::points::serialize;

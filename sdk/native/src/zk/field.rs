@@ -27,8 +27,8 @@ pub fn from_le(raw: &[u8]) -> Outcome<Fr> {
         )));
     }
     let mut limbs = [0u64; 4];
-    for (limb, chunk) in limbs.iter_mut().zip(raw.chunks_exact(8)) {
-        *limb = u64::from_le_bytes(chunk.try_into().unwrap_or_default());
+    for (limb, chunk) in limbs.iter_mut().zip(raw.as_chunks().0) {
+        *limb = u64::from_le_bytes(*chunk);
     }
     Fr::from_bigint(BigInteger256::new(limbs))
         .ok_or_else(|| Fault::decode(Kind::NotCanonical, "field element: not below the modulus"))

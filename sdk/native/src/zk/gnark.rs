@@ -8,7 +8,7 @@ use ark_bn254::{Bn254, Fq, Fq2, G1Affine, G2Affine};
 use ark_ff::PrimeField;
 use ark_groth16::{Proof, VerifyingKey};
 
-use super::points::{fq_to_be, read_g1, read_g2_swapped, CheckedProof};
+use super::points::{CheckedProof, fq_to_be, read_g1, read_g2_swapped};
 use super::reader::Reader;
 use crate::edge::{Fault, Kind, Outcome};
 

@@ -196,7 +196,7 @@ mod tests {
         for element in &all {
             assert_eq!(element.inverted(), element.inverse(), "{element}");
         }
-        for pair in all.chunks_exact(2) {
+        for pair in all.as_chunks::<2>().0 {
             let element = Fq2::new(pair[0], pair[1]);
             assert_eq!(element.inverted(), element.inverse(), "{element}");
         }

@@ -2,8 +2,8 @@
 //! Montgomery form, affine, the identity as zeros.
 
 use ark_bn254::{Fq, Fq2, G1Affine, G2Affine};
-use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
 use ark_ec::AffineRepr;
+use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
 use ark_ff::{BigInteger, BigInteger256, Field, PrimeField, Zero};
 use rayon::prelude::*;
 
@@ -105,7 +105,7 @@ pub fn written<P: SWCurveConfig<BaseField: Field<BasePrimeField = Fq>>>(
     for (x, y) in points.iter().map(|point| point.xy().unwrap_or_default()) {
         let parts = x.to_base_prime_field_elements();
         for part in parts.chain(y.to_base_prime_field_elements()) {
-            for word in part.0 .0 {
+            for word in part.0.0 {
                 raw.extend(word.to_le_bytes());
             }
         }

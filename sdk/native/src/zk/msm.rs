@@ -7,13 +7,13 @@
 
 use ark_bn254::Fr;
 use ark_ec::short_weierstrass::{Affine, Projective};
-use ark_ec::CurveGroup;
+use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::AdditiveGroup;
 use rayon::prelude::*;
 
 use super::affine::Plain;
-use super::buckets::{buckets, shifted, window_sums, Adder, Pick};
-use super::scalars::{halves, Endomorphism, Half, Shifted, BITS, WINDOWS};
+use super::buckets::{Adder, Pick, buckets, shifted, window_sums};
+use super::scalars::{BITS, Endomorphism, Half, Shifted, WINDOWS, halves};
 #[cfg(target_arch = "x86_64")]
 use super::simd_sums::Table;
 
@@ -78,10 +78,13 @@ impl<P: Endomorphism> Query<P> {
 
     /// Appends the points of the next places.
     pub fn extend(&mut self, mut points: Vec<Affine<P>>) {
-        let kept = points.iter().zip(self.given..).filter(|(p, _)| !p.infinity);
+        let kept = points
+            .iter()
+            .zip(self.given..)
+            .filter(|(p, _)| !p.is_zero());
         self.places.extend(kept.map(|(_, place)| place));
         self.given += points.len() as u32;
-        points.retain(|point| !point.infinity);
+        points.retain(|point| !point.is_zero());
         self.bases.extend(&points);
     }
 }
@@ -221,8 +224,8 @@ mod tests {
     use super::*;
     use crate::zk::scalars::tests::{scalars, stream};
     use ark_bn254::{g1, g2};
+    use ark_ec::VariableBaseMSM;
     use ark_ec::short_weierstrass::SWCurveConfig;
-    use ark_ec::{AffineRepr, VariableBaseMSM};
     use ark_ff::UniformRand;
     use rand::Rng;
     use rand_chacha::ChaCha20Rng;
@@ -248,7 +251,7 @@ mod tests {
         let scalars = Scalars::new(scalars);
         let ours = multi_scalar_product(&query, &scalars);
         assert_eq!(ours, theirs, "{} points", bases.len());
-        let finite: Vec<_> = bases.iter().copied().filter(|p| !p.infinity).collect();
+        let finite: Vec<_> = bases.iter().copied().filter(|p| !p.is_zero()).collect();
         #[cfg(target_arch = "x86_64")]
         if let Some(mut table) = Table::with_capacity(0) {
             table.extend(&finite);
@@ -303,7 +306,7 @@ mod tests {
                     _ => point,
                 };
                 let scalar = few[stream.gen_range(0..few.len().min(12))];
-                drawn.push(if stream.gen() { -scalar } else { scalar });
+                drawn.push(if stream.r#gen() { -scalar } else { scalar });
             }
             agrees(&bases, &drawn);
         }
@@ -353,7 +356,13 @@ mod tests {
             for scalar in [Fr::from(1u64), -Fr::from(1u64), Fr::rand(&mut stream)] {
                 let all = vec![scalar; count];
                 for run in [count + 1, 1, 2] {
-                    let sign = |i: usize| if i / run % 2 == 0 { point } else { -point };
+                    let sign = |i: usize| {
+                        if (i / run).is_multiple_of(2) {
+                            point
+                        } else {
+                            -point
+                        }
+                    };
                     agrees::<P>(&(0..count).map(sign).collect::<Vec<_>>(), &all);
                 }
                 let mut few = vec![Affine::identity(); count];
@@ -380,11 +389,11 @@ mod tests {
         let mut picks = Vec::new();
         for length in &lengths {
             let first = stream.gen_range(0..48);
-            let pick = |_| Pick::new(first + stream.gen_range(0..2), false).signed(stream.gen());
+            let pick = |_| Pick::new(first + stream.gen_range(0..2), false).signed(stream.r#gen());
             picks.extend((0..*length).map(pick));
         }
         let plain = sums_by(&Plain(&bases), &picks, &lengths).unwrap();
-        assert!(plain.iter().filter(|sum| sum.infinity).count() > 60);
+        assert!(plain.iter().filter(|sum| sum.is_zero()).count() > 60);
         assert_eq!(sums_by(&table, &picks, &lengths), Some(plain));
     }
 

@@ -5,13 +5,13 @@
 //! `msm.rs`.
 
 use ark_bn254::Fr;
-use ark_ec::short_weierstrass::{Affine, Projective};
 use ark_ec::CurveGroup;
+use ark_ec::short_weierstrass::{Affine, Projective};
 use rayon::prelude::*;
 
-use super::buckets::{shifted, Pick};
+use super::buckets::{Pick, shifted};
 use super::msm::Bases;
-use super::scalars::{halves, Endomorphism, Shifted, BITS};
+use super::scalars::{BITS, Endomorphism, Shifted, halves};
 
 /// Bits of a digit.
 const WINDOW: usize = 8;

@@ -42,10 +42,10 @@ pub fn lines(point: &G2Affine) -> Option<Lines> {
 /// With AVX2 and FMA, `true` takes half the time. `false` is always arkworks' own result.
 pub fn product_is(pairs: &[Pair<'_>], expected: &Fq12) -> bool {
     #[cfg(target_arch = "x86_64")]
-    if let Some(k) = Kernel::detect() {
-        if simd_pairing::product(pairs, &k).as_ref() == Some(expected) {
-            return true;
-        }
+    if let Some(k) = Kernel::detect()
+        && simd_pairing::product(pairs, &k).as_ref() == Some(expected)
+    {
+        return true;
     }
     plain_product(pairs).as_ref() == Some(expected)
 }
@@ -61,7 +61,7 @@ pub fn plain_product(pairs: &[Pair<'_>]) -> Option<Fq12> {
 mod tests {
     use super::*;
     use crate::zk::scalars::tests::stream;
-    use ark_bn254::{g2, Fq2, Fr, G2Projective};
+    use ark_bn254::{Fq2, Fr, G2Projective, g2};
     use ark_ec::{AffineRepr, CurveConfig, CurveGroup};
     use ark_ff::{PrimeField, UniformRand};
     use num_bigint::BigUint;
@@ -103,7 +103,7 @@ mod tests {
         for order in orders {
             let times = &cofactor / &order * BigUint::from(Fr::MODULUS);
             let point = (0..).map(|_| on_curve(&mut stream).mul_bigint(times.to_u64_digits()));
-            let point = point.map(G2Affine::from).find(|point| !point.infinity);
+            let point = point.map(G2Affine::from).find(|point| !point.is_zero());
             let point = point.unwrap();
             assert!(point.mul_bigint(order.to_u64_digits()).is_zero());
             assert!(lines(&point).is_none(), "{order}");

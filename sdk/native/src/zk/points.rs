@@ -7,7 +7,7 @@ use ark_groth16::{Proof, VerifyingKey};
 use ark_serialize::{CanonicalSerialize, Compress, Validate};
 
 use super::field;
-use super::pairing::{lines, Lines};
+use super::pairing::{Lines, lines};
 use super::reader::Reader;
 use crate::edge::{Fault, Kind, Outcome};
 

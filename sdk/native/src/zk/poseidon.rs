@@ -9,9 +9,9 @@
 use std::sync::OnceLock;
 
 use ark_bn254::Fr;
-use ark_ff::{batch_inversion, AdditiveGroup, Field, PrimeField};
+use ark_ff::{AdditiveGroup, Field, PrimeField, batch_inversion};
 
-use super::sparse::{dot, unrolled, Matrix, Partial};
+use super::sparse::{Matrix, Partial, dot, unrolled};
 use crate::edge::{Fault, Outcome};
 
 /// Rounds in which every element goes through the S-box.

@@ -3,7 +3,7 @@
 use ark_bn254::{Bn254, Fq12, Fr, G1Affine, G1Projective};
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, PrimeField};
-use ark_groth16::{prepare_verifying_key, VerifyingKey};
+use ark_groth16::{VerifyingKey, prepare_verifying_key};
 
 use super::pairing::Lines;
 
@@ -73,7 +73,10 @@ impl PreparedKey {
         let mut sum = G1Projective::ZERO;
         for bit in (0..LIMB).rev() {
             sum.double_in_place();
-            for (limbs, sums) in limbs.iter().zip(self.inputs.chunks_exact(1 << LIMBS)) {
+            for (limbs, sums) in limbs
+                .iter()
+                .zip(self.inputs.as_chunks::<{ 1 << LIMBS }>().0)
+            {
                 let bits = limbs.iter().rev().map(|limb| (limb >> bit) as usize & 1);
                 if let Some(point) = sums.get(bits.fold(0, |index, bit| 2 * index + bit)) {
                     sum += point;

@@ -137,8 +137,10 @@ impl Program {
         let constants = capped(&mut raw)?;
         let constants: Vec<Fr> = raw
             .take_many(constants, field::SIZE)?
-            .chunks_exact(field::SIZE)
-            .map(field::from_le)
+            .as_chunks::<{ field::SIZE }>()
+            .0
+            .iter()
+            .map(|raw| field::from_le(raw))
             .collect::<Outcome<_>>()?;
         let count = capped(&mut raw)?;
         let mut body = Reader::new(NAME, raw.take_many(count, OPERATION)?);

@@ -6,8 +6,8 @@ use ark_ff::{FftField, Field, Zero};
 use ark_groth16::Proof;
 use rayon::join;
 
-use super::blinding::{draw_blinding, Purpose, Seed};
-use super::msm::{multi_scalar_product, Scalars};
+use super::blinding::{Purpose, Seed, draw_blinding};
+use super::msm::{Scalars, multi_scalar_product};
 use super::points::CheckedProof;
 use super::proving_key::Bases;
 use super::quotient;

@@ -4,9 +4,9 @@
 //! for each point, which is seconds for a circuit of some thousand rows. Reading checks that every
 //! point is on its curve.
 
-use ark_bn254::{g1, g2, Bn254, G1Affine};
-use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
+use ark_bn254::{Bn254, G1Affine, g1, g2};
 use ark_ec::AffineRepr;
+use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
 use ark_groth16::{ProvingKey, VerifyingKey};
 use ark_serialize::{CanonicalDeserialize, CanonicalSerialize, Compress, Validate};
 use rayon::prelude::*;

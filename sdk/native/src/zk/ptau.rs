@@ -6,14 +6,14 @@
 //! verified.
 
 use ark_bn254::{Fq, Fr, G1Affine, G2Affine};
-use ark_ec::short_weierstrass::Affine;
 use ark_ec::AffineRepr;
+use ark_ec::short_weierstrass::Affine;
 use ark_ff::{AdditiveGroup, Field};
 use ark_poly::{EvaluationDomain, Radix2EvaluationDomain};
 
-use super::montgomery::{g1, g2, g2_in_subgroup, list, modulus, written, G1_SIZE, G2_SIZE};
+use super::montgomery::{G1_SIZE, G2_SIZE, g1, g2, g2_in_subgroup, list, modulus, written};
 use super::r1cs::MAX_CONSTRAINTS;
-use super::reader::{required, Reader};
+use super::reader::{Reader, required};
 use super::scalars::Endomorphism;
 use super::weights::{all_in_g2, same_pairing, weighted, weights};
 use crate::edge::{Fault, Kind, Outcome};

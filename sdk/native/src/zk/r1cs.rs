@@ -5,7 +5,7 @@ use ark_ff::{AdditiveGroup, Field};
 use rayon::prelude::*;
 
 use super::field;
-use super::reader::{required, Reader};
+use super::reader::{Reader, required};
 use crate::edge::{Fault, Kind, Outcome};
 
 const NAME: &str = "r1cs";
@@ -41,7 +41,7 @@ impl Default for Combinations {
 impl Combinations {
     /// Reads the terms of a combination, and returns its number.
     fn push(&mut self, raw: &[u8], wires: usize) -> Outcome<usize> {
-        for term in raw.chunks_exact(TERM) {
+        for term in raw.as_chunks::<TERM>().0 {
             let mut term = Reader::new(NAME, term);
             let wire = term.u32()?;
             if wire as usize >= wires {
@@ -172,10 +172,11 @@ impl R1cs {
         if system.constraints == 0 {
             return Err(header.fault("no constraints"));
         }
-        if let Some(Some(labels)) = sections.get(3) {
-            if labels.left() != system.wires * 8 && labels.left() != 0 {
-                return Err(header.fault("labels do not match the wires"));
-            }
+        if let Some(Some(labels)) = sections.get(3)
+            && labels.left() != system.wires * 8
+            && labels.left() != 0
+        {
+            return Err(header.fault("labels do not match the wires"));
         }
         let mut body = required(NAME, &mut sections, 2)?;
         system.read_rows(&mut body)?;

@@ -6,7 +6,7 @@
 
 use std::ops::RangeInclusive;
 
-use ark_bn254::{g1, g2, Fr};
+use ark_bn254::{Fr, g1, g2};
 use ark_ec::scalar_mul::glv::GLVConfig;
 use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
 use ark_ff::{BigInt, BigInteger, BigInteger256, MontFp, PrimeField, Zero};
@@ -150,11 +150,7 @@ impl Shifted {
         let high = (at(place / 64 + 1) << 1) << (63 - place % 64);
         let bits = (low | high) & ((1 << window) - 1);
         let digit = bits as i32 - (1 << (window - 1));
-        if self.negative {
-            -digit
-        } else {
-            digit
-        }
+        if self.negative { -digit } else { digit }
     }
 }
 
@@ -191,11 +187,7 @@ pub mod tests {
     /// The half as a field element.
     pub fn value(half: &Half) -> Fr {
         let magnitude = Fr::from(half.magnitude);
-        if half.negative {
-            -magnitude
-        } else {
-            magnitude
-        }
+        if half.negative { -magnitude } else { magnitude }
     }
 
     #[test]

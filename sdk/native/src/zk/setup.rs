@@ -5,7 +5,7 @@ use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{AdditiveGroup, Field, PrimeField, Zero};
 use ark_groth16::{ProvingKey, VerifyingKey};
 use ark_poly::{EvaluationDomain, GeneralEvaluationDomain};
-use bitcoin::hashes::{sha256, Hash};
+use bitcoin::hashes::{Hash, sha256};
 use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 
@@ -189,14 +189,14 @@ mod tests {
     use super::*;
     use crate::zk::points::serialize;
     use crate::zk::proving_key;
-    use crate::zk::r1cs::tests::{file, multiplier, Row};
+    use crate::zk::r1cs::tests::{Row, file, multiplier};
     use ark_bn254::{G1Projective, G2Projective};
     use ark_ec::PrimeGroup;
     use ark_groth16::Groth16;
-    use ark_relations::lc;
-    use ark_relations::r1cs::{
+    use ark_relations::gr1cs::{
         ConstraintSynthesizer, ConstraintSystemRef, LinearCombination, SynthesisError, Variable,
     };
+    use ark_relations::lc;
 
     /// Passes a parsed system to arkworks: each row once, in order.
     ///
@@ -208,17 +208,17 @@ mod tests {
         fn generate_constraints(self, cs: ConstraintSystemRef<Fr>) -> Result<(), SynthesisError> {
             let unassigned = || Err(SynthesisError::AssignmentMissing);
             for _ in 1..self.0.instance() {
-                cs.new_input_variable(unassigned)?;
+                let _ = cs.new_input_variable(unassigned)?;
             }
             for _ in self.0.instance()..self.0.wires {
-                cs.new_witness_variable(unassigned)?;
+                let _ = cs.new_witness_variable(unassigned)?;
             }
             let instance = self.0.instance();
             let combination = |terms: &[(u32, Fr)]| {
                 let variable = |wire: u32| match wire as usize {
                     0 => Variable::One,
-                    wire if wire < instance => Variable::Instance(wire),
-                    wire => Variable::Witness(wire - instance),
+                    wire if wire < instance => Variable::instance(wire),
+                    wire => Variable::witness(wire - instance),
                 };
                 let terms = terms.iter().map(|(wire, x)| (*x, variable(*wire)));
                 let sum: LinearCombination<Fr> = lc!();
@@ -229,7 +229,11 @@ mod tests {
             };
             let [a, b, c] = [&self.0.a, &self.0.b, &self.0.c].map(|each| self.0.rows(each));
             for ((a, b), c) in a.zip(b).zip(c) {
-                cs.enforce_constraint(combination(a), combination(b), combination(c))?;
+                cs.enforce_r1cs_constraint(
+                    || combination(a),
+                    || combination(b),
+                    || combination(c),
+                )?;
             }
             Ok(())
         }

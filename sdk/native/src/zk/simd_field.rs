@@ -20,12 +20,12 @@ use std::hint::black_box;
 
 use ark_bn254::{Fq, Fq2};
 use ark_ff::{AdditiveGroup, BigInt, BigInteger, Fp256, MontBackend, MontConfig, PrimeField};
+use pulp::NullaryFnOnce;
 use pulp::bytemuck::Zeroable;
 use pulp::x86::V3;
-use pulp::NullaryFnOnce;
 
 use super::inverse::Invertible;
-use super::simd_modulus::{Modulus, BASE_FIELD};
+use super::simd_modulus::{BASE_FIELD, Modulus};
 pub use super::simd_modulus::{BITS, LIMBS};
 use super::simd_vectors::Instructions;
 
@@ -754,8 +754,8 @@ pub mod tests {
     use crate::zk::simd_modulus::SCALAR_FIELD;
     use ark_bn254::{Fr, FrConfig};
     use ark_ff::{Field, UniformRand};
-    use rand::seq::SliceRandom;
     use rand::Rng;
+    use rand::seq::SliceRandom;
 
     /// Limbs as a factor may have them: often at their ends, where sums are largest. The number is
     /// at most `most_of_p` hundredths of p.

@@ -11,11 +11,11 @@
 use std::arch::x86_64::{__m256d, __m256i};
 use std::array::from_fn;
 
-use ark_bn254::{Fq, Fq12, Fq2, Fq6};
-use pulp::{cast, NullaryFnOnce};
+use ark_bn254::{Fq, Fq2, Fq6, Fq12};
+use pulp::{NullaryFnOnce, cast};
 
 use super::simd_field::{
-    power_of_two, reduced, zero, Kernel, Limbs, Packed, Vectorized, Vectors, BITS, LIMBS, UNIT,
+    BITS, Kernel, LIMBS, Limbs, Packed, UNIT, Vectorized, Vectors, power_of_two, reduced, zero,
 };
 
 /// Coefficients of a polynomial.

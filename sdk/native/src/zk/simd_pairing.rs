@@ -2,6 +2,7 @@
 //! element.
 
 use ark_bn254::{Config, Fq12};
+use ark_ec::AffineRepr;
 use ark_ec::bn::BnConfig;
 use ark_ff::Field;
 use rayon::prelude::*;
@@ -31,7 +32,7 @@ pub fn product(pairs: &[Pair<'_>], k: &Kernel) -> Option<Fq12> {
 }
 
 fn miller_loop(pairs: &[Pair<'_>], k: &Kernel) -> Element {
-    let not_zero = pairs.iter().filter(|(p, q)| !p.infinity && !q.infinity);
+    let not_zero = pairs.iter().filter(|(p, q)| !p.is_zero() && !q.is_zero());
     let mut lines: Vec<_> = not_zero.map(|(p, q)| (p, q.ell_coeffs.iter())).collect();
     let mut product = Element::from(&Fq12::ONE);
     let mut next = |mut product: Element| {
@@ -108,7 +109,7 @@ fn by_seed(element: &Element, k: &Kernel) -> Element {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::zk::pairing::{plain_product, product_is, Lines};
+    use crate::zk::pairing::{Lines, plain_product, product_is};
     use crate::zk::scalars::tests::stream;
     use ark_bn254::{G1Affine, G1Projective, G2Affine, G2Projective};
     use ark_ec::CurveGroup;

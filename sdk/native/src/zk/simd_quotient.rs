@@ -20,8 +20,8 @@ use rayon::join;
 use rayon::prelude::*;
 
 use super::simd_field::{
-    difference, element_of, limbs_for, multiply, read, reduced, sum, write, zero, Kernel, Limbs,
-    Packed, LIMBS,
+    Kernel, LIMBS, Limbs, Packed, difference, element_of, limbs_for, multiply, read, reduced, sum,
+    write, zero,
 };
 use super::simd_modulus::SCALAR_FIELD;
 use super::simd_vectors::Instructions;
@@ -356,8 +356,8 @@ mod tests {
     use crate::zk::quotient;
     use crate::zk::scalars::tests::{scalars, stream};
     use ark_ff::UniformRand;
-    use rand::seq::SliceRandom;
     use rand::Rng;
+    use rand::seq::SliceRandom;
 
     fn agrees<I: Instructions>(sides: [&[Fr]; 3], rows: usize) {
         let Some(fft) = Fft::<I>::new(rows) else {
@@ -391,7 +391,7 @@ mod tests {
                 let sides = [rows, rows - 1, rows / 3].map(|count| -> Vec<Fr> {
                     let one = |row| match kind {
                         0 => Fr::rand(&mut stream),
-                        1 => Fr::from(stream.gen::<bool>()),
+                        1 => Fr::from(stream.r#gen::<bool>()),
                         2 => *edges.choose(&mut stream).unwrap(),
                         3 => [same, -same][row % 2],
                         _ => same,

@@ -11,10 +11,10 @@ use ark_ff::Zero;
 use pulp::NullaryFnOnce;
 use rayon::prelude::*;
 
-use super::buckets::{pairs, Adder, Pick, FEWEST_PAIRS};
+use super::buckets::{Adder, FEWEST_PAIRS, Pick, pairs};
 use super::inverse::invert;
 use super::scalars::Endomorphism;
-use super::simd_field::{rounds_to_nearest, Elements, Kernel, Stored, Vectorized};
+use super::simd_field::{Elements, Kernel, Stored, Vectorized, rounds_to_nearest};
 use super::simd_vectors::Instructions;
 
 /// Pairs of G1 that share an inversion: the intermediate values of more pairs would not fit into a

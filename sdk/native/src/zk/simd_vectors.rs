@@ -11,7 +11,7 @@ use pulp::bytemuck::Pod;
 use pulp::x86::V3;
 #[cfg(feature = "avx512")]
 use pulp::x86::V4;
-use pulp::{cast, NullaryFnOnce};
+use pulp::{NullaryFnOnce, cast};
 
 const CACHE_LINE: usize = 64;
 

@@ -10,10 +10,10 @@ use ark_ec::{CurveGroup, PrimeGroup, VariableBaseMSM};
 use ark_ff::Field;
 use ark_groth16::{Proof, VerifyingKey};
 
-use super::blinding::{draw_blinding, Purpose, Seed};
+use super::blinding::{Purpose, Seed, draw_blinding};
 use super::points::parse_key;
 use super::r1cs::R1cs;
-use super::setup::{digest, secrets, Digest, Secrets};
+use super::setup::{Digest, Secrets, digest, secrets};
 use crate::edge::{Fault, Outcome};
 
 /// A circuit, its verifying key, and the secrets behind it.
@@ -73,7 +73,7 @@ impl Simulator {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::zk::points::{serialize, CheckedProof};
+    use crate::zk::points::{CheckedProof, serialize};
     use crate::zk::r1cs::tests::multiplier;
     use crate::zk::setup::keys;
     use crate::zk::verifier::verify;

@@ -170,7 +170,7 @@ fn power(matrix: &Matrix, exponent: usize) -> Matrix {
     }
     let half = power(matrix, exponent / 2);
     let square = product(&half, &half);
-    if exponent % 2 == 0 {
+    if exponent.is_multiple_of(2) {
         square
     } else {
         product(&square, matrix)

@@ -10,8 +10,8 @@ use ark_groth16::VerifyingKey;
 use rand::rngs::OsRng;
 
 use super::gnark;
-use super::pairing::{product_is, Lines, Pair};
-use super::points::{check_key, parse_key, CheckedProof};
+use super::pairing::{Lines, Pair, product_is};
+use super::points::{CheckedProof, check_key, parse_key};
 use super::prepared_key::PreparedKey;
 use crate::edge::{Fault, Outcome};
 
@@ -200,7 +200,7 @@ mod tests {
     use crate::zk::{proving_key, r1cs, setup};
     use ark_bn254::G1Affine;
     use ark_ec::AffineRepr;
-    use ark_groth16::{prepare_verifying_key, Groth16, PreparedVerifyingKey, Proof};
+    use ark_groth16::{Groth16, PreparedVerifyingKey, Proof, prepare_verifying_key};
     use ark_serialize::CanonicalDeserialize;
     use rand::Rng;
 

@@ -1,15 +1,15 @@
 //! Checks of many points at once, by sums with random weights.
 
 use ark_bn254::{Bn254, Fr, G1Affine, G2Affine};
+use ark_ec::CurveGroup;
 use ark_ec::pairing::Pairing;
 use ark_ec::short_weierstrass::Affine;
-use ark_ec::CurveGroup;
 use ark_ff::Zero;
 use rand::rngs::OsRng;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 
-use super::msm::{multi_scalar_product, Query, Scalars};
+use super::msm::{Query, Scalars, multi_scalar_product};
 use super::scalars::Endomorphism;
 
 /// Bits of a weight. A number of this size is its own first half (`scalars.rs`).
@@ -18,8 +18,8 @@ const BITS: u32 = 126;
 const FEW_BITS: u32 = 13;
 
 fn drawn(count: usize, bits: u32) -> Vec<Fr> {
-    let mut stream = ChaCha20Rng::from_seed(OsRng.gen());
-    let weight = |_| Fr::from(stream.gen::<u128>() >> (u128::BITS - bits));
+    let mut stream = ChaCha20Rng::from_seed(OsRng.r#gen());
+    let weight = |_| Fr::from(stream.r#gen::<u128>() >> (u128::BITS - bits));
     (0..count).map(weight).collect()
 }
 
@@ -61,7 +61,7 @@ pub fn same_pairing(a: G1Affine, b: G2Affine, c: G1Affine, d: G2Affine) -> bool 
 mod tests {
     use super::*;
     use crate::zk::scalars::tests::stream;
-    use ark_bn254::{g2, Fq2};
+    use ark_bn254::{Fq2, g2};
     use ark_ec::{AffineRepr, CurveConfig};
     use ark_ff::{PrimeField, UniformRand};
     use num_bigint::BigUint;

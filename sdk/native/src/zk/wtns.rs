@@ -4,7 +4,7 @@ use ark_bn254::Fr;
 use ark_ff::Field;
 
 use super::field;
-use super::reader::{required, Reader};
+use super::reader::{Reader, required};
 use crate::edge::Outcome;
 
 const NAME: &str = "wtns";
@@ -23,8 +23,10 @@ pub fn parse(raw: &[u8]) -> Outcome<Vec<Fr>> {
     let wires = body.take_many(count, field::SIZE)?;
     body.end()?;
     let wires: Vec<Fr> = wires
-        .chunks_exact(field::SIZE)
-        .map(field::from_le)
+        .as_chunks::<{ field::SIZE }>()
+        .0
+        .iter()
+        .map(|raw| field::from_le(raw))
         .collect::<Outcome<_>>()?;
     if wires.first() != Some(&Fr::ONE) {
         return Err(file.fault("wire 0 is not one"));

@@ -13,13 +13,13 @@ use rayon::join;
 
 use super::blinding::Seed;
 use super::field;
-use super::montgomery::{g1, g2, g2_in_subgroup, limbs, list, modulus, G1_SIZE, G2_SIZE};
+use super::montgomery::{G1_SIZE, G2_SIZE, g1, g2, g2_in_subgroup, limbs, list, modulus};
 use super::msm::Query;
 use super::points::check_key;
 use super::prover::assemble;
-use super::proving_key::{Bases, AT_A_TIME};
+use super::proving_key::{AT_A_TIME, Bases};
 use super::quotient;
-use super::r1cs::{wires_fit, MAX_CONSTRAINTS, MAX_WIRES};
+use super::r1cs::{MAX_CONSTRAINTS, MAX_WIRES, wires_fit};
 use super::reader::Reader;
 use super::scalars::Endomorphism;
 use super::source::{Part, Source};

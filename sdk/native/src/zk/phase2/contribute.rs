@@ -6,12 +6,12 @@ use ark_ff::{Field, UniformRand};
 use rand::rngs::OsRng;
 use zeroize::Zeroizing;
 
-use super::file::{g1s, Contribution, Key, MAX_CONTRIBUTIONS};
+use super::file::{Contribution, Key, MAX_CONTRIBUTIONS, g1s};
 use super::scaling::scaled;
-use super::transcript::{challenge, Transcript};
+use super::transcript::{Transcript, challenge};
 use super::verify::same_but_for_delta;
 use crate::edge::{Fault, Outcome};
-use crate::zk::montgomery::{g1, g2_in_subgroup, written, G1_SIZE};
+use crate::zk::montgomery::{G1_SIZE, g1, g2_in_subgroup, written};
 use crate::zk::reader::Reader;
 
 /// The key with one more contribution. The secret is wiped on return.

@@ -3,8 +3,8 @@
 use ark_bn254::{G1Affine, G2Affine};
 
 use crate::edge::{Fault, Outcome};
-use crate::zk::montgomery::{g1, g2, list, G1_SIZE, G2_SIZE};
-use crate::zk::reader::{required, Reader};
+use crate::zk::montgomery::{G1_SIZE, G2_SIZE, g1, g2, list};
+use crate::zk::reader::{Reader, required};
 
 const NAME: &str = "zkey";
 /// Bytes of a BLAKE2b hash.

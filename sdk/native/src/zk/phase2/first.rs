@@ -4,13 +4,13 @@ use ark_bn254::{Fq, Fr, G1Affine, G1Projective, G2Affine};
 use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::{BigInteger, Field, PrimeField};
 
-use super::file::{count, Key};
+use super::file::{Key, count};
 use super::overrun;
 use super::transcript::Transcript;
 use super::wire_sums::wire_sums;
 use crate::edge::Outcome;
 use crate::zk::field;
-use crate::zk::montgomery::{written, G1_SIZE, G2_SIZE};
+use crate::zk::montgomery::{G1_SIZE, G2_SIZE, written};
 use crate::zk::ptau::{Basis, Ptau};
 use crate::zk::r1cs::R1cs;
 
@@ -63,7 +63,7 @@ impl<'a> Start<'a> {
             for number in [matrix, row, wire] {
                 raw.extend(count(number));
             }
-            for word in (radix * value).0 .0 {
+            for word in (radix * value).0.0 {
                 raw.extend(word.to_le_bytes());
             }
             terms += 1;

@@ -5,12 +5,12 @@
 
 #![allow(clippy::indexing_slicing)] // all lists have one element for each group of points
 
-use ark_bn254::{g1, Fq, Fr, G1Affine};
+use ark_bn254::{Fq, Fr, G1Affine, g1};
 use pulp::NullaryFnOnce;
 use zeroize::Zeroizing;
 
-use crate::zk::scalars::{halves, Endomorphism, Shifted, BITS};
-use crate::zk::simd_field::{rounds_to_nearest, Base, Elements, Kernel, Vectorized};
+use crate::zk::scalars::{BITS, Endomorphism, Shifted, halves};
+use crate::zk::simd_field::{Base, Elements, Kernel, Vectorized, rounds_to_nearest};
 use crate::zk::simd_sums::inverted;
 use crate::zk::simd_vectors::Instructions;
 

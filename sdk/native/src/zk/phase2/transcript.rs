@@ -5,16 +5,16 @@ use std::collections::HashSet;
 use ark_bn254::{Fq, Fq2, Fr, G1Affine, G2Affine};
 use ark_ec::AffineRepr;
 use ark_ff::{BigInteger256, PrimeField};
-use bitcoin::hashes::{sha256, Hash};
+use bitcoin::hashes::{Hash, sha256};
 use blake2::{Blake2b512, Digest};
 use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 
-use super::file::{at, Contribution, Key};
+use super::file::{Contribution, Key, at};
 use super::require;
 use crate::edge::Outcome;
 use crate::zk::field;
-use crate::zk::montgomery::{g1, g2_in_subgroup, reduced, G1_SIZE, G2_SIZE};
+use crate::zk::montgomery::{G1_SIZE, G2_SIZE, g1, g2_in_subgroup, reduced};
 use crate::zk::reader::Reader;
 use crate::zk::weights::same_pairing;
 

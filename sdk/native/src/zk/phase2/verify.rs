@@ -7,8 +7,8 @@
 use ark_bn254::{G1Affine, G2Affine};
 use ark_ec::AffineRepr;
 
-use super::file::{g1s, g2s, Key};
-use super::first::{Start, GROTH16};
+use super::file::{Key, g1s, g2s};
+use super::first::{GROTH16, Start};
 use super::require;
 use super::transcript::last_delta;
 use crate::edge::Outcome;

@@ -10,10 +10,10 @@ use ark_ec::{AffineRepr, CurveGroup};
 use ark_ff::AdditiveGroup;
 use rayon::prelude::*;
 
-use crate::zk::buckets::{shifted, Pick};
+use crate::zk::buckets::{Pick, shifted};
 use crate::zk::msm::Bases;
 use crate::zk::r1cs::{Matrix, R1cs};
-use crate::zk::scalars::{halves, Endomorphism, Shifted, BITS};
+use crate::zk::scalars::{BITS, Endomorphism, Shifted, halves};
 
 /// Bits of a digit.
 const WINDOW: usize = 6;
