@@ -145,7 +145,8 @@ class Container(Child):
 
 def _close_stdin(stdin_socket: Any) -> None:
     connection = stdin_socket._sock  # noqa: SLF001 -- the SDK wraps it in a file
-    stdin_socket.close()
+    # The response owns that file. If it outlives the file, its finalizer prints an error.
+    stdin_socket._response.close()  # noqa: SLF001
     connection.close()
 
 
