@@ -21,6 +21,8 @@ CITATION = re.compile(
     r"docs/(?P<link>[\w/-]+\.md(?:#[\w-]+)?)"
     r'(?:,\s+(?:sections?\s+(?P<number>\d+)|"(?P<title>[A-Z][\w ]+)"))?'
 )
+REMOVED_PAGES = {("reference/app-language.md", "CHANGELOG.md")}
+"""An upgrade step names the last release's page whose example it breaks."""
 
 
 def sections(text):
@@ -79,6 +81,7 @@ def test_every_cited_page_and_section_exists():
         if path.suffix in TEXT_SUFFIXES.split() or not path.suffix
         for link in cited_links(path.read_text(errors="replace"))
         if link != "attestation_process.md"  # a page of AWS
+        if (link, path.name) not in REMOVED_PAGES
     }
     assert len(citations) > 200
     assert [each for each in sorted(citations) if not is_valid_citation(each[0])] == []
