@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 venv=build/lite/python
 if ! cmp -s lite/tools.txt $venv/tools.txt; then
     python=
-    for candidate in python3.11 python3.12 python3.13 python3.14 python3; do
+    for candidate in python3.14 python3.13 python3.12 python3.11 python3; do
         if "$candidate" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; then python=$candidate; break; fi
     done
     [ -n "$python" ] || { echo "lite: Python 3.11 or newer is missing" >&2; exit 1; }

@@ -42,8 +42,8 @@ DEBIAN = {
     "apt-get": 'echo "apt-get $*" >>log',
     "sleep": "",
     "c++": "",
-    "cargo": "echo cargo 1.85.0",
-    "rustc": "echo rustc 1.85.0",
+    "cargo": "echo cargo 1.100.0",
+    "rustc": "echo rustc 1.100.0",
 }
 WITHOUT_APT = {"dpkg-query": None, "apt-get": None}
 
@@ -57,6 +57,7 @@ class Machine:
         self.folder = folder
         shutil.copytree(ROOT / ".ci", folder / ".ci")
         shutil.copy(ROOT / "Makefile", folder)
+        shutil.copy(ROOT / ".python-version", folder)
         self.write_script("uv", UV)
         self.write_script(".ci/crate-cache", "exit 1")
         self.install(DEBIAN | {"python3": python("3.11")})
@@ -115,18 +116,18 @@ def machine(tmp_path):
 @pytest.mark.parametrize(
     ("tools", "facts"),
     [
-        ({"cargo": "echo cargo 1.75.0"}, ["1.85", "1.75", "rustup.rs"]),
-        ({"rustc": "echo rustc 1.63.0"}, ["1.85", "1.63"]),
-        ({"cargo": None}, ["1.85", "rustup.rs"]),
+        ({"cargo": "echo cargo 1.75.0"}, ["1.100", "1.75", "rustup.rs"]),
+        ({"rustc": "echo rustc 1.63.0"}, ["1.100", "1.63"]),
+        ({"cargo": None}, ["1.100", "rustup.rs"]),
         ({"cargo": "exit 1", "rustup": ""}, ["rustup default stable"]),
         ({"cargo": "echo cargo 1.75.0", "../.cargo/bin/rustup": ""}, ["export PATH="]),
         ({"python3": python("3.10")}, ["3.11", "3.10", "pyenv"]),
         ({"python3": python("3.10"), "apt-cache": "echo Version: 3.11.0~rc1-1"}, ["pyenv"]),
         ({"python3": None, "apt-cache": '[ $2 = python3.12-venv ] && echo "Version: 3.12.3-1"'}, ["install -y python3.12-venv"]),
-        ({**WITHOUT_APT, "python3": python("3.9"), "dnf": ""}, ["dnf install python3.12"]),
+        ({**WITHOUT_APT, "python3": python("3.9"), "dnf": ""}, ["dnf install python3.14"]),
         ({**WITHOUT_APT, "c++": None, "dnf": ""}, ["dnf install gcc-c++"]),
         ({**WITHOUT_APT, "c++": "exit 1", "uname": "echo Darwin"}, ["xcode-select"]),
-        ({**WITHOUT_APT, "c++": None, "cargo": None, "python3": None}, ["3.11", "1.85", "C++"]),
+        ({**WITHOUT_APT, "c++": None, "cargo": None, "python3": None}, ["3.11", "1.100", "C++"]),
     ],
 )  # fmt: skip
 def test_a_missing_or_old_tool_stops_the_setup_before_any_download(machine, tools, facts):
@@ -141,6 +142,14 @@ def test_a_python_without_ensurepip_names_its_own_package(machine):
     messages = machine.run(".ci/setup demo", fails=True, NO_ENSUREPIP="1", UV_PYTHON="3.12")
     assert "python3.12-venv" in messages
     assert machine.log == ""
+
+
+def test_the_python_of_the_version_file_goes_before_newer_and_older_ones(machine):
+    machine.write(".python-version", "3.13\n")
+    machine.install({f"python{version}": python(version) for version in ("3.11", "3.13", "3.15")})
+    machine.run(".ci/setup quick", UV_PYTHON="")
+    [call] = machine.calls("uv venv")
+    assert "bin/python3.13" in call
 
 
 def test_apt_may_be_busy_and_have_a_broken_source(machine):

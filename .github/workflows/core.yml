@@ -11,12 +11,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init  # the enclaves' sandbox makes namespaces, and devnets leave orphans
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: cache the crate, the Bitcoin node and keys
         uses: actions/cache@v5
         with:

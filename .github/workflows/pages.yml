@@ -18,14 +18,14 @@ jobs:
       contents: read
       pages: read
     env:
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - id: pages
         uses: actions/configure-pages@v6
-      - run: rustup toolchain install 1.95.0 --profile minimal
+      - run: rustup toolchain install 1.100.1 --profile minimal
       - run: make docs
       # The build puts Pyodide's version in the place of VERSION, and checks each file's hash.
       - run: make lite PYODIDE=https://cdn.jsdelivr.net/pyodide/vVERSION/full MANUAL="$BASE_URL"

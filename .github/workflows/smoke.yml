@@ -11,7 +11,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init  # the enclaves' sandbox makes namespaces, and devnets leave orphans
       volumes:
         - /engine  # the files of a container engine cannot lie on an overlay file system
@@ -20,6 +20,9 @@ jobs:
         with:
           persist-credentials: false
           fetch-depth: 0  # some tests install earlier releases
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: cache the crate, the Bitcoin node and keys
         uses: actions/cache@v5
         with:
@@ -31,7 +34,7 @@ jobs:
           restore-keys: test-
       - uses: actions/setup-node@v6  # for snarkjs and ESLint; Debian's is too old for ESLint
         with:
-          node-version: 24
+          node-version: 26
       - name: install what make begins with
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"

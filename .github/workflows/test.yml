@@ -1,4 +1,4 @@
-# Both tiers of tests, on Debian 12; the quick tier and the compiler's tests on the newest Pythons;
+# Both tiers of tests, on Debian 12; the quick tier and the compiler's tests on the oldest and the newest Python;
 # and the tutorial on Windows, on macOS and in the Docker image.
 name: test
 on:
@@ -15,12 +15,15 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: rust:1.95-bookworm  # a newer clippy may refuse unchanged code
+      image: rust:1.100-bookworm  # a newer clippy may refuse unchanged code
       options: --privileged --init  # the enclaves' sandbox makes namespaces, and devnets leave orphans
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: cache the crate, the Bitcoin node and keys
         uses: actions/cache@v5
         with:
@@ -32,7 +35,7 @@ jobs:
           restore-keys: test-
       - uses: actions/setup-node@v6  # for snarkjs and ESLint; Debian's is too old for ESLint
         with:
-          node-version: 24
+          node-version: 26
       - name: install what make test begins with
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -44,15 +47,15 @@ jobs:
       - run: make test test-slow
         env:
           REQUIRE: setup,snarkjs,eslint,chromium
-  newest-python:  # the compiler reads bytecode, which each version of Python changes
+  other-pythons:  # the compiler reads bytecode, which each version of Python changes
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.14", "3.15"]
+        python: ["3.11", "3.15"]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     env:
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
       UV_PYTHON: python${{ matrix.python }}
     steps:
       - uses: actions/checkout@v6
@@ -61,7 +64,7 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
-      - run: rustup toolchain install 1.95.0 --profile minimal
+      - run: rustup toolchain install 1.100.1 --profile minimal
       - run: make test test-medium
       - run: .venv/bin/python -m pytest -q -m "slow and not nightly" tests/grail/contract/{reflection,checks,execution/{tracer_checks,debug,merging}}
   tutorial:  # installed as the README says
@@ -72,15 +75,15 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     env:
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
-      - run: rustup toolchain install 1.95.0 --profile minimal
+          python-version: "3.15"
+      - run: rustup toolchain install 1.100.1 --profile minimal
       - run: python -m pip install ".[notebook,test,verify]"
       - run: python .ci/tutorial.py
   tutorial-in-image:

@@ -15,10 +15,10 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     env:
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
       CIBW_BUILD: cp311-* cp315-*
       CIBW_SKIP: "*-musllinux_* *-win32"
-      CIBW_BEFORE_ALL_LINUX: curl --proto '=https' -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain 1.95.0
+      CIBW_BEFORE_ALL_LINUX: curl --proto '=https' -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain 1.100.1
       CIBW_ENVIRONMENT_LINUX: PATH=$HOME/.cargo/bin:$PATH
       CIBW_ENVIRONMENT_MACOS: MACOSX_DEPLOYMENT_TARGET=11.0
       CIBW_TEST_COMMAND: python {project}/examples/demo.py --local
@@ -29,8 +29,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.12"
-      - run: rustup toolchain install 1.95.0 --profile minimal
+          python-version: "3.15"
+      - run: rustup toolchain install 1.100.1 --profile minimal
       - run: python -m pip install "cibuildwheel>=4.4,<5"
       - run: python -m cibuildwheel --output-dir dist
       - uses: actions/upload-artifact@v7

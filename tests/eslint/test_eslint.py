@@ -70,8 +70,8 @@ def run_eslint():
     except reference.Missing as exc:
         lacks("eslint", f"no ESLint: {exc}")
     version = subprocess.check_output(["node", "--version"], text=True).strip()
-    if [*map(int, re.findall(r"\d+", version))] < [20, 19]:
-        lacks("eslint", f"ESLint needs Node.js 20.19 or newer, found {version}")
+    if [*map(int, re.findall(r"\d+", version))] < [26]:
+        lacks("eslint", f"ESLint needs Node.js 26 or newer, found {version}")
 
     def run(folder, *patterns):
         options = "--config", HERE / "eslint.config.cjs", "--format", "json"

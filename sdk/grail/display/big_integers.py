@@ -210,7 +210,7 @@ class BigIntArray(Versioned, _EXTENSIONS.ExtensionArray):  # type: ignore[misc,n
         return len(self.numbers)
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self.to_numpy(object))
+        yield from self.to_numpy(object)
 
     def __getitem__(self, key: Any) -> Any:
         if isinstance(key, Integral):

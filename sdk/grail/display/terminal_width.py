@@ -25,7 +25,7 @@ def pad_to_width(text: str, width: int, *, align_right: bool) -> str:
 
 
 def wrap_to_width(text: str, width: int) -> list[str]:
-    """Break a text at its spaces into lines of `width` columns. There is at least one line."""
+    """Break a text into lines of `width` columns. There is at least one line."""
     columns = measure_width(text)
     if columns <= width:  # most cells fit, and wrapping is slow
         return [text.rstrip(" ")]

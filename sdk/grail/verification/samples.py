@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import operator
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -23,17 +24,30 @@ from grail.verification.smt.terms import Term
 
 Row = tuple[int, ...]
 
+
+def _divide(a: int, b: int) -> int:
+    return b and a // b
+
+
+def _take_root(a: int) -> int:
+    return math.isqrt(max(0, a))
+
+
+def _choose(test: int, a: int, b: int) -> int:
+    return a if test else b
+
+
 _OPERATORS: Mapping[str, Callable[..., int]] = {
     "+": lambda *addends: sum(addends),
     "*": lambda *factors: math.prod(factors),
-    "//": lambda a, b: b and a // b,
-    "%": lambda a, b: a % b,
-    "root": lambda a: math.isqrt(max(0, a)),
-    "ite": lambda test, a, b: a if test else b,
-    "not": lambda a: not a,
+    "//": _divide,
+    "%": operator.mod,
+    "root": _take_root,
+    "ite": _choose,
+    "not": operator.not_,
     "and": lambda *tests: all(tests),
-    "<=": lambda a, b: a <= b,
-    "=": lambda a, b: a == b,
+    "<=": operator.le,
+    "=": operator.eq,
 }
 
 

@@ -143,7 +143,7 @@ class _ByName(dict[str, V]):
 
     def get(self, key: Any, default: Any = None, /) -> Any:
         """The value for a name or for the named thing, or `default`."""
-        return self[key] if key in self else default  # noqa: SIM401 -- this is `get`
+        return self[key] if key in self else default
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, dict):

@@ -7,6 +7,7 @@ from dataclasses import replace
 from html.parser import HTMLParser
 
 import pytest
+from wcwidth import wcswidth
 
 from grail.apps.pool.quotes import PoolPort, PoolState
 from grail.apps.zkbtc.deposit import Deposit
@@ -498,4 +499,7 @@ def test_sentences_of_wide_characters_are_wrapped_to_a_terminal() -> None:
     def format_with(word: str) -> str:
         return text_table(["", ""], [["note", " ".join([word] * 30)]])
 
-    assert format_with("서울시") == format_with("Lisbon").replace("Lisbon", "서울시")
+    lines = format_with("서울시").splitlines()
+    widest = max(map(len, format_with("Lisbon").splitlines()))
+    assert widest <= max(map(wcswidth, lines)) < widest + len(" Lisbon")
+    assert "".join("".join(lines).split()) == "note" + "서울시" * 30

@@ -61,10 +61,11 @@ def count_calls(get_result):
     """Count the function calls of a display whose modules and styles are loaded."""
     read_card(get_result())
     result = get_result()
-    with cProfile.Profile(builtins=False) as profile:
+    with cProfile.Profile() as profile:
         repr(result)
         read_card(result)
-    return sum(entry.callcount for entry in profile.getstats())
+    # A built-in function has a name for its code. Python 3.14 ignores `builtins=False`.
+    return sum(entry.callcount for entry in profile.getstats() if not isinstance(entry.code, str))
 
 
 def test_displays_do_not_read_each_entry_of_a_map(alice):

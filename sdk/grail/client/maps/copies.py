@@ -123,7 +123,7 @@ class MapCopy(_Copy, dict[Any, Any]):
 
     def get(self, key: object, default: Any = None, /) -> Any:
         """The value of a key, or `default` if the key is absent."""
-        return self[key] if key in self else default  # noqa: SIM401 -- this is `get`
+        return self[key] if key in self else default
 
     def pop(self, key: object, /, *default: Any) -> Any:
         """Remove a key, and return its value."""

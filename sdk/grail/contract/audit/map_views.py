@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, MutableMapping
+from collections.abc import Callable, Iterable, Iterator, MutableMapping
 from collections.abc import Set as AbstractSet
 from functools import cached_property
 from typing import Any, Self
@@ -191,7 +191,8 @@ class LazyEntries:
         return key in self
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self._entries)
+        entries: Iterable[Any] = self._entries
+        return iter(entries)
 
     def __len__(self) -> int:
         decoder = self._decoder
@@ -241,7 +242,7 @@ class LazyMap(LazyEntries):
 
     def get(self, key: object, default: Any = None) -> Any:
         """Return a key's value, or `default` if it is absent."""
-        return self[key] if key in self else default  # noqa: SIM401 -- this is `get`
+        return self[key] if key in self else default
 
     def __setitem__(self, key: object, value: object) -> None:
         self._entries[key] = value

@@ -124,7 +124,7 @@ class TextTypeTable(dict[object, Any]):
 
     def get(self, hint: object, default: Any = None) -> Any:
         """Return the class for a type hint, or `default`."""
-        return self[hint] if hint in self else default  # noqa: SIM401 -- this is `get`
+        return self[hint] if hint in self else default
 
 
 def size_of(value: object) -> int:

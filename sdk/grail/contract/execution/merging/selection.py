@@ -154,9 +154,10 @@ class HeapMerger:
     def _merge_holdings(self, a: Contents, b: Contents) -> Contents:
         def get_amount(contents: Contents, token: Any) -> Number:
             units = Units()
-            units.others = contents["others"]
-            if token in units.others:
-                return units.others[token]
+            others: dict[Any, Number] = contents["others"]
+            if token in others:
+                return others[token]
+            units.others = others
             return Number(token.get_other_balance(units))
 
         tokens = a["others"] | b["others"]

@@ -223,7 +223,8 @@ async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
     terms, amount_out, loss = await orders.quote_order(call, body)
     units, sold, bought = terms.request.amount_in, terms.direction.sold, terms.direction.bought
     reader = make_reader(call, in_btc=body.in_btc)
-    fields = structs.asdict(body) | {"amount": f"{units} units"}
+    fields = structs.asdict(body)
+    fields["amount"] = f"{units} units"
     if body.price is None:
         fields |= {"min_out": f"{terms.least} units", "slippage": None}
     outlook = "can be filled at the current price"
