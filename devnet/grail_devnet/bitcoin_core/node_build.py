@@ -28,6 +28,8 @@ CMAKE_OPTIONS = (
     "-DCMAKE_BUILD_TYPE=None",
     "-DCMAKE_C_FLAGS=-O1",
     "-DCMAKE_CXX_FLAGS=-O1",
+    # The node also runs in containers, whose C++ library may be older than the compiler's.
+    "-DCMAKE_EXE_LINKER_FLAGS=-static-libstdc++ -static-libgcc",
     "-DENABLE_WALLET=OFF",
     "-DENABLE_IPC=OFF",
     "-DENABLE_EXTERNAL_SIGNER=OFF",
