@@ -8,6 +8,15 @@ const fs = require("node:fs");
 const readline = require("node:readline");
 const snarkjs = require("snarkjs");
 
+// snarkjs leaves some files open, and Node ends when it collects one. So each command closes its own.
+const openFiles = [];
+const open = fs.promises.open;
+fs.promises.open = async (...args) => {
+  const file = await open(...args);
+  openFiles.push(file);
+  return file;
+};
+
 const quiet = undefined; // snarkjs' loggers are optional, all but one
 const silent = Object.fromEntries(["debug", "info", "warn", "error"].map((level) => [level, () => {}]));
 
@@ -101,6 +110,7 @@ async function main() {
   for await (const line of readline.createInterface({ input: process.stdin })) {
     const [command, ...args] = JSON.parse(line);
     const answer = await commands[command](...args).catch((error) => ({ error: `${error.stack || error}` }));
+    await Promise.all(openFiles.splice(0).map((file) => file.close()));
     process.stdout.write(JSON.stringify(answer) + "\n");
   }
   process.exit(0); // snarkjs keeps its worker threads, and with them the process, alive

@@ -55,7 +55,7 @@ def as_user(uid: int) -> list[str]:
     """The words that run a command as a user who sees the programs, wherever they are installed."""
     needed = [ROOT, Path(sys.base_prefix), Path(sys.prefix)]
     mounts: list[str] = []
-    for path in map(Path.resolve, needed):
+    for path in dict.fromkeys([*needed, *map(Path.resolve, needed)]):  # a prefix may be a link
         closed = [each for each in (*reversed(path.parents), path) if not each.stat().st_mode & 1]
         if closed:
             below = [each for each in reversed(path.parents) if closed[0] in each.parents]
