@@ -25,16 +25,16 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from reference_models.kernel import SpendInvalid, verify_spend
+from reference_models import kernel
 
-from grail.bitcoin.tx import Tx
-from grail.errors import DecodeError
+from grail.bitcoin.tx import Tx, verify_inputs
+from grail.errors import DecodeError, Incorrect
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame, Reply
 from grail.protocol.requests.key_frames import package_of
 from grail.protocol.rounds.messages import Commit, Family
 from grail.quorum.report import name
-from grail.types import Txid
+from grail.types import Txid, TxOut
 from grail_enclave.rules.signing_rules import RULES, VOTING_STEP, Stage
 from grail_host.serving.service import REQUESTS
 from simulation import second_opinion, supply
@@ -52,7 +52,13 @@ if TYPE_CHECKING:
 ALL_CHECKS = frozenset(r.name for r in RULES if r.step < VOTING_STEP and Stage.SIGN in r.stages)
 """What an enclave has checked by itself before it signs."""
 
-_verified = remembering(verify_spend)
+
+@remembering
+def _verify_spend(raw: bytes, prevouts: tuple[TxOut, ...]) -> None:
+    """The crate's verdict lets the campaigns also run on a Python without libbitcoinkernel."""
+    verify_inputs(Tx.parse(raw), prevouts)
+    if kernel.HAS_WHEEL:
+        kernel.verify_spend(raw, prevouts)
 
 
 def check_work(who: str, frame: Frame, checks: int) -> None:
@@ -194,8 +200,8 @@ class Monitor:
                 raise Unsafe(f"I1: {tx.txid} spends guarded outputs and is no entry")
             return
         try:
-            _verified(tx.serialize(), tuple(entry.built.spent_outputs))
-        except SpendInvalid as exc:
+            _verify_spend(tx.serialize(), tuple(entry.built.spent_outputs))
+        except (Incorrect, kernel.SpendInvalid) as exc:
             raise Unsafe(f"I1: {entry.name}: {exc}") from exc
         if taken:
             self._members(entry)

@@ -12,6 +12,9 @@ import pytest
 
 from grail.types import TxOut
 
+HAS_WHEEL = sys.version_info < (3, 14)
+"""Whether the library is available for this Python."""
+
 
 class SpendInvalid(AssertionError):
     """Libbitcoinkernel refuses an input."""
@@ -19,7 +22,7 @@ class SpendInvalid(AssertionError):
 
 def library():
     """Return the module `pbk`. On a Python for which it has no wheel, the test is skipped."""
-    if sys.version_info >= (3, 14):
+    if not HAS_WHEEL:
         pytest.importorskip("pbk")
     import pbk.script
 
