@@ -336,7 +336,7 @@ def test_a_socket_that_lies_or_hangs_up(folder: Path) -> None:
 
         thread = threading.Thread(target=serve)
         thread.start()
-        for expected in (Unavailable, DecodeError, (Unavailable, DecodeError)):
+        for expected in (Unavailable, DecodeError, Unavailable):
             with pytest.raises(expected):
                 Module(Socket(path)).random()
         thread.join()
