@@ -30,7 +30,7 @@ from grail.storage.devnet_problems import (
     format_subject,
 )
 from grail.storage.devnet_processes import ProcessState, read_process_states
-from grail.storage.network_file import NetworkFile
+from grail.storage.network_file import NetworkFile, is_in_state_folder
 from grail.types import XOnlyKey
 
 PROBE_SECONDS = 5.0
@@ -45,6 +45,9 @@ MODULES_PREFIX = "nsm"
 @dataclass(frozen=True)
 class Health:
     """A verdict. A `degraded` network still signs, but lacks an operator or a process.
+
+    A network whose enclaves run another release is also `degraded`: they may well sign, but their
+    reports cannot be read.
 
     `operators` says for each member of the roster that it "can sign", or why it cannot. It is empty
     and `quorum` is None if the check did not get as far as the roster.
@@ -161,7 +164,8 @@ def judge_health(
     }
     problems = describe_stopped_processes(file.folder, needed_processes)
     running = [name for name in obstacles if _may_answer(name, processes)]
-    if len(running) < (newest.quorum if newest else 0):  # then all others are cut off, too
+    if len(running) < (newest.quorum if newest else 0):
+        # The running operators then hear too few others. Blame the stopped ones, not a partition.
         running = [name for name in running if obstacles[name] is not Obstacle.CUT_OFF]
     for obstacle in Obstacle:
         if names := [name for name in running if obstacles[name] is obstacle]:
@@ -243,6 +247,6 @@ def _has_roster(reports: Collection[ReadinessReport]) -> bool:
 def _format_mining_hint(file: NetworkFile, blocks: int) -> str:
     noun = "block" if blocks == 1 else "blocks"
     advice = f"wait for {blocks} more {noun}; on a test network: net.mine({blocks})"
-    if not file.is_devnet:
+    if not file.is_devnet or not is_in_state_folder(file.folder):  # no command reaches it
         return advice
-    return f"{advice}, or `grail devnet mine {blocks} --name {file.name}`"
+    return f"{advice}, or {format_devnet_command(file.folder, 'mine', str(blocks))}"
