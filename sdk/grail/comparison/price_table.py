@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -81,27 +81,35 @@ def _is_data_row(row: Sequence[str]) -> bool:
 def _find_data_start(sample: Sequence[Sequence[str]], are_data: Sequence[bool]) -> int:
     """Return the first row that is neither a title nor a part of the header."""
     # One row with a date may still be a title, such as `Exported,2025-03-14`.
-    start = next((n for n in range(len(sample)) if all(are_data[n : n + 2])), len(sample))
-    first = next((n for n in range(start) if cells.is_number(sample[n][0])), start)
+    first_pair = next((n for n in range(len(sample)) if all(are_data[n : n + 2])), len(sample))
+    first_number = next((n for n in range(first_pair) if cells.is_number(sample[n][0])), first_pair)
     # In a single column, a word below a number is a faulty price, unless it names the prices.
-    rows = sample[first : start + 1]
-    return start if any(len(row) > 1 or find_price_keyword(row[0]) for row in rows) else first
+    rows = sample[first_number : first_pair + 1]
+    has_header = any(len(row) > 1 or find_price_keyword(row[0]) for row in rows)
+    return first_pair if has_header else first_number
+
+
+def _drop_comments(table: Table) -> Table:
+    """Remove lines such as `# exported today`, and the fences of Markdown."""
+    return table.select_rows(
+        n for n, row in enumerate(table.rows) if not row[0].startswith(("# ", "```"))
+    )
 
 
 def _split_header(source: Table) -> Table:
     """Split off the header, and the titles around it. They have no numbers and no dates."""
-    is_comment = [row[0].startswith(("# ", "```")) for row in source.rows]
-    source = source.select_rows(n for n in range(len(is_comment)) if not is_comment[n])
+    source = _drop_comments(source)
     sample = source.rows[:SAMPLE_ROWS]
     are_data = list(map(_is_data_row, sample))
     text_rows = [n for n in range(_find_data_start(sample, are_data)) if not are_data[n]]
-    if not text_rows:
+    if not text_rows:  # pandas writes `0,1,2` as the header of unnamed columns
         is_numbered = sample and len(sample[0]) > 2 and is_row_numbering(filter(None, sample[0]))
         return source.split_header([0], bool) if is_numbered else source
     table = source.split_header(reversed(text_rows), lambda name: bool(find_price_keyword(name)))
     head = [name for [name] in table.labels]
     # One name has no second row, so a faulty price follows. `ETH price 2024` is only a title.
     is_single_name = len(head) == 1 and not any(map(cells.is_number, re.split("[ =]", head[0])))
+    # Rows have other positions in `table` than in `source`, but the same numbers in the file.
     further_rows = {} if is_single_name else {source.numbers[n]: sample[n] for n in text_rows}
     table = table.select_rows(
         n
@@ -109,16 +117,24 @@ def _split_header(source: Table) -> Table:
         if row != head and table.numbers[n] not in further_rows
     )
     if len(head) == 1:
-        first = table.rows[0] if table.rows else []
-        has_columns = table.delimiter not in ", " and any(first[1:])
-        if len(first) > 1 and (has_columns or cells.parse_time_candidates(first[:1])):
-            return replace(table, labels=())  # it was a title
-        return replace(table, rows=[[",".join(row)] for row in table.rows])  # 1,234.5
-    # Further rows of the header, such as the tickers of yfinance, tell equal names apart.
+        return _read_below_single_name(table)
+    return _merge_header_rows(table, head, further_rows.values())
+
+
+def _read_below_single_name(table: Table) -> Table:
+    """Read a header of one cell as the name of one column, or as a title above several."""
+    first = table.rows[0] if table.rows else []
+    has_columns = table.delimiter not in (",", " ") and any(first[1:])
+    if len(first) > 1 and (has_columns or cells.parse_time_candidates(first[:1])):
+        return replace(table, labels=())
+    # The reader has split prices such as 1,234.5 at their commas.
+    return replace(table, rows=[[",".join(row)] for row in table.rows])
+
+
+def _merge_header_rows(table: Table, head: list[str], rows: Iterable[Sequence[str]]) -> Table:
+    """Add further rows of the header, such as the tickers of yfinance, to tell names apart."""
     extra_rows = [
-        row
-        for row in further_rows.values()
-        if row != head and len(row) == len(head) and sum(map(bool, row)) > 1
+        row for row in rows if row != head and len(row) == len(head) and sum(map(bool, row)) > 1
     ]
     labels = [tuple(filter(None, names)) for names in zip(head, *extra_rows, strict=True)]
     return replace(table, labels=labels)

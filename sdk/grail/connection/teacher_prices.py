@@ -16,8 +16,9 @@ MAX_ATTEMPTS = 3
 
 
 async def fetch_teacher_apps(session: Session) -> TeacherApps:
-    """Return the teacher's apps, with the session's ledger at the block of their prices.
+    """Return the teacher's apps, and bring the session's ledger to the block of their prices.
 
+    After `MAX_ATTEMPTS`, the prices may be from another block. An app still checks their age.
     If the teacher's machine does not answer, the result has no prices: they may have moved.
     """
     for _ in range(MAX_ATTEMPTS):

@@ -86,7 +86,12 @@ class PegOutCall:
     once: str | None
     patience: float | None
     _parts: list[Receipt] = field(default_factory=list)
-    _total: int | None = None  # set only if there are several parts
+    _total: int | None = None
+    """The units of all parts, while a peg-out of several is unfinished.
+
+    It is None before the first part is drafted, if one part suffices, and in the repeat of a
+    peg-out that an earlier call has finished.
+    """
     _burned: int = 0
 
     @property
@@ -193,29 +198,30 @@ class PegOutCall:
         intent = self._make_intent(index)
         token = session.zkbtc.token
         size = await self._resolve_amount(intent)
-        units = burn = 0
+        # Each attempt drafts the part again. `store_total` needs the amounts of the last one.
+        remaining = burn = 0
 
         def build(funding: Purse) -> Assembled:
-            nonlocal units, burn
+            nonlocal remaining, burn
             vault = session.vault()
-            units = size.measure()
+            remaining = size.measure()
             is_first = index == 0 and self._total is None
             if not is_first:  # a part never grows, since later parts may be paid already
                 earlier = find_earlier_amount(self.wallet, token, intent, with_psbts=False)
-                if earlier is not None:
-                    units = min(units, earlier) if units else earlier
-            burn = size_next_part(vault, funding, token, units)
+                if earlier is not None:  # if nothing remains, this only repeats the earlier part
+                    remaining = min(remaining, earlier) if remaining else earlier
+            burn = size_next_part(vault, funding, token, remaining)
             part = self._draft_part(vault, funding, burn)
-            if is_first and burn < units:
-                self._check_all_parts(funding, units)
+            if is_first and burn < remaining:
+                self._check_all_parts(funding, remaining)
             elif is_first:
-                check_worth("a peg-out", units, part.fee, self.fee_limit)
+                check_worth("a peg-out", remaining, part.fee, self.fee_limit)
             return part
 
         def store_total(_: Assembled) -> None:
-            if index == 0 and burn < units and self._total is None:
-                session.store.write(self._total_file, str(units).encode(), lasting=True)
-                self._total = units
+            if index == 0 and burn < remaining and self._total is None:
+                session.store.write(self._total_file, str(remaining).encode(), lasting=True)
+                self._total = remaining
 
         paid_fees = sum(part.fee for part in self._parts)
         fee_limit = None if self.fee_limit is None else max(self.fee_limit - paid_fees, 0)

@@ -38,6 +38,9 @@ from grail.wallet.names import Labels
 FindCause = Callable[[Quoted, Quoted], str]
 """Says why the second result differs from the first, which the user was shown."""
 
+SENDER = ""
+"""Takes the place of a coin in a key of `Quoted.own`, for what goes to the sender's wallet."""
+
 AT_LEAST_HINT = "nothing was sent: lower at_least=, or wait for a better price"
 
 
@@ -61,7 +64,8 @@ def sum_quotes(steps: Sequence[tuple[str, Quoted]]) -> Quoted:
     for app, quoted in steps:
         written |= {f"{name} of {app}": write for name, write in quoted.written.items()}
         for (coin, token), units in quoted.own.items():
-            own[coin and f"{coin} of {app}", token] += units
+            holder = SENDER if coin == SENDER else f"{coin} of {app}"
+            own[holder, token] += units
         for (payee, token), units in quoted.others.items():
             others[f"{payee} at {app}", token] += units
         for (coin, name), value in quoted.fields.items():
@@ -109,9 +113,11 @@ class TotalLimits:
 
     - `slippage`: how much worse than `expected` the sum may get, in hundredths of a percent. None
       if the steps check their own limits.
-    - `at_least`: the minimum of the sum, by token. Such a token is not subject to `slippage`,
-      unless `both` is set.
+    - `at_least`: the minimum of the sum, by token. A positive one asks for a gain, 0 forbids a
+      loss, and a negative one is a maximum payment.
     - `expected`: the sum of the steps when they were added.
+    - `both`: whether the user has passed `slippage=`. Only then does it also limit the tokens of
+      `at_least`.
     - `hint`: tells the user how to allow a worse result, if not by `slippage=`.
     - `previewed`: the newest preview of the whole transaction. It also limits what others get.
     - `advice`: tells the user how to get a new `expected`.
@@ -161,7 +167,8 @@ class TotalLimits:
         """
         accepted_loss = self.find_accepted_loss(paid_tokens)
         has_zero = 0 in self.at_least.values()
-        if self.wants_gain or not has_zero or not self.at_least.keys().isdisjoint(paid_tokens):
+        limits_this_payment = not self.at_least.keys().isdisjoint(paid_tokens)
+        if self.wants_gain or not has_zero or limits_this_payment:
             check(accepted_loss)
             return self
         try:
@@ -203,7 +210,8 @@ class TotalLimits:
     def check_minimums(self, gains: Sequence[Gain], labels: Labels) -> None:
         """Raise `Refused` (StaleTip) if steps that are not sent yet miss a minimum."""
         moved = {name for gets, _ in gains for name, units in gets.items() if units}
-        if self.impact_error and all(self.at_least.get(name, -1) < 0 for name in moved):
+        tokens_with_minimum = {name for name, units in self.at_least.items() if units >= 0}
+        if self.impact_error and moved.isdisjoint(tokens_with_minimum):
             raise copy(self.impact_error)  # each caller may add to its message
         if (missed := self.find_missed_minimum(gains)) is None:
             return
@@ -241,7 +249,7 @@ class TotalLimits:
         `in_full` also compares what others get, and the fields of coins. The hint begins with
         `advice`. With `find_cause`, the error says who has changed the result.
         """
-        exempt_keys = set() if self.both else {("", token) for token in self.at_least}
+        exempt_keys = set() if self.both else {(SENDER, token) for token in self.at_least}
         expected, current = (
             replace(quote, own={key: n for key, n in quote.own.items() if key not in exempt_keys})
             for quote in (expected, current)
@@ -271,6 +279,7 @@ class TotalLimits:
         """
         slippage = self.slippage or 0
         expected = self.expected or current
+        # The default slippage must not stop the cancellation of an order that is being filled.
         if slippage != SLIPPAGE or not expected.is_partly_filled(current):
             self.compare(
                 expected, current, label, slippage, advice=self.advice, find_cause=find_cause

@@ -1,6 +1,7 @@
 """Trial calls that look for holdings that are not reserves, in a class that declares none.
 
-A finding is evidence, and no finding proves nothing: only the author knows who owns a token.
+Reserves back an exchange's quotes. Its other holdings, such as uncollected fees, belong to others.
+A finding is evidence. Finding nothing is no proof: only the author knows who owns a token.
 """
 
 from __future__ import annotations
@@ -21,13 +22,20 @@ MAX_DRAINING_TRADES = 24
 MIN_UNITS = 200
 """Smaller amounts may come from rounding."""
 
+MAX_DROP_RATIO = 0.8
+"""Outputs count as falling geometrically if each is below this share of the one before."""
+
+AGREEING_ESTIMATES = 4
+MIN_AGREEMENT = 0.98
+"""A limit is certain once so many estimates in a row are within this ratio of each other."""
+
 
 def describe_other_holdings(venue: Venue) -> str:
     """Return what shows that some holdings are not reserves, or "". The venue does not change."""
     # These trials reach extreme states, in which the author's code may fail in any way.
     with suppress(Exception):
         venue = venue.copy()
-        for side in (0, 1):  # let fees accrue
+        for side in (0, 1):  # trade a quarter of each reserve, so that fees accrue
             _execute_large_trade(venue, side, venue.market.reserves[side] // 4)
         for call in _iter_simple_calls(venue):
             if _pays_without_changing_quotes(venue.copy(), *call):
@@ -39,6 +47,7 @@ def describe_other_holdings(venue: Venue) -> str:
 
 
 def _execute_large_trade(venue: Venue, side: int, max_units: int) -> None:
+    """Sell `max_units`, or else the first of an eighth, a 64th and so on that the app accepts."""
     for shift in range(0, 16, 3):
         if (fill := venue.market.tried(side, max_units >> shift)) is not None:
             venue.execute_trade(side, fill)
@@ -60,12 +69,13 @@ def _has_untradable_remainder(venue: Venue, side: int) -> bool:
         venue.execute_trade(side, fill)
         remainder = venue.market.reserves[1 - side]
         drop = reserves[1 - side] - remainder
-        if 0 < drop < 0.8 * previous_drop:
+        if 0 < drop < MAX_DROP_RATIO * previous_drop:
             limits.append(remainder - drop * drop / (previous_drop - drop))
         else:
             limits.clear()
-        recent = limits[-4:]
-        if len(recent) == 4 and min(recent) > max(MIN_UNITS, 0.98 * max(recent)):
+        recent = limits[-AGREEING_ESTIMATES:]
+        has_enough = len(recent) == AGREEING_ESTIMATES
+        if has_enough and min(recent) > max(MIN_UNITS, MIN_AGREEMENT * max(recent)):
             return True
         previous_drop = drop
     return False
@@ -90,14 +100,16 @@ def _pays_without_changing_quotes(
     reserves = venue.market.reserves
 
     def quote_outputs() -> list[int]:
-        fills = (venue.market.tried(side, reserves[side] >> 10) for side in (0, 1))
+        """Return the outputs of small trades in both directions."""
+        fills = (venue.market.tried(side, reserves[side] // 1_024) for side in (0, 1))
         return [fill.taken if fill else 0 for fill in fills]
 
     try:
         plan = QuotePlan(venue.world, venue.state, action, arguments, sender, show_prints=False)
     except GrailError:
         return False
-    if min(plan.gets[:-1]) < 0:  # the sender pays for it, such as with shares
+    *token_gains, _sats = plan.gets
+    if min(token_gains) < 0:  # the sender pays for it, such as with shares
         return False
     outputs = quote_outputs()
     for effect, effect_arguments in collect_effects([plan]):

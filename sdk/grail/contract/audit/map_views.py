@@ -1,4 +1,8 @@
-"""An app's maps and sets as invariants see them. Reading one key decodes only that entry."""
+"""An app's maps and sets as invariants see them. Reading one key decodes only that entry.
+
+Lookups read the stored numbers until something needs the whole map, such as a loop or an edit.
+From then on they read `MapDecoder.entries`, since an invariant may have changed those.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +66,7 @@ class MapDecoder:
         self.content = content
         self.is_decoded = False
         self._decode = decode
-        self._bounds = (0, *declared.shape.levels)
+        self._bounds = (0, *declared.shape.levels)  # where each level's part of a key begins
         self._values: dict[Numbers, object] = {}
 
     def get_key_types(self, level: int) -> tuple[Any, ...]:
@@ -184,7 +188,10 @@ class LazyEntries:
         if self._decoder.is_decoded or self._is_nested:
             return key in self._entries or self._normalize_key(key) in self._entries
         row = self._decoder.content.get(self._encode_key(key) or ())
-        return row is not None and bool(row[0] or not self._decoder.declared.shape.is_set)
+        if row is None:
+            return False
+        # A set stores 1 for a member, and 0 for a key that it has lost.
+        return bool(row[0]) if self._decoder.declared.shape.is_set else True
 
     def has(self, key: object) -> bool:
         """Return `key in self`."""
@@ -238,7 +245,8 @@ class LazyMap(LazyEntries):
             return build_lazy_view(decoder, self._encode, self._level + 1, stored)
         if stored is not None and stored in decoder.content:
             return decoder.read_value(stored)
-        return decoder.build_level(self._level, [])[key]
+        empty_map = decoder.build_level(self._level, [])
+        return empty_map[key]  # the default value, or the error of an enum without one
 
     def get(self, key: object, default: Any = None) -> Any:
         """Return a key's value, or `default` if it is absent."""

@@ -1,6 +1,9 @@
 """Finds the maps of a large class that remove keys, in a fraction of the time of a compilation.
 
-Like `limit_forecast`, it makes no id, and so traces each method at most once, with merged branches.
+In a map that removes keys, `del` makes a key absent. In any other, it only writes the empty value.
+A map removes keys if the app both deletes from it and looks for its keys (`key_removal`).
+
+Like `limit_forecast`, this makes no id, and traces each method at most once, with merged branches.
 It serves runs as plain Python. A real deploy always uses the compiler's own trace.
 """
 
@@ -35,12 +38,16 @@ def forecast_removal(layout: Layout, methods: Mapping[str, str]) -> None:
     app = layout.app
     maps = set(key_removal.list_plain_maps(app))
     deleting = key_removal.find_deleting_methods(layout.code, methods.values())
+    # For each method that is not traced yet, the maps that it may use.
     untraced = {name: _find_named_maps(layout.code, methods[name], maps) for name in methods}
     runs: list[Recorder] = []
 
     def find_undecided_maps() -> set[str]:
-        deleted = {name for run in runs for name in run.deletes}
-        deleted.update(*(untraced[name] for name in untraced if methods[name] in deleting))
+        """Return the maps that the traces of the remaining methods could show to remove keys."""
+        deleted = {map_name for run in runs for map_name in run.deletes}
+        for method, used_maps in untraced.items():
+            if methods[method] in deleting:
+                deleted |= used_maps
         still_used = set[str]().union(*untraced.values())
         return (deleted & still_used) - key_removal.find_maps_needing_removal(runs)
 
@@ -67,7 +74,7 @@ def _find_named_maps(code: AppCode, method: str, maps: set[str]) -> set[str]:
     """Return those of the maps that a method may use; all, if its code does not tell."""
     if code.has_dynamic_lookup or code.reaches_library:
         return maps
-    functions = code.find_called_functions(method, "before")
+    functions = code.find_called_functions(method, "before")  # that hook runs before each action
     return maps & {name for each in functions for name in summarize_bytecode(each.__code__).names}
 
 

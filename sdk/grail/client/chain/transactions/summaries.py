@@ -47,13 +47,20 @@ class NamedFlows:
         flow = flow_of(tx, ledger, labels, outputs=self._outputs)
         if flow is None or not self._has_unnamed_party(flow):
             return flow
-        # A depositor funds the deposit, and gets one of its peg-in's two outputs.
-        files = {f"{part.whose}.json" for part in flow.spent + flow.made[:2]} & labels.seen
-        new_files = files - self._searched_files
+        new_files = self._find_depositor_files(flow) - self._searched_files
         self._searched_files |= new_files
         for file in new_files:
             self._name_deposits(file)
-        return flow_of(tx, ledger, labels, outputs=self._outputs) if new_files else flow
+        if not new_files:
+            return flow
+        # The labels now know these wallets' deposits, so the flow may get further names.
+        return flow_of(tx, ledger, labels, outputs=self._outputs)
+
+    def _find_depositor_files(self, flow: Flow) -> set[str]:
+        """Return the files of the wallets that may own a deposit in this transaction."""
+        # A depositor funds the deposit, and gets one of its peg-in's two outputs.
+        parts = flow.spent + flow.made[:2]
+        return {f"{part.whose}.json" for part in parts} & self._session.labels.seen
 
     def _has_unnamed_party(self, flow: Flow) -> bool:
         address_prefix = f"{self._session.network.chain.hrp}1"
@@ -115,10 +122,10 @@ def list_sender_calls(session: Session, tx: Tx) -> list[tuple[str, str]]:
     # Anybody can publish a spell that only claims a call.
     if tx_spell is None or verdict is None or not (verdict.checked or verdict.signed):
         return []
-    callees = find_callers(session, tx, tx_spell)
+    caller_of = find_callers(session, tx, tx_spell)
     calls = []
     for contract, action in list_actions_in_tx(session, tx):
-        if contract not in callees:
+        if contract not in caller_of:
             name = abbreviate_id(format_app_name(session, contract))
             calls.append((name, action))
     return calls

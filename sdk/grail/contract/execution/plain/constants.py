@@ -22,7 +22,10 @@ def is_table(value: object) -> bool:
 
 
 def is_plain_data(value: Any, max_depth: int = 8) -> bool:
-    """Whether a value has only numbers and strings, alone or in containers and tables."""
+    """Whether a value has only numbers and strings, alone or in containers.
+
+    A table of NumPy or pandas counts as plain, whatever its cells hold.
+    """
     if is_table(value) and _get_type_package(value) != "collections":
         return True
     if is_table(value) or type(value) is dict:
