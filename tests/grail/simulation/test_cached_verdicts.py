@@ -152,6 +152,22 @@ def test_an_edit_warns_with_a_warm_cache_as_with_none_and_on_every_run(name):
     assert [deploy(app)[0] for _ in range(2)] == [expected] * 2
 
 
+@pytest.mark.parametrize(
+    "hint",
+    ['Annotated["Keys", "a note"]', "\"'Keys'\"", '"Annotated[list[U64], Length(config.MOST)]"'],
+    ids=["inside a type", "twice", "with a name that only the SDK has"],
+)
+def test_an_edit_of_what_an_annotation_quotes_counts(hint):
+    members = f"@action\ndef log(self, tx, keys: {hint}):\n    for n in keys: tx.emit('Key', n=n)"
+    for most in (2, 20):
+        above = (
+            "import grail, types\nfrom typing import Annotated\n"
+            f"config = types.ModuleType('config')\nconfig.MOST = {most}\n"
+            "Keys = Annotated[list[U64], grail.Length(config.MOST)]"
+        )
+        assert bool(deploy(write_app("self.total = n", above, members)[0])[0]) == (most == 20)
+
+
 def deploy_cold(app):
     with patch.object(Cache, "load", return_value=None), patch.object(Cache, "store"):
         return deploy(app)[0]
@@ -271,6 +287,17 @@ def test_a_damaged_or_unwritable_cache_only_repeats_the_checks():
         file.write_bytes(b"")
     with patch("grail.contract.circuits.key_cache.write_private", side_effect=PermissionError):
         assert [deploy(write()) for _ in range(2)] == [([], 3)] * 2
+
+
+def test_an_entry_under_the_name_of_another_is_ignored():
+    cache = MethodCache({}, b"class")
+    cache.store(None, "first", b"1")
+    cache.store(None, "second", b"2")
+    assert cache.load(None, "first") == b"1"
+    files = list(Cache().folder.iterdir())
+    for file, content in zip(files, [file.read_bytes() for file in files[::-1]], strict=True):
+        file.write_bytes(content)
+    assert [cache.load(None, inputs) for inputs in ("first", "second")] == [None, None]
 
 
 def test_a_cache_that_others_can_write_does_not_stop_a_simulation():

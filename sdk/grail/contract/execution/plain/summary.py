@@ -296,13 +296,40 @@ def _iter_defaults(function: FunctionType) -> Iterator[Variable]:
 
 def _resolve_annotation(hint: object, scope: Mapping[str, object]) -> object:
     """Evaluate a quoted annotation, as `typing` would. `%autoreload` quotes all of a class's."""
-    text = hint.__forward_arg__ if isinstance(hint, typing.ForwardRef) else hint
-    if not isinstance(text, str):
-        return hint
-    try:
-        return eval(_compile_annotation(text), {}, scope)  # noqa: S307 -- the author's own code
-    except Exception:  # noqa: BLE001 -- it may name an inner class, which is a member anyway
-        return text, [scope.get(name) for name in re.findall(r"\w+", text)]
+    if (text := _get_quoted_text(hint)) is not None:
+        try:
+            hint = eval(_compile_annotation(text), {}, scope)  # noqa: S307 -- the author's own code
+        except Exception:  # noqa: BLE001 -- it may name an inner class, which is a member anyway
+            return text, _list_quoted_values(text, scope)
+    quoted_values = _list_quoted_values(hint, scope)
+    return (hint, quoted_values) if quoted_values else hint
+
+
+def _get_quoted_text(hint: object) -> str | None:
+    if isinstance(hint, typing.ForwardRef):
+        return hint.__forward_arg__
+    return hint if isinstance(hint, str) else None
+
+
+def _list_quoted_values(hint: object, scope: Mapping[str, object]) -> list[object]:
+    """Return the values of the names in an annotation's quotes, as in `list["shop.Order"]`."""
+    values = []
+    texts = set()
+    parts = [hint]
+    for part in parts:  # the list grows meanwhile
+        if (text := _get_quoted_text(part)) is None:
+            origin = typing.get_origin(part)
+            if origin is typing.Annotated:  # its other arguments are data
+                parts.append(typing.get_args(part)[0])
+            elif origin is not typing.Literal:
+                parts += typing.get_args(part)
+        elif text not in texts:  # an alias may quote itself
+            texts.add(text)
+            paths = [name.split(".") for name in re.findall(r"[\w.]+", text)]
+            named_values = [_follow_modules(scope.get(path[0]), path)[1] for path in paths]
+            values += named_values
+            parts += named_values
+    return values
 
 
 @lru_cache(1024)
