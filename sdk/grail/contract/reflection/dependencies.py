@@ -13,6 +13,7 @@ import sys
 from abc import ABCMeta
 from collections.abc import Collection, Iterable, Iterator
 from enum import Enum
+from functools import partial, partialmethod
 from types import (
     BuiltinFunctionType,
     CodeType,
@@ -43,6 +44,10 @@ _STATELESS_MODULES = frozenset(
         *("functools", "itertools", "math", "operator", "types", "typing"),
     }
 )
+
+_STATELESS_SDK = *LANGUAGE, Origin.PROTOCOL
+_STATELESS_SDK_PACKAGES = "grail.crypto", "grail.errors"
+"""The rest of the SDK may read files and networks, as `grail.load` does."""
 
 _REFLECTION = frozenset(
     {
@@ -124,7 +129,7 @@ class _DependencyWalk:
             if self._is_authors(value.__name__) and "__getattr__" in vars(value):
                 raise UnknownDependency(value.__name__)
             if find_module_origin(value.__name__) in SDK:
-                self._defer_sdk_attributes(value)
+                self._defer_set_attributes(value)
             else:
                 self._deferred += [(name, value, member) for name, member in vars(value).items()]
             return value.__name__
@@ -142,7 +147,7 @@ class _DependencyWalk:
             return value.__name__, value.__self__
         return type(value), self._describe_state(value)
 
-    def _defer_sdk_attributes(self, owner: ModuleType | type | FunctionType) -> None:
+    def _defer_set_attributes(self, owner: ModuleType | type | FunctionType) -> None:
         """The compiler's hash misses what an author has set, as with `grail.FEE = 30`."""
         # A package gets its submodules and its lazy exports only once the process has used them.
         is_lazy = isinstance(owner, ModuleType) and "__dir__" in vars(owner)
@@ -154,12 +159,15 @@ class _DependencyWalk:
         ]
 
     def _may_be_authors(self, member: object) -> bool:
-        """Return whether a member of the SDK is data, or a module or a method of the author."""
+        """Return whether a foreign member is data, or a module or a method of the author."""
         if isinstance(member, ModuleType):
             return source.is_user_module(member.__name__, self._modules)
         if function := source.unwrap_function(member):
             return source.is_user_module(function.__module__, self._modules)
-        return not hasattr(type(member), "__get__")
+        if isinstance(member, partial | partialmethod) or not hasattr(type(member), "__get__"):
+            return True
+        wrapped = getattr(member, "__wrapped__", None)  # by `staticmethod` or `functools.cache`
+        return wrapped is not None and self._may_be_authors(wrapped)
 
     def _is_authors(self, module: str) -> bool:
         """Return False for the SDK and stateless parts of Python. Raises for any other library."""
@@ -175,6 +183,7 @@ class _DependencyWalk:
         """Describe a function or a class of Python or the SDK. Their versions are in each key."""
         if self._is_authors(module) or name in _REFLECTION:
             raise UnknownDependency(name)
+        _check_stateless(module)
         return module, name
 
     def _describe_function(self, function: FunctionType) -> object:
@@ -186,8 +195,9 @@ class _DependencyWalk:
                 is_harmless = code.co_name in _HARMLESS_FUNCTIONS or code.co_name.startswith("_")
                 if module in _INTROSPECTING_MODULES and not is_harmless:
                     raise UnknownDependency(code.co_name)
+                _check_stateless(module)
                 if find_module_origin(module) in SDK:
-                    self._defer_sdk_attributes(function)
+                    self._defer_set_attributes(function)
                 return module, code.co_qualname, cells
             _check_readable(function, code)
             self._functions.append(function)
@@ -207,8 +217,7 @@ class _DependencyWalk:
             if class_.__module__ in {"abc", "builtins", "types"} and _is_made_at_run_time(class_):
                 raise UnknownDependency(class_.__name__)
             for base in class_.__mro__:
-                if find_module_origin(base.__module__) in SDK:
-                    self._defer_sdk_attributes(base)
+                self._defer_set_attributes(base)
             return self._name_foreign(class_.__module__, class_.__qualname__)
         if isinstance(class_, ABCMeta) and class_ not in self._app.__mro__:
             raise UnknownDependency(class_.__name__)  # `isinstance` reads its hidden registry
@@ -263,6 +272,13 @@ def _iter_sdk_members(function: FunctionType, paths: Iterable[AttributePath]) ->
             while attributes and isinstance(value, ModuleType):
                 value = getattr(value, attributes.pop(0), None)
             yield value
+
+
+def _check_stateless(module: str) -> None:
+    origin = find_module_origin(module)
+    is_stateless = origin in _STATELESS_SDK or module.startswith(_STATELESS_SDK_PACKAGES)
+    if origin in SDK and not is_stateless:
+        raise UnknownDependency(module)
 
 
 def _check_readable(function: FunctionType, code: CodeType) -> None:
