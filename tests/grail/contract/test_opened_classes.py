@@ -1,8 +1,10 @@
 """A large app opens again without a compilation, and the caches never change a result."""
 
+import functools
 import importlib.util
 import sys
 import warnings
+from fractions import Fraction
 from pathlib import Path
 
 import pytest
@@ -241,17 +243,93 @@ def test_a_class_that_reads_its_environment_always_compiles(net, load, monkeypat
         (grail.errors, "grail.errors.MOST"),
         (grail.I64, "grail.I64.MOST"),
         (grail.action, "action.MOST"),
+        (Fraction, "helpers.Fraction.MOST"),
     ],
-    ids=["module", "alias", "base class", "submodule", "class", "function"],
+    ids=["module", "alias", "base class", "submodule", "class", "function", "Python's class"],
 )
 def test_a_constant_that_is_set_on_the_sdk_counts(net, load, monkeypatch, owner, expression):
     monkeypatch.setattr(owner, "MOST", 500, raising=False)
     app = load('helpers.LIMITS["most"]', expression)
-    sys.modules["opened_helpers"].sdk = grail
+    vars(sys.modules["opened_helpers"]).update(sdk=grail, Fraction=Fraction)
     net.app(contract := deploy(net, app), app)
     monkeypatch.setattr(owner, "MOST", 501)
     with pytest.raises(InvalidInput, match=OTHER_CLASS):
         net.app(contract, app)
+
+
+@pytest.mark.parametrize(
+    "wrap",
+    [
+        lambda most: functools.partial(min, most),
+        lambda most: staticmethod(functools.partial(min, most)),
+        lambda most: functools.cache(lambda _: most),
+    ],
+    ids=["partial", "staticmethod", "cache"],
+)
+def test_a_wrapped_function_that_is_set_on_the_sdk_counts(net, load, monkeypatch, wrap):
+    monkeypatch.setattr(grail.I64, "limit", wrap(500), raising=False)
+    app = load('helpers.LIMITS["most"]', "grail.I64.limit(900)")
+    net.app(contract := deploy(net, app), app)
+    monkeypatch.setattr(grail.I64, "limit", wrap(501))
+    with pytest.raises(InvalidInput, match=OTHER_CLASS):
+        net.app(contract, app)
+
+
+def test_a_class_that_reads_a_file_through_the_sdk_always_compiles(net, load, tmp_path):
+    file = tmp_path / "most.pickle"
+    grail.dump(500, file)
+    app = load('helpers.LIMITS["most"]', f"grail.load({str(file)!r})")
+    net.app(contract := deploy(net, app), app)
+    grail.dump(501, file)
+    with pytest.raises(InvalidInput, match=OTHER_CLASS):
+        net.app(contract, app)
+
+
+ALIASED_APP = """\
+from __future__ import annotations
+
+import grail
+from grail import U64, Owner, action
+
+import opened_helpers as helpers
+
+
+class Jar(grail.PooledApp):
+    owner: Owner
+    total: U64 = 0
+
+    @action
+    def bid(self, tx, sats: "helpers.Bid"):
+        assert sats > self.total
+
+    @action
+    def take(self, tx, sats: U64):
+        rest: helpers.Rest = self.total - sats
+        self.total = rest
+"""
+
+
+@pytest.fixture
+def open_with_aliases(net, load):
+    """Deploy and open `ALIASED_APP`. Returns a function that opens it with other aliases."""
+
+    def load_with(**aliases):
+        app = load(app=ALIASED_APP)
+        vars(sys.modules["opened_helpers"]).update({"Bid": grail.U64, "Rest": grail.U64} | aliases)
+        return app
+
+    net.app(contract := deploy(net, app := load_with()), app)
+    return lambda **aliases: net.app(contract, load_with(**aliases))
+
+
+def test_a_quoted_alias_that_has_become_private_does_not_open_the_old_app(open_with_aliases):
+    with pytest.raises(InvalidInput, match=OTHER_CLASS):
+        open_with_aliases(Bid=grail.Private[grail.U64])
+
+
+def test_an_alias_of_a_local_variable_gets_its_new_warning(open_with_aliases):
+    with pytest.warns(UserWarning, match="is used as an I64"):
+        open_with_aliases(Rest=grail.I64)
 
 
 def test_an_entry_does_not_depend_on_which_parts_of_the_sdk_are_loaded(

@@ -46,6 +46,30 @@ def collect_field_types(code: AppCode) -> Types:
     return field_types
 
 
+def list_local_types(code: AppCode) -> list[object]:
+    """Return the types in the annotations of an app's local variables, which leave no bytecode."""
+    return [
+        _resolve_reference(node.annotation, function, code.app)
+        for function in code.functions
+        if (tree := source.parse_function(function))
+        for node in ast.walk(tree)
+        if isinstance(node, ast.AnnAssign)
+    ]
+
+
+def _resolve_reference(node: ast.expr, function: FunctionType, app: type) -> object:
+    match node:
+        case ast.Name(name) | ast.Attribute(attr=name) if name == Signed.__name__:
+            return Signed  # a pickled function lacks the names that only its annotations use
+        case ast.Name("self"):
+            return app
+        case ast.Name(name):
+            return source.resolve_name(function, name)
+        case ast.Attribute(owner, name):
+            return getattr_static(_resolve_reference(owner, function, app), name, None)
+    return None
+
+
 def split_difference(node: ast.AST) -> tuple[ast.expr, ast.expr] | None:
     """Return the operands of `a - b` or `a -= b`, or None for another node."""
     match node:
@@ -112,16 +136,7 @@ class FunctionValues:
         return None
 
     def _resolve_reference(self, node: ast.expr) -> object:
-        match node:
-            case ast.Name(name) | ast.Attribute(attr=name) if name == Signed.__name__:
-                return Signed  # a pickled function lacks the names that only its annotations use
-            case ast.Name("self"):
-                return self._app
-            case ast.Name(name):
-                return source.resolve_name(self._function, name)
-            case ast.Attribute(owner, name):
-                return getattr_static(self._resolve_reference(owner), name, None)
-        return None
+        return _resolve_reference(node, self._function, self._app)
 
 
 def iter_assignments(node: ast.AST) -> Iterator[tuple[ast.expr, ast.expr]]:

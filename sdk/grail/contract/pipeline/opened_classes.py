@@ -27,6 +27,7 @@ from grail.contract.app_class.utxo_classes import (
     get_unused_token_names,
     refresh_class_caches,
 )
+from grail.contract.checks.function_values import list_local_types
 from grail.contract.checks.size_limits import list_size_limits
 from grail.contract.circuits.compiler import PACKAGE
 from grail.contract.circuits.zkapp import TracedAction
@@ -184,7 +185,7 @@ def _describe_version(layout: Layout) -> object:
     # The outline has the types as the compiler resolves them, whatever scope their names are in.
     key_removal.resolve_maps(layout, ())
     outline = describe_without_circuits(layout)
-    return digest, outline, outline.maps
+    return digest, outline, outline.maps, list_local_types(layout.code)
 
 
 def _strip_circuits(description: Description) -> object:
