@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from grail.display.amounts import NO_LIMIT, NO_LIMIT_TEXT
+from grail.display.amounts import NO_LIMIT, NO_LIMIT_TEXT, Denomination
 from grail.errors import InvalidInput
 from grail.user_input.number_formats import has_ambiguous_comma, read_typed_number
 from grail.user_input.quantities import is_max_word
@@ -20,6 +20,9 @@ TYPED_KEY = "$typed"
 
 _GROUP_DIGITS = 3
 
+_ZKBTC_IN_SATS = Denomination("zkBTC", 0).symbol
+"""The unit of a field that counts zkBTC in sats, and not in BTC."""
+
 _SEPARATORS = r"\t", ":", ";", r",\s", r"\s+"
 """What may separate the parts of a list's item. A bare comma is tried after these."""
 
@@ -27,10 +30,13 @@ _SEPARATORS = r"\t", ":", ";", r",\s", r"\s+"
 class TypedField(msgspec.Struct, forbid_unknown_fields=True):
     """The `text` of a field, and what a bare number in it means.
 
-    - `unit`: the unit beside the field. It is None if the user has yet to choose one.
+    - `unit`: the unit beside the field. It is "" if the field has none, so that a number stays
+      bare, and None if the user has yet to choose one.
     - `decimals`: the decimals of that unit. A price may have any number of them: its unit has
       a "per", or the field `is_price`.
-    - `kinds`: for a list with one item on each line, the kind of each part of an item.
+    - `kinds`: for a list with one item on each line, the kind of each part of an item. These are
+      the kinds of `page.api.schemas.Schema`, such as "owner" or "boolean". Only a "number" is read
+      here. A "text" may contain commas itself, so a line with one may need a clearer separator.
     """
 
     text: str = msgspec.field(name=TYPED_KEY)
@@ -80,7 +86,7 @@ def _read_number(field: TypedField) -> str:
             f"{text} has two meanings",
             hint=f"for thousands, type {number.digits}; for a fraction, type {text}0",
         )
-    if field.unit == "sats of zkBTC" and "." in number.digits:
+    if field.unit == _ZKBTC_IN_SATS and "." in number.digits:
         return number.digits  # the route's error then suggests BTC
     return f"{number.digits} {field.unit or ''}".rstrip()
 
@@ -88,6 +94,7 @@ def _read_number(field: TypedField) -> str:
 def _may_be_fraction(text: str, field: TypedField) -> bool:
     """Whether somebody could mean the comma of `1,500` as a decimal mark in this field."""
     if field.is_price or " per " in (field.unit or ""):
+        # People type round prices such as 60,000, but nobody writes a price of 60 that way.
         return not text.endswith(",000")
     return field.decimals >= _GROUP_DIGITS
 
@@ -104,9 +111,7 @@ def _read_item(line: str, kinds: list[str]) -> str | list[str]:
 def _split_item(line: str, kinds: list[str]) -> list[str]:
     count = len(kinds)
     splits = [re.split(separator, line) for separator in _SEPARATORS]
-    # In "bob 0,5 USD", the comma belongs to the amount.
-    without_amounts = re.sub(r"\s\d[\d.,]*\d", lambda match: match[0].replace(",", "\n"), line)
-    splits.append([part.replace("\n", ",") for part in without_amounts.split(",")])
+    splits.append(_split_at_commas_outside_numbers(line))
     for parts in splits:
         if len(parts) == count:
             return parts
@@ -119,3 +124,10 @@ def _split_item(line: str, kinds: list[str]) -> list[str]:
             hint="put a colon between the parts",
         )
     return words
+
+
+def _split_at_commas_outside_numbers(line: str) -> list[str]:
+    """Split "bob,5" and "user1,5", but not "bob 0,5 USD": a number begins after a space."""
+    # A line has no line break, so one can stand in for a number's commas.
+    masked_line = re.sub(r"\s\d[\d.,]*\d", lambda match: match[0].replace(",", "\n"), line)
+    return [part.replace("\n", ",") for part in masked_line.split(",")]

@@ -45,6 +45,12 @@ HIGH_IMPACT_PERCENT = 3
 
 RATE_DIGITS = 5
 
+_NO_INTENT = b""
+"""With this intent, a `WholeBalance` counts only the coins that can be spent now."""
+
+_PLACEHOLDER_INTENT = b"card"
+"""The intent of no real call. With it, a play wallet also counts the coins that it would await."""
+
 
 @dataclass
 class Offer:
@@ -54,6 +60,9 @@ class Offer:
     - `verb`: begins the button's text. With `names_payment`, the payment follows.
     - `gets`: the quoted amounts, for a card whose transaction cannot be drafted.
     - `limits`: the worst amounts that `request` accepts. Any other amount is fixed by the draft.
+    - `rows`: the route's own labels and texts, which stand between the amounts and the miners' fee.
+    - `slippage`: the basis points that `limits` allow, or None if the form has no such limit.
+    - `numbers`: the units that the form's fields show, where these differ from `gets`.
     - `is_exact`: whether the route accepts only the drafted changes, without a margin for the fee.
     - `drafts`: the transactions, if a dry run would show only the first of several.
     - `max_deducted_fee`: the limit of the miners' fee, if that comes out of a payout.
@@ -115,7 +124,7 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     units = wallets.read_peg_out_amount(wallet, body)
     burn, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate)
     if units == MAX:
-        balance = WholeBalance(wallet, call.session.zkbtc.token, b"")
+        balance = WholeBalance(wallet, call.session.zkbtc.token, _NO_INTENT)
         call.warnings.extend(filter(None, [balance.describe_remainder()]))
     body = structs.replace(body, amount=str(burn), sats=UNSET)
     # The fee comes out of the payout, so only `fee_limit` binds it if another wallet is paid.
@@ -156,8 +165,7 @@ async def _measure_balance(call: ApiCall, wish: SwapWish) -> str:
         raise InvalidInput('"max" needs a wallet', hint="connect or choose one")
     await call.session.refresh()
     wallet = open_local_wallet(call.session, wish.wallet)
-    # With an intent, a play wallet also counts coins for whose block its call would wait.
-    balance = WholeBalance(wallet, call.session.labels.token(wish.give), b"card")
+    balance = WholeBalance(wallet, call.session.labels.token(wish.give), _PLACEHOLDER_INTENT)
     units = balance.initial_units or balance.measure()
     call.warnings.extend(filter(None, [balance.describe_remainder()]))
     return f"{units} units"
@@ -197,6 +205,7 @@ async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
     if float(quote.price_impact_percent) >= HIGH_IMPACT_PERCENT:
         offer.details["bad_rows"] = ["price impact"]
     elif gets.get("zkBTC"):
+        # The swap's own rate values the miners' fee, so it must be near the market's.
         [other] = gets.keys() - {"zkBTC"}
         offer.sat_value = other, abs(Fraction(gets[other], gets["zkBTC"]))
     if quote.order_blocks is not UNSET:
@@ -257,10 +266,11 @@ async def offer_order_cancellation(_: ApiCall, body: orders.OfOrder) -> Offer:
 
 def _offer_liquidity(call: ApiCall, quote: LiquidityQuote, request: Any, slippage: int) -> Offer:
     limits = quote.compute_worst_gets(slippage)
-    if quote.prices is None:
+    has_shares = quote.prices is None
+    is_deposit = quote.max_in is not None
+    if has_shares and is_deposit:
         shares = call.session.labels.show(quote.pool.token)
-        if quote.max_in is not None:
-            limits[shares] = math.floor(quote.size * (1 - Fraction(slippage, PER_WHOLE)))
+        limits[shares] = math.floor(quote.size * (1 - Fraction(slippage, PER_WHOLE)))
     offer = Offer(request, "Add liquidity", gets=quote.gets, limits=limits, slippage=slippage)
     offer.rows = quote.format_card_rows(slippage)
     if quote.loss_warning:
@@ -289,11 +299,17 @@ async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWi
 
     def is_still_max(earlier: liquidity_calls.LiquidityDeposit) -> bool:
         pairs = zip(_decode_terms(earlier.terms).gets, quote.terms.gets, strict=True)
-        return any(old <= new < 0 for old, new in pairs)  # a balance limits one of the tokens
+        # A balance limits only one of the tokens, and the other follows the pool's price.
+        return any(_is_paid_without_increase(old, new) for old, new in pairs)
 
     if body.amounts == MAX:
         offer.fits = is_still_max
     return offer
+
+
+def _is_paid_without_increase(old_units: int, new_units: int) -> bool:
+    """Whether a new quote pays a token, and no more than the old one. Payments are negative."""
+    return old_units <= new_units < 0
 
 
 def _decode_terms(text: str | None) -> LiquidityTerms:
