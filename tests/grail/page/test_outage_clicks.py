@@ -121,6 +121,24 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     assert served.units("alice", "TOK") == 7_000
 
 
+def test_a_swap_beside_a_pending_call_says_that_it_is_a_new_one(served, tab):
+    # The pending swap reserves one coin of TOK and one of sats, so the next one needs others.
+    alice, bob = served.net.wallet("alice"), served.net.wallet("bob")
+    for _ in range(2):
+        alice.transfer("TOK", 2_000, bob)
+    served.net.faucet(bob, 100_000)
+    for zone in ("zone-a", "zone-b"):
+        served.post(f"zones/{zone}/stop")
+    served.post("swap", 503, "first", wallet="bob", give="TOK", amount="1000", pools=["POOL"])
+    tab.goto(served.url + "apps/POOL")
+    tab.locator("#wallet").select_option("bob")
+    form = quote_swap(tab)
+    expect(form.get_by_role("button", name="Swap 1,000 TOK as bob")).to_be_enabled()
+    notices = tab.locator("#swap-notices")
+    expect(notices).to_contain_text("This is a new call, in addition to bob's swap")
+    expect(notices).to_contain_text("finish it under Pending calls instead")
+
+
 def test_after_a_retry_of_an_unanswered_swap_an_equal_swap_is_a_new_one(served, tab):
     def lose_answer(route):
         route.fetch()

@@ -24,6 +24,12 @@ class Shop(PooledApp):
         tx.pay_in(self.usd, 1)
         self.last_limit = max_cost
 
+    @action
+    def buy_again(self, tx, max_cost: Annotated[U64, AmountOf("usd")] = LARGEST):
+        tx.require(self.last_limit > 0, "nothing was bought yet")
+        tx.pay_in(self.usd, 1)
+        self.last_limit = max_cost
+
 
 Dollars = Annotated[U64, AmountOf("usd")]
 
@@ -146,6 +152,8 @@ def test_errors_count_a_token_as_the_view_does(served, tab):
     missed = read_error("swap", **swap)
     assert re.findall(r"[\d.]+ \w+", missed)[1:] == ["0.00009 BTC"]
     assert "sats" not in missed
+    short = read_error("pay", to="alice", token="USD", amount="90000 USD")
+    assert short == "This needs 90,000.00 USD, but the wallet can spend only 80,000.00 USD."
     tab.goto(served.url + "apps/zkBTC")
     assert "9,000 sats" in read_error("swap", **swap)
 
@@ -160,6 +168,18 @@ def test_a_field_has_a_plain_label_and_sends_no_limit_as_the_largest_integer(ser
     form.get_by_role("button", name="Send as alice").click()
     expect(form.locator("output")).to_contain_text("Done")
     assert shop.state.last_limit == LARGEST
+
+
+@pytest.mark.ext
+def test_an_errors_hint_reads_no_limit_for_the_largest_integer(served, tab):
+    served.net.wallet("alice").deploy(Shop, usd="USD", name="SHOP")
+    tab.goto(served.url + "apps/SHOP")
+    form = open_form(tab, "use-buy_again")
+    form.get_by_role("button", name="Preview").click()
+    error = form.locator("output.failed")
+    expect(error).to_contain_text("nothing was bought yet")
+    assert "max_cost has no limit" in error.inner_text()
+    assert not re.search("184,467|18,446", error.inner_text())
 
 
 @pytest.mark.ext
