@@ -322,3 +322,27 @@ def test_every_form_does_what_its_card_shows_after_a_trade_and_a_slow_answer(net
         net.mine(net.session.network.k)
         phone.send_asked("peg-in", tab.get_by_role("button", name="Peg in"))
     assert tab.errors == []
+
+
+def open_pool_as_tom(served, tab):
+    tab.goto(served.url + "apps/POOL")
+    tab.locator("#wallet").select_option("tom")
+
+
+def add_range(served, low, high):
+    wish = {"amounts": {"USD": "1000 USD"}, "prices": [f"{low} USD", f"{high} USD"]}
+    served.post("apps/POOL/liquidity/add", wallet="tom", **wish)
+    return served.get("apps/POOL/liquidity", wallet="tom")["positions"][-1]["id"]
+
+
+def test_a_deposits_fields_do_not_show_collected_fees_as_an_amount_to_add(net):
+    play_provider.deploy_pool(net, "v3")
+    alice = net.wallet("alice")
+    with Served(net) as served:
+        position = add_range(served, 59_000, 60_300)
+        alice.swap("POOL", "zkBTC", "0.01 BTC")
+        alice.swap("POOL", "USD", "20000 USD")
+        wish = {"wallet": "tom", "amounts": {"USD": "500 USD"}, "position": position}
+        card = served.post("card/apps/POOL/liquidity/add", **wish)
+    assert int(card["balance_changes"]["zkBTC"]) > 0
+    assert card["numbers"]["zkBTC"] == "0"

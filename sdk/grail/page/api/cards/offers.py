@@ -296,6 +296,8 @@ async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWi
         in_btc=body.in_btc,
     )
     offer = _offer_liquidity(call, quote, request if body.wallet else None, slippage)
+    # A position's fees may exceed the payment, and what the wallet gets is no amount to add.
+    offer.numbers = {name: 0 for name, units in quote.gets.items() if units > 0}
 
     def is_still_max(earlier: liquidity_calls.LiquidityDeposit) -> bool:
         pairs = zip(_decode_terms(earlier.terms).gets, quote.terms.gets, strict=True)
