@@ -22,6 +22,9 @@ const PASSING_ERRORS = ["NoAnswer", "TooManyRequests", "Unavailable"];
 const cardStates = new WeakMap();
 const sendingForms = new WeakSet();
 
+// The state whose card each output awaits. Forms may share an output, as the orders of a list do.
+const awaitedStates = new WeakMap();
+
 function isLive(form) {
   return form?.dataset.card === "live";
 }
@@ -106,11 +109,15 @@ async function showAskedCard(form, fields, attempt, above = []) {
   const text = JSON.stringify(fields);
   const state = { text, attempt };
   cardStates.delete(form);
+  awaitedStates.set(output, state);
   const repeat = await offerRepeat(form, attempt);
+  if (awaitedStates.get(output) !== state) return;
   if (repeat) return showResult(output, "offer", repeat);
   show(output, "offer", [...above, "Getting the preview…"]);
   const prices = readPrices();
-  const { card, notices } = await fetchCard(form, fields, attempt);
+  const { card, notices, error } = await fetchCard(form, fields, attempt).catch((error) => ({ error }));
+  if (awaitedStates.get(output) !== state) return;
+  if (error) throw error;
   if (JSON.stringify(fieldsOf(form)) !== text) return show(output, "", []); // the user has typed on
   if (readPrices() !== prices) return show(output, "", [PRICE_CHANGED]);
   cardStates.set(form, Object.assign(state, { card }));

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import play_provider
 import pytest
-from browsers.tabs import expect, open_form
+from browsers.tabs import expect, find_row, open_form
 from generators.mixed_coins import issue_many, put_in_one_coin
 from scenarios.page_world import Served
 
@@ -346,3 +346,24 @@ def test_a_deposits_fields_do_not_show_collected_fees_as_an_amount_to_add(net):
         card = served.post("card/apps/POOL/liquidity/add", **wish)
     assert int(card["balance_changes"]["zkBTC"]) > 0
     assert card["numbers"]["zkBTC"] == "0"
+
+
+@pytest.mark.ext
+def test_a_late_card_does_not_replace_that_of_the_button_pressed_last(net, tab):
+    play_provider.deploy_pool(net, "v3")
+    with Served(net) as served:
+        first, second = add_range(served, 50_000, 70_000), add_range(served, 55_000, 65_000)
+        net.wallet("alice").swap("POOL", "USD", "2000 USD")
+        open_pool_as_tom(served, tab)
+        tab.locator("#tab-liquidity").click()
+        held = []
+        tab.route("**/card/**/collect", lambda route: held.append(route), times=1)
+        with tab.expect_request("**/card/**/collect"):
+            tab.locator(f"#collect-{first} button").click()
+        tab.locator(f"#collect-{second} button").click()
+        result = tab.locator("#position-result")
+        expect(result).to_contain_text("Nothing is sent yet")
+        held[0].continue_()
+        expect(tab.locator("form[aria-busy]")).to_have_count(0)
+        assert result.locator("[data-confirm]").get_attribute("form") == f"collect-{second}"
+        assert find_row(result, "position").inner_text() == second

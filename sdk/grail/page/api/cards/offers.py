@@ -339,7 +339,8 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
 
 async def offer_fee_collection(_: ApiCall, body: liquidity_calls.FeeCollection) -> Offer:
     """The card for collecting a position's fees."""
-    return Offer(body, "Send")
+    rows = [] if body.position is None else [("position", str(body.position))]
+    return Offer(body, "Send", rows=rows)
 
 
 # ---- other apps
