@@ -200,11 +200,16 @@ function showLiveCard(form, notices = []) {
     show(rows, "", card ? renderEffects(card.rows, card) : []);
     show(noticeBox, "", error ? renderQuoteError(error) : [...renderCardNotices(card ?? {}), ...notices]);
   });
+  showLiveButton(form);
+  showCardInFields(form, card);
+}
+
+// Without a card, the fields that follow it are empty.
+function showCardInFields(form, card) {
   for (const output of form.querySelectorAll("[data-filled]")) {
     output.textContent = card?.numbers[unitOf(output).name] ?? "";
     fitDigits(output);
   }
-  showLiveButton(form);
   form.dispatchEvent(new CustomEvent("card", { bubbles: true, detail: card }));
 }
 
@@ -247,7 +252,8 @@ async function refreshCard(form) {
 // Discards the card at once, and fetches a new one after a pause in the typing.
 function reloadCard(form) {
   const state = {};
-  if (sendingForms.has(form)) return; // the card shows what is being sent
+  // The card shows what is being sent, but the fields may now have other tokens and amounts.
+  if (sendingForms.has(form)) return showCardInFields(form, undefined);
   cardStates.set(form, state);
   showLiveCard(form);
   setTimeout(() => cardStates.get(form) === state && refreshCard(form), TYPING_PAUSE_MS);

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import play_provider
 import pytest
-from browsers.tabs import expect, find_row, open_form
+from browsers.tabs import expect, find_row, open_form, quote_swap
 from generators.mixed_coins import issue_many, put_in_one_coin
 from scenarios.page_world import Served
 
@@ -367,3 +367,20 @@ def test_a_late_card_does_not_replace_that_of_the_button_pressed_last(net, tab):
         expect(tab.locator("form[aria-busy]")).to_have_count(0)
         assert result.locator("[data-confirm]").get_attribute("form") == f"collect-{second}"
         assert find_row(result, "position").inner_text() == second
+
+
+@pytest.mark.ext
+def test_a_flip_during_a_swap_does_not_show_its_amount_in_the_other_token(net, tab):
+    play_provider.deploy_pool(net, "v2")
+    with Served(net) as served:
+        open_pool_as_tom(served, tab)
+        form = quote_swap(tab, "20", "USD")
+        held = []
+        tab.route("**/api/swap", lambda route: held.append(route))
+        with tab.expect_request("**/api/swap"):
+            form.get_by_role("button", name="Swap 20.00 USD").click()
+        form.get_by_label("Flip").click()
+        received = form.get_by_label("You receive").inner_text()
+        held[0].continue_()
+        expect(tab.locator("#last-swap")).to_contain_text("tom paid 20.00 USD")
+    assert received == ""
