@@ -107,7 +107,8 @@ function writeWishes() {
   };
   const deposit = { amounts: readAddedAmounts(), prices: readRange(), position: enlarged };
   write(liquidityPart("liquidity-add"), deposit, describeMissingForDeposit(deposit));
-  const percent = liquidityPart("removed-percent").value.replace("%", "").trim();
+  const typedPart = liquidityPart("removed-percent").value;
+  const percent = isMaxWord(typedPart) ? "100" : typedPart.replace("%", "").trim();
   write(liquidityPart("liquidity-remove"), { part: `${percent}%`, position: removed }, percent ? "" : "Enter a percentage");
 }
 

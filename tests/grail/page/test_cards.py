@@ -384,3 +384,19 @@ def test_a_flip_during_a_swap_does_not_show_its_amount_in_the_other_token(net, t
         held[0].continue_()
         expect(tab.locator("#last-swap")).to_contain_text("tom paid 20.00 USD")
     assert received == ""
+
+
+@pytest.mark.ext
+def test_a_removal_takes_the_word_max_that_its_hint_offers(net, tab):
+    net.wallet("tom").add_liquidity(play_provider.deploy_pool(net, "v2"), "0.1 BTC")
+    with Served(net) as served:
+        open_pool_as_tom(served, tab)
+        tab.locator("#tab-liquidity").click()
+        tab.get_by_role("button", name="Remove from").click()
+        form = tab.locator("#liquidity-remove")
+        form.get_by_label("Percent to remove").fill("150")
+        expect(form).to_contain_text('or "max"')
+        form.get_by_label("Percent to remove").fill("max")
+        button = form.locator("> .main")
+        expect(button).not_to_have_text("Getting a quote…")
+        assert button.inner_text() == "Remove 100 % as tom"
