@@ -171,6 +171,12 @@ async function offerRepeat(form, attempt) {
   ];
 }
 
+// A form that repeats a call gets no new card, so the `usualHint` would lead to the same error.
+async function adviseOnMissedLimit(form, attempt, usualHint) {
+  if (!(await offerRepeat(form, attempt))) return usualHint;
+  return "this repeats a pending call, and keeps its limits. For a new quote, cancel that one under Pending calls, and then press “Make it a second call”";
+}
+
 // Says how a call relates to the wallet's pending and unanswered ones. Only the user knows whether an
 // equal call is a repeat or a second payment. `cancels` has the txids of the calls whose coins it would spend.
 async function earlierCallNotices(form, attempt, cancels = []) {

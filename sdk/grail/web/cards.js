@@ -112,7 +112,7 @@ async function showAskedCard(form, fields, attempt, above = []) {
   awaitedStates.set(output, state);
   const repeat = await offerRepeat(form, attempt);
   if (awaitedStates.get(output) !== state) return;
-  if (repeat) return showResult(output, "offer", repeat);
+  if (repeat) return showResult(output, "offer", [...above, ...repeat]);
   show(output, "offer", [...above, "Getting the preview…"]);
   const prices = readPrices();
   const { card, notices, error } = await fetchCard(form, fields, attempt).catch((error) => ({ error }));

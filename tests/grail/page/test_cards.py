@@ -400,3 +400,48 @@ def test_a_removal_takes_the_word_max_that_its_hint_offers(net, tab):
         button = form.locator("> .main")
         expect(button).not_to_have_text("Getting a quote…")
         assert button.inner_text() == "Remove 100 % as tom"
+
+
+@pytest.mark.ext
+@pytest.mark.parametrize("name", ["swap", "liquidity-add", "use-sell"])
+def test_a_repeat_that_misses_its_limit_leads_to_a_new_quote(net, tab, name):
+    play_provider.deploy_pool(net, "v2")
+    with Served(net) as served:
+        open_pool_as_tom(served, tab)
+        form = open_form(tab, name)
+        if name == "swap":
+            form.get_by_label("Token to pay").select_option("zkBTC")
+        form.locator(".amount input").first.fill("0.01")
+        result = tab.locator("#last-swap") if name == "swap" else form.locator("> output")
+        is_asked = name == "use-sell"
+        send = form.locator("[data-confirm]" if is_asked else "> .main")
+
+        def press_send():
+            if is_asked:
+                form.get_by_role("button", name="Preview").click()
+            with tab.expect_response(re.compile("/api/(?!card/).*(swap|/add|use/sell)$")):
+                send.click()
+            expect(tab.locator("form[aria-busy]")).to_have_count(0)
+
+        served.post("operators/operator-01/stop")
+        try:
+            press_send()
+        finally:
+            served.post("operators/operator-01/start")
+        expect(result).to_contain_text("Not signed")
+        net.wallet("alice").swap("POOL", "zkBTC", "1 BTC")
+        press_send()
+        assert "worse than the one you saw" in result.inner_text()
+        assert "press “Make it a second call”" in result.inner_text()
+
+        pending = tab.locator("#pending")
+        pending.get_by_role("button", name="Cancel").click()
+        pending.get_by_role("button", name="Send as tom").click()
+        expect(pending).to_contain_text("The cancellation is sent")
+        if is_asked:
+            form.get_by_role("button", name="Preview").click()
+        form.get_by_role("button", name="Make it a second call").click()
+        if name == "liquidity-add":
+            send.click()  # beside an earlier call, this form asks twice
+        press_send()
+        expect(result).to_contain_text("tom paid")
