@@ -162,7 +162,8 @@ function renderSeparateButton(form) {
 async function offerRepeat(form, attempt) {
   if (!attempt.wasSent) return null;
   const { summary, state } = await fetchOutcome(attempt);
-  if (!attempt.unanswered && state !== "pending") return null;
+  // Another tab or a program may be finishing a pending call, or have finished it.
+  if (!attempt.unanswered && !["pending", "running", "paid"].includes(state)) return null;
   return [
     headline("You have already sent this form"),
     element("p", {}, `With the same input, this repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),
@@ -182,7 +183,8 @@ async function adviseOnMissedLimit(form, attempt, usualHint) {
 async function earlierCallNotices(form, attempt, cancels = []) {
   const { wallet } = attempt;
   const pending = wallet ? await call(`wallets/${encodeURIComponent(wallet)}/pending`) : [];
-  const unlisted = [...unansweredAttempts.values()].filter((each) => each.wallet === wallet && !pending.some(({ key }) => key === each.key));
+  const sent = new Set([...unansweredAttempts.values(), ...(attempt.wasSent ? [attempt] : [])]);
+  const unlisted = [...sent].filter((each) => each.wallet === wallet && !pending.some(({ key }) => key === each.key));
   const calls = [
     ...pending.map((each) => (each.may_still_pay ? { ...each, state: "pending" } : each)).filter(({ state }) => state in OUTCOME_TEXTS),
     ...(await Promise.all(unlisted.map(fetchOutcome))).filter(({ state }) => state !== "unpaid"),

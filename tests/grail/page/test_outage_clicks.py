@@ -139,6 +139,22 @@ def test_a_swap_beside_a_pending_call_says_that_it_is_a_new_one(served, tab):
     expect(notices).to_contain_text("finish it under Pending calls instead")
 
 
+def test_a_form_whose_call_was_finished_elsewhere_does_not_quote_a_new_one(served, tab):
+    for zone in ("zone-a", "zone-b"):
+        served.post(f"zones/{zone}/stop")
+    tab.goto(served.url + "apps/POOL")
+    send_swap(tab, "Not signed")
+    notices = tab.locator("#swap-notices")
+    expect(notices).to_contain_text("which may still pay")
+    served.post("zones/zone-a/start")
+    [call] = served.get("wallets/alice/pending")
+    served.post("retry", wallet="alice", txid=call["txid"])
+    expect(notices).to_contain_text(re.compile("This repeats .*, which has paid"))
+    notices.get_by_role("button", name="Make it a second call").click()
+    send_swap(tab, "3 of 4 signed")
+    assert served.units("alice", "TOK") == 8_000
+
+
 def test_after_a_retry_of_an_unanswered_swap_an_equal_swap_is_a_new_one(served, tab):
     def lose_answer(route):
         route.fetch()
