@@ -25,6 +25,11 @@ class Shop(PooledApp):
         self.last_limit = max_cost
 
     @action
+    def haggle(self, tx, max_in: Annotated[U64, AmountOf("usd")] = LARGEST):
+        tx.require(max_in <= 500, "too generous")
+        tx.pay_in(self.usd, max_in)
+
+    @action
     def buy_again(self, tx, max_cost: Annotated[U64, AmountOf("usd")] = LARGEST):
         tx.require(self.last_limit > 0, "nothing was bought yet")
         tx.pay_in(self.usd, 1)
@@ -171,14 +176,22 @@ def test_a_field_has_a_plain_label_and_sends_no_limit_as_the_largest_integer(ser
 
 
 @pytest.mark.ext
-def test_an_errors_hint_reads_no_limit_for_the_largest_integer(served, tab):
+@pytest.mark.parametrize(
+    ("name", "message", "text"),
+    [
+        ("haggle", "too generous", "max_in is no limit"),
+        ("buy_again", "nothing was bought yet", "max_cost has no limit"),
+    ],
+    ids=["in a failed comparison", "in a hint"],
+)
+def test_an_error_reads_no_limit_for_the_largest_integer(served, tab, name, message, text):
     served.net.wallet("alice").deploy(Shop, usd="USD", name="SHOP")
     tab.goto(served.url + "apps/SHOP")
-    form = open_form(tab, "use-buy_again")
+    form = open_form(tab, f"use-{name}")
     form.get_by_role("button", name="Preview").click()
     error = form.locator("output.failed")
-    expect(error).to_contain_text("nothing was bought yet")
-    assert "max_cost has no limit" in error.inner_text()
+    expect(error).to_contain_text(message)
+    assert text in error.inner_text()
     assert not re.search("184,467|18,446", error.inner_text())
 
 

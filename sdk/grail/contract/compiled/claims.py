@@ -15,8 +15,7 @@ from grail.contract.language.failed_operation import (
     attach_operation,
 )
 from grail.contract.language.formula_text import simplify_formula
-from grail.display import amount
-from grail.display.amounts import Denomination
+from grail.display.amounts import Denomination, amount_or_no_limit
 from grail.errors import RefusalKind, Unsatisfied
 from grail.zk.location import centered, unsatisfied
 from grail.zk.r1cs import MODULUS
@@ -85,7 +84,7 @@ class Claim:
             operation = self._evaluate_comparison(wires, holds=holds)
             token = unit(operation.left.name) or unit(self.sides[1][1])
             numbers = operation.left.value, operation.right.value
-            texts = (amount(number, token) if token else f"{number:,}" for number in numbers)
+            texts = (amount_or_no_limit(n, token) if token else f"{n:,}" for n in numbers)
             text += f": {operation.describe(*texts)}"
             error = unsatisfied(
                 text, self.file, self.line, {}, kind=classify_rule_message(message or self.message)
