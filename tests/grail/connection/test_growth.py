@@ -5,12 +5,12 @@ These tests count calls of functions. `benchmarks/growth.py` measures the time.
 
 from __future__ import annotations
 
-import cProfile
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
 import pytest
+from harness.call_counts import count_calls
 
 import grail
 from grail import Call, Guarded, Owner, PooledApp, Seal, Secret, Token, action
@@ -257,9 +257,9 @@ def test_a_payment_leaves_the_outbox_exactly_when_it_is_final(local: LocalConnec
 
 def calls_here(call: Callable[[], object], name: str) -> int:
     """How often a call uses functions of this name in this thread, however they were imported."""
-    with cProfile.Profile() as profile:
+    with count_calls() as calls:
         call()
-    return sum(s.callcount for s in profile.getstats() if getattr(s.code, "co_name", "") == name)
+    return calls[name]
 
 
 def test_other_wallets_are_not_read_to_create_or_to_pay_one(local: LocalConnection) -> None:

@@ -1,8 +1,7 @@
 """A display does no more work for an app with many map entries or coins."""
 
-import cProfile
-
 import pytest
+from harness.call_counts import count_calls
 from scenarios.card_apps import read_card
 
 import grail
@@ -57,15 +56,14 @@ def alice():
     return grail.simulate().wallet("alice")
 
 
-def count_calls(get_result):
+def count_display_calls(get_result):
     """Count the function calls of a display whose modules and styles are loaded."""
     read_card(get_result())
     result = get_result()
-    with cProfile.Profile() as profile:
+    with count_calls() as calls:
         repr(result)
         read_card(result)
-    # A built-in function has a name for its code. Python 3.14 ignores `builtins=False`.
-    return sum(entry.callcount for entry in profile.getstats() if not isinstance(entry.code, str))
+    return calls.total()
 
 
 def test_displays_do_not_read_each_entry_of_a_map(alice):
@@ -77,7 +75,7 @@ def test_displays_do_not_read_each_entry_of_a_map(alice):
     for start in 0, 300:
         for key in range(start, start + 300):
             alice.use(app.add(key, gold))
-        counts.append([*map(count_calls, displays)])
+        counts.append([*map(count_display_calls, displays)])
     assert counts[1] == pytest.approx(counts[0], abs=150)
 
 
@@ -98,7 +96,7 @@ def test_a_card_with_metrics_does_not_read_each_coin(alice, monkeypatch):
     for _ in range(2):
         for votes in range(200):
             alice.use(app.propose(votes))
-        counts.append(count_calls(lambda: app))
+        counts.append(count_display_calls(lambda: app))
     assert counts[1] == pytest.approx(counts[0], abs=100)
     assert "Positions (400)" in read_card(app)
 

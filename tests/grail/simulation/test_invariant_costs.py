@@ -1,8 +1,8 @@
 """With `invariants=True`, a call costs what its invariants read."""
 
-import cProfile
-import pstats
 from random import Random
+
+from harness.call_counts import count_calls
 
 import grail
 from grail import SATS, U64, Map, Owner, Set, action, invariant
@@ -54,10 +54,10 @@ def test_a_new_users_calls_do_not_grow_with_the_users():
         for number in numbers[:-1]:
             sim.wallet(f"user{number}").use(club.join())
         wallet = sim.wallet(f"user{numbers[-1]}")
-        with cProfile.Profile() as profile:
+        with count_calls(builtins=True) as calls:
             wallet.use(club.join())
             wallet.use(club.leave(numbers[-1]))
-        return pstats.Stats(profile).total_calls
+        return calls.total()
 
     count_function_calls(range(1, 5))  # fills the caches
     few = count_function_calls(range(5, 10))

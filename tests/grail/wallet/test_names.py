@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import random
-import sys
 from pathlib import Path
 
 import pytest
+from harness.call_counts import count_calls
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -197,18 +197,14 @@ def test_the_file_is_parsed_only_after_another_program_changed_it(
 
 def calls_to_name_one_more(known: int) -> int:
     """The number of Python calls to check and give a name, if so many names exist."""
-    labels, calls = Labels(MemoryStore(), ZKBTC), []
+    labels = Labels(MemoryStore(), ZKBTC)
     apps = [Contract(number.to_bytes(32), b"\x02" * 32).token for number in range(known + 1)]
     for number, app in enumerate(apps[1:]):
         labels.give(f"T{number}", app)
-    before = sys.getprofile()
-    sys.setprofile(lambda _frame, event, _argument: calls.append(event))
-    try:
+    with count_calls() as calls:
         labels.alike("NEW")
         labels.give("NEW", apps[0])
-    finally:
-        sys.setprofile(before)
-    return calls.count("call")
+    return calls.total()
 
 
 def test_naming_an_app_does_no_work_for_each_earlier_name() -> None:
