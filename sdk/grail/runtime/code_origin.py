@@ -58,6 +58,8 @@ _OUR_PACKAGES = {
 
 _SIMULATOR_PACKAGE = "grail.contract.execution.plain"
 
+_OTHER_PACKAGES_WITHOUT_IO = "grail.crypto", "grail.errors"
+
 # In a browser, the standard library is a zip file that `sysconfig` does not name.
 _STANDARD_LIBRARY_PATHS = "<frozen", sysconfig.get_path("stdlib"), str(Path(ast.__file__).parent)
 
@@ -98,6 +100,14 @@ def find_frame_origin(frame: FrameType) -> Origin:
 def is_compiler_class(class_: type) -> bool:
     """Return whether the compiler defines a class, such as `PooledApp` or that of a number."""
     return find_origin(class_.__module__) is Origin.COMPILER
+
+
+def is_sdk_with_io(module: str) -> bool:
+    """Return whether a module is a part of the SDK that may read files or networks."""
+    origin = find_origin(module)
+    if origin in (*LANGUAGE, Origin.PROTOCOL) or module.startswith(_OTHER_PACKAGES_WITHOUT_IO):
+        return False
+    return origin in SDK
 
 
 @lru_cache(maxsize=4_096)  # a simulation asks for each frame of some comparisons

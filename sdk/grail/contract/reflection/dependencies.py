@@ -31,7 +31,7 @@ from grail.contract.reflection.instructions import (
     summarize_bytecode,
 )
 from grail.contract.reflection.source_text import unwrap_code
-from grail.runtime.code_origin import LANGUAGE, SDK, Origin, find_module_origin
+from grail.runtime.code_origin import LANGUAGE, SDK, Origin, find_module_origin, is_sdk_with_io
 
 MAX_REFERENCES = 8_000
 """To hash more containers and objects for each method would take longer than the cache saves."""
@@ -44,10 +44,6 @@ _STATELESS_MODULES = frozenset(
         *("functools", "itertools", "math", "operator", "types", "typing"),
     }
 )
-
-_STATELESS_SDK = *LANGUAGE, Origin.PROTOCOL
-_STATELESS_SDK_PACKAGES = "grail.crypto", "grail.errors"
-"""The rest of the SDK may read files and networks, as `grail.load` does."""
 
 _REFLECTION = frozenset(
     {
@@ -275,9 +271,7 @@ def _iter_sdk_members(function: FunctionType, paths: Iterable[AttributePath]) ->
 
 
 def _check_stateless(module: str) -> None:
-    origin = find_module_origin(module)
-    is_stateless = origin in _STATELESS_SDK or module.startswith(_STATELESS_SDK_PACKAGES)
-    if origin in SDK and not is_stateless:
+    if is_sdk_with_io(module):
         raise UnknownDependency(module)
 
 
