@@ -220,6 +220,7 @@ fn window_for(bits: usize) -> usize {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "arkworks is the reference")]
 mod tests {
     use super::*;
     use crate::zk::scalars::tests::{scalars, stream};

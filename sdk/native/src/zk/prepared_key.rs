@@ -63,6 +63,16 @@ impl PreparedKey {
     /// The IC points, each times its public input; None for a wrong number of public inputs.
     pub fn input(&self, publics: &[Fr]) -> Option<G1Affine> {
         let first = self.vk.gamma_abc_g1.first()?;
+        Some((self.sum_publics(publics)? + first).into_affine())
+    }
+
+    /// As `input`, for a weighted sum of statements: the first IC point counts `weight` times.
+    pub fn weighted_input(&self, weight: Fr, publics: &[Fr]) -> Option<G1Projective> {
+        let first = self.vk.gamma_abc_g1.first()?;
+        Some(self.sum_publics(publics)? + *first * weight)
+    }
+
+    fn sum_publics(&self, publics: &[Fr]) -> Option<G1Projective> {
         if publics.len() != self.publics() {
             return None;
         }
@@ -83,7 +93,7 @@ impl PreparedKey {
                 }
             }
         }
-        Some((sum + first).into_affine())
+        Some(sum)
     }
 }
 

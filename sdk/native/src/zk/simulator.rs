@@ -6,7 +6,7 @@
 //! refuses.
 
 use ark_bn254::{Bn254, Fr, G1Projective, G2Projective};
-use ark_ec::{CurveGroup, PrimeGroup, VariableBaseMSM};
+use ark_ec::{CurveGroup, PrimeGroup};
 use ark_ff::Field;
 use ark_groth16::{Proof, VerifyingKey};
 
@@ -14,6 +14,7 @@ use super::blinding::{Purpose, Seed, draw_blinding};
 use super::points::parse_key;
 use super::r1cs::R1cs;
 use super::setup::{Digest, Secrets, digest, secrets};
+use super::weights::weighted;
 use crate::edge::{Fault, Outcome};
 
 /// A circuit, its verifying key, and the secrets behind it.
@@ -52,9 +53,10 @@ impl Simulator {
         if let Some(row) = self.system.products(wires, 0)?.first_failing() {
             return Err(Fault::Unsatisfied(row));
         }
-        let public = wires.get(..self.key.gamma_abc_g1.len()).unwrap_or_default();
-        let shown = G1Projective::msm(&self.key.gamma_abc_g1, public)
-            .map_err(|_| Fault::input("verifying key: not of this circuit"))?;
+        let public = wires
+            .get(..self.key.gamma_abc_g1.len())
+            .ok_or_else(|| Fault::input("verifying key: not of this circuit"))?;
+        let shown = weighted(&self.key.gamma_abc_g1, public);
         let Secrets {
             alpha, beta, gamma, ..
         } = self.secrets;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ark_bn254::{Bn254, Fq12, Fr, G1Projective};
-use ark_ec::{CurveGroup, VariableBaseMSM};
+use ark_ec::CurveGroup;
 use ark_ff::{AdditiveGroup, Field, UniformRand};
 use ark_groth16::VerifyingKey;
 use rand::rngs::OsRng;
@@ -164,8 +164,8 @@ fn sum_holds(statements: &[Statement], weights: &[Fr]) -> Outcome<bool> {
     let beta: Vec<Lines> = sums.iter().map(|sum| sum.key.vk.beta_g2.into()).collect();
     for (sum, beta) in sums.iter().zip(&beta) {
         let vk = &sum.key.vk;
-        let scalars = [&[sum.weight][..], &sum.publics].concat();
-        left.push(G1Projective::msm_unchecked(&vk.gamma_abc_g1, &scalars));
+        let input = sum.key.weighted_input(sum.weight, &sum.publics);
+        left.push(input.ok_or_else(|| does_not_verify("batch"))?);
         right.push(&sum.key.gamma);
         left.push(sum.c);
         right.push(&sum.key.delta);
