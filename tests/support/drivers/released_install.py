@@ -17,6 +17,7 @@ from pathlib import Path
 
 from grail import native
 from grail.storage.private_files import cache_root, private_folder
+from grail_devnet.bitcoin_core import bitcoind_binary
 
 ROOT = Path(__file__).resolve().parents[3]
 PACKAGES = ("sdk", "enclave", "devnet")
@@ -46,17 +47,19 @@ def install_dropped(folder: Path) -> Path:
 
 
 def install(commit: str, folder: Path) -> Path:
-    """Return a folder with the release's `python` and `grail`, which use today's crate."""
+    """Return a folder with the release's `python` and `grail`, which use today's crate and node."""
     _unpack(commit, folder, *PACKAGES, "pyproject.toml", "uv.lock")
     shutil.copy(native._native.__file__, folder / "sdk" / "grail")
     paths = shlex.quote(
         ":".join(str(folder / each) for each in (*PACKAGES, install_dropped(folder)))
     )
+    # Otherwise a release would build its own node whenever today's build options differ.
+    node = shlex.quote(str(bitcoind_binary.find()))
+    variables = f"BITCOIND={node} PYTHONPATH={paths}${{PYTHONPATH:+:$PYTHONPATH}}"
     (programs := folder / "bin").mkdir()
     for name in ("python", "grail"):
         ours = shlex.quote(str(Path(sys.executable).with_name(name)))
-        script = f'#!/bin/sh\nPYTHONPATH={paths}${{PYTHONPATH:+:$PYTHONPATH}} exec {ours} "$@"\n'
-        (programs / name).write_text(script)
+        (programs / name).write_text(f'#!/bin/sh\n{variables} exec {ours} "$@"\n')
         (programs / name).chmod(0o700)
     asked = [programs / "python", "-c", "import grail; print(grail.__file__)"]
     assert subprocess.check_output(asked, text=True).startswith(str(folder))
