@@ -15,6 +15,8 @@ SETTINGS = ("SCALE", "PYTHONHASHSEED")
 def pytest_configure(config):
     if is_seed_set() and config.getoption("hypothesis_seed", default=False) is None:
         config.option.hypothesis_seed = str(read_seed())
+        # A test with `derandomize=True` has fixed inputs on purpose.
+        config.addinivalue_line("filterwarnings", "ignore:The --hypothesis-seed=.* has no effect")
 
 
 def pytest_runtest_setup(item):
