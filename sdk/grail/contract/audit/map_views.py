@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, MutableMapping
 from collections.abc import Set as AbstractSet
+from copy import deepcopy
+from dataclasses import is_dataclass
 from functools import cached_property
 from typing import Any, Self
 
@@ -35,7 +37,16 @@ class PlainMap(dict[Any, Any]):
     def __missing__(self, key: object) -> Any:
         if enum := self.without_zero:
             raise KeyError(f"{key!r} is missing, and {enum} has no default member: use .get()")
-        return self.zero
+        if not isinstance(self.zero, PlainMap) and not is_dataclass(self.zero):
+            return self.zero
+        # An edit of one missing key's inner map or record must not show under the others.
+        if key not in self._defaults:
+            self._defaults[key] = deepcopy(self.zero)
+        return self._defaults[key]
+
+    @cached_property
+    def _defaults(self) -> dict[object, Any]:
+        return {}
 
     def has(self, key: object) -> bool:
         """Return `key in self`."""

@@ -1,5 +1,6 @@
 """An invariant sees what a method sees, also through the methods that it calls."""
 
+from dataclasses import dataclass
 from enum import Enum, IntEnum
 
 import pytest
@@ -65,3 +66,27 @@ def test_a_view_as_an_argument_keeps_its_height_and_its_maps(views):
 
 def test_an_argument_is_not_taken_for_a_stored_number(views):
     assert (views[0].is_five(5), views[0].is_zero(0)) == (True, True)
+
+
+@dataclass
+class Loan:
+    debt: U64 = 0
+
+
+class Ledger(PooledApp):
+    allowed: Map[U64, Map[U64, U64]] = Map()
+    loans: Map[U64, Loan] = Map()
+
+    @action
+    def lend(self, _tx):
+        self.allowed[1][1] = 1
+        self.loans[1] = Loan(1)
+
+
+def test_an_edit_below_a_missing_key_shows_under_no_other_key():
+    chain = AuditChain(Ledger)
+    ledger = get_state_view(chain, chain.execute(StepInput(OWNERS[0], "deploy"), None).state)
+    allowed, loans = ledger.allowed, ledger.loans
+    allowed[2][9] = loans[2].debt = 5
+    assert (allowed[2][9], allowed[3][9]) == (5, 0)
+    assert (loans[2].debt, loans[3].debt) == (5, 0)
