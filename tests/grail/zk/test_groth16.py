@@ -62,7 +62,7 @@ def test_simulated_proofs_of_the_protocol_vectors() -> None:
                 groth16.verify(vk, (*publics[:2], publics[2] + 1), proof)
             statements.append(groth16.Statement(vk, publics, proof))
     assert len(statements) == len(f_of) == 12
-    groth16.verify_batch(statements)
+    native.groth16_verify_batch(statements)
 
 
 # ---------------------------------------------------------------------------- public inputs
@@ -141,7 +141,9 @@ def test_a_batch_of_many_keys_holds() -> None:
     other = groth16.setup(R1CS, bytes(32))
     theirs = groth16.prove_witness(other.pk, R1CS, WTNS)
     ours = groth16.Statement(keys().vk, PUBLICS, proved().proof)
-    groth16.verify_batch([ours, groth16.Statement(other.vk, theirs.publics, theirs.proof), ours])
+    statements = [ours, groth16.Statement(other.vk, theirs.publics, theirs.proof), ours]
+    native.groth16_verify_batch(statements)  # `verify_batch` would fall back to single proofs
+    groth16.verify_batch(statements)
     groth16.verify_batch([])
 
 
