@@ -15,9 +15,6 @@ from grail.codec import compact_size
 from grail.errors import InvalidInput, Truncated
 from grail.types import Sats, TxOut, XOnlyKey
 
-MAX_ELEMENT = 520
-"""Maximum number of bytes in a stack element of a witness script (MAX_SCRIPT_ELEMENT_SIZE)."""
-
 DUST_RELAY_RATE = 3_000
 """DUST_RELAY_TX_FEE of Bitcoin Core, which defines the dust limit, in sats per 1,000 vB."""
 
