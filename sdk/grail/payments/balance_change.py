@@ -101,7 +101,8 @@ class BalanceChange:
                     others_carriers += sign * min(output.sats, CARRIER)
         if others_carriers < 0:  # a closed coin's sats may return to its owner, not to this wallet
             paid_out = sum(each.sats for each in created if not (each.is_own or each.charms))
-            others_carriers = min(others_carriers + paid_out, 0)
+            # The wallet gets them if they enter its own token outputs, as after a cancelled order.
+            others_carriers = min(others_carriers + paid_out + max(token_output_sats, 0), 0)
         token_output_sats += others_carriers
         return cls({name: n for name, n in tokens.items() if n}, sats, fee, token_output_sats)
 

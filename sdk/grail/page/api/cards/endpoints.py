@@ -296,7 +296,7 @@ def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Re
         limits[SATS] = max(limits[SATS] - (offer.max_deducted_fee or 0), 0)
     card.terms = _to_terms(deal.request)
     amount_rows = [*iter_amount_rows(payer, gets, limits, reader)]
-    is_in_token_output = 0 < gets[SATS] <= change.token_output_sats  # as a cancelled order's tip
+    is_in_token_output = 0 < gets[SATS] <= change.token_output_sats  # as from a cancelled order
     if is_fee_deducted or is_in_token_output:
         sats = amount(gets[SATS])
         remark = "after the fee" if is_fee_deducted else "in a token output"

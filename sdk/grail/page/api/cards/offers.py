@@ -258,7 +258,8 @@ async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
 
 async def offer_order_cancellation(_: ApiCall, body: orders.OfOrder) -> Offer:
     """The card for cancelling an order."""
-    return Offer(body, "Send", details={"notes": ["This cancels the order, and returns its tip."]})
+    note = "This cancels the order, and returns its tip and the sats of its token output."
+    return Offer(body, "Send", details={"notes": [note]})
 
 
 # ---- liquidity
