@@ -184,4 +184,5 @@ def _render_simple_page(
     txs = iter_app_transactions(session, contract)
     view_units = view_units or ViewUnits.for_network(session.labels)
     sections.append(render_tx_list(request, txs, "history", view_units))
-    return PageResponse(abbreviate_id(format_app_name(session, contract)), sections)
+    title = abbreviate_id(format_app_name(session, contract))
+    return PageResponse(title, sections, in_btc=view_units.in_btc)

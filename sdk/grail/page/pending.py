@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 
+from grail.client.overview.units import ViewUnits
 from grail.display import Html, tag
 from grail.errors import GrailError
 from grail.page.api.pending import Pending, Remedy, summarize_call, to_api_pending
@@ -12,6 +13,7 @@ from grail.page.forms import ResultDisplay, render_form, render_form_output, ren
 from grail.payments.pending_calls import UNPAID_STATES, CallState, list_pending_calls
 from grail.payments.session import Session
 from grail.wallet.payee import namesakes
+from grail.web.error_texts import Reader
 from grail.web.site import section
 
 OUTPUT_ID = "pending-result"
@@ -22,7 +24,7 @@ UNANSWERED_CALLS = tag("div", id="unanswered", role="status", data_own="")
 NO_KEY_NOTE = "If a program repeats the call after this, that is a second payment."
 
 
-def render_pending_section(session: Session) -> Html:
+def render_pending_section(session: Session, *, in_btc: bool | None) -> Html:
     """Render the pending calls of all wallets on this machine. Without any, nothing is visible."""
     try:
         calls = list_pending_calls(session)
@@ -33,11 +35,16 @@ def render_pending_section(session: Session) -> Html:
     idle_calls = [call for call in calls if call.state is not CallState.RUNNING]
     rows = []
     if idle_calls:
-        summaries = {str(call.txid): summarize_call(session, call.current.job) for call in calls}
+        if in_btc is None:
+            in_btc = ViewUnits.for_network(session.labels).in_btc
+        reader = Reader(is_visitor=False, labels=session.labels, in_btc=in_btc)
+        summaries = {
+            str(call.txid): summarize_call(session, call.current.job, reader) for call in calls
+        }
         for account, *_ in namesakes(session.store, session.network.chain).values():
             for call in idle_calls:
                 if call.is_made_by(account.script):
-                    pending = to_api_pending(session, account.script, call, calls)
+                    pending = to_api_pending(session, account.script, call, calls, reader)
                     rows.append(_render_call(account.name, pending, summaries))
     box = tag("div", tag("h2", "Pending calls"), tag("ul", *rows), class_="card") if rows else ""
     return section("pending", box, render_form_output(id=OUTPUT_ID))

@@ -135,6 +135,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         if flow
         else tag("p", "Its inputs are unknown.")
     )
+    in_btc = bool(flow and flow.denominations.decimals)
     return PageResponse(
         describe_transaction(session, tx, flow)[0],
         [
@@ -143,7 +144,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
                 section("drawing", diagram, title="Transfers"),
                 section("about", summary, title="Details"),
                 class_="cards",
-                data_in_btc=json.dumps(bool(flow and flow.denominations.decimals)),
+                data_in_btc=json.dumps(in_btc),
             ),
             *[app_section async for app_section in _render_effects(session, tx)],
             *render_signers_section(session, str(txid)),
@@ -154,6 +155,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
             ),
         ],
         subtitle=summarize_transaction(session, tx, flow),
+        in_btc=in_btc,
     )
 
 

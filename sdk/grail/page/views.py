@@ -61,7 +61,7 @@ def add_toolbar(view: View) -> View:
             else []
         )
         toolbar = response.toolbar or [render_toolbar(request.session)]
-        pending = render_pending_section(request.session)
+        pending = render_pending_section(request.session, in_btc=response.in_btc)
         sections = [render_form_output(id="mined"), UNANSWERED_CALLS, pending, *response.sections]
         status = render_chain_status(request.session)
         if can_skip_days(request.network):

@@ -163,9 +163,14 @@ def _describe_rejection(
     error: GrailError, rejection: Unsatisfied, reader: Reader, text: ErrorText
 ) -> ErrorText:
     """The app's author gets the line and the advice on its code. A visitor gets neither."""
+
+    def rename_unit(sdk_text: str) -> str:  # the SDK has formatted these amounts, without a view
+        unit = reader.get_unit("zkBTC")
+        return sdk_text.replace("BTC of zkBTC", unit.symbol) if reader.in_btc else sdk_text
+
     if not reader.is_visitor:
-        return structs.replace(text, title=_RULE_TITLE)
-    amounts = get_amount_hint(rejection)
+        return structs.replace(text, title=_RULE_TITLE, hint=rename_unit(text.hint))
+    amounts = rename_unit(get_amount_hint(rejection))
     message = str(rejection).removeprefix(f"{place(rejection.file, rejection.line)}: ")
     hint = ""
     if rejection.error_code == "underflow":

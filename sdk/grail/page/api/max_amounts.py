@@ -15,6 +15,7 @@ from grail.contract.circuits.work import Allowance, OverBudget, charge_runs_to
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.display import amount
+from grail.display.amounts import Denomination
 from grail.errors import GrailError
 from grail.page.api.units import find_declared_assets
 from grail.web.api import ApiCall, Max
@@ -28,10 +29,9 @@ def describe_max(
     method: Method,
     values: Mapping[str, object],
     largest: MaxAmount,
-    *,
-    in_btc: bool,
+    zkbtc: Denomination,
 ) -> Max:
-    """Return a search's result for the call with these `values`."""
+    """Return a search's result for the call with these `values`. `zkbtc` is that token's unit."""
     payment = largest.payment
     units = largest.shown_units
     assets = find_declared_assets(app, method, largest.parameter, values)
@@ -39,8 +39,8 @@ def describe_max(
         assets = [payment.asset]
     text = f"{units:,} units"
     if assets:
-        tokens = app.labels.denominations.with_btc() if in_btc else app.labels.denominations
-        text = amount(units, tokens.of("sats" if assets[0] is None else app.labels.show(assets[0])))
+        name = "sats" if assets[0] is None else app.labels.show(assets[0])
+        text = amount(units, zkbtc if name == "zkBTC" else app.labels.denominations.of(name))
     described = Max(largest.parameter, str(units), text, largest.is_all, payment=None)
     if payment is not None:
         described.payment = "in" if payment.is_paid_in else "out"

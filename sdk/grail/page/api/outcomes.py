@@ -6,6 +6,7 @@ from typing import Literal
 
 from msgspec import Struct
 
+from grail.page.api.balance_rows import make_reader
 from grail.page.api.pending import summarize_call
 from grail.page.api.values import Input, WalletName, open_local_wallet
 from grail.payments.operation import get_idempotency_key, make_keyed_intent, parse_idempotency_key
@@ -53,16 +54,16 @@ async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
         job = pending.current.job
         if pending.is_made_by(payer.script) and get_idempotency_key(job.intent) == key:
             if pending.may_still_pay:
-                return _describe_outcome(session, "pending", job)
+                return _describe_outcome(call, "pending", job)
             if pending.state is CallState.PAID:
-                return _describe_outcome(session, "paid", job)
+                return _describe_outcome(call, "paid", job)
     sent = session.outbox.get_by_key(payer.script, make_keyed_intent(key, b""))
     if sent is None:
         return Outcome("unpaid", overtaken=_is_overtaken(session, payer.script, key))
     status = session.outbox.status(sent, session.ledger)
     if status.sent and not is_dropped(session, status):
-        return _describe_outcome(session, "paid", sent)
-    return _describe_outcome(session, "unpaid" if status.dead else "pending", sent)
+        return _describe_outcome(call, "paid", sent)
+    return _describe_outcome(call, "unpaid" if status.dead else "pending", sent)
 
 
 async def is_interrupted(call: ApiCall, body: object = None) -> bool:
@@ -91,5 +92,6 @@ def _is_overtaken(session: Session, script: bytes, key: str) -> bool:
     return False
 
 
-def _describe_outcome(session: Session, state: OutcomeState, job: Outgoing) -> Outcome:
-    return Outcome(state, str(job.txid), summarize_call(session, job))
+def _describe_outcome(call: ApiCall, state: OutcomeState, job: Outgoing) -> Outcome:
+    reader = make_reader(call, in_btc=call.in_btc)
+    return Outcome(state, str(job.txid), summarize_call(call.session, job, reader))

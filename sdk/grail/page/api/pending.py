@@ -10,7 +10,7 @@ from msgspec import Meta, Struct
 from grail.client.wallet import AsyncWallet
 from grail.draft.assembled import Assembled
 from grail.errors import LimitMissed, NodeError, Refused
-from grail.page.api.formatting import format_amounts
+from grail.page.api.balance_rows import make_reader
 from grail.page.api.values import (
     Input,
     Paying,
@@ -39,6 +39,7 @@ from grail.payments.signing import OUTDATED
 from grail.types import OutPoint
 from grail.user_input import pasted_text
 from grail.web.api import ApiCall
+from grail.web.error_texts import Reader
 
 STATUS_TEXTS = {
     CallState.RUNNING: "In progress.",
@@ -165,7 +166,7 @@ async def get_progress(call: ApiCall, query: ProgressQuery) -> Progress:
     return Progress(call.session.last_steps.get((wallet.script, query.key)))
 
 
-def summarize_call(session: Session, job: Outgoing) -> str:
+def summarize_call(session: Session, job: Outgoing, reader: Reader) -> str:
     """Say whose call this is, and what it would pay and get."""
     flow = flow_of(job.psbt.tx, session.ledger, session.labels)
     owner = next(filter(None, map(session.labels.owners.get, job.accounts)), "")
@@ -173,7 +174,6 @@ def summarize_call(session: Session, job: Outgoing) -> str:
     title = f"{owner}'s {name} {str(job.txid)[:8]}" if owner else f"{name} {str(job.txid)[:8]}"
     if flow is None or not owner:
         return title
-    flow = flow.for_display()
     changes = flow.gets(owner, 0 if flow.is_fee_deducted(owner) else job.fee)
     recipients = sorted(
         {part.whose for part in flow.made} - {part.whose for part in flow.spent} - {NOBODY, owner}
@@ -181,12 +181,8 @@ def summarize_call(session: Session, job: Outgoing) -> str:
     if len(recipients) > MAX_RECIPIENTS:
         recipients[MAX_RECIPIENTS:] = ["others"]
     details = {
-        "pays": format_amounts(
-            {token: -units for token, units in changes.items() if units < 0}, flow.denominations
-        ),
-        "gets": format_amounts(
-            {token: units for token, units in changes.items() if units > 0}, flow.denominations
-        ),
+        "pays": ", ".join(reader.format_amount(-n, name) for name, n in changes.items() if n < 0),
+        "gets": ", ".join(reader.format_amount(n, name) for name, n in changes.items() if n > 0),
         "to": ", ".join(recipients),
     }
     text = "; ".join(f"{label} {value}" for label, value in details.items() if value)
@@ -194,7 +190,7 @@ def summarize_call(session: Session, job: Outgoing) -> str:
 
 
 def to_api_pending(
-    session: Session, script: bytes, call: PendingCall, calls: Sequence[PendingCall]
+    session: Session, script: bytes, call: PendingCall, calls: Sequence[PendingCall], reader: Reader
 ) -> Pending:
     """One of `calls` as the API reports it to the wallet with this script."""
 
@@ -208,7 +204,7 @@ def to_api_pending(
     texts = PEG_IN_STATUS_TEXTS if attempt.job.what == PEG_IN else STATUS_TEXTS
     return Pending(
         txid=str(call.txid),
-        summary=summarize_call(session, attempt.job),
+        summary=summarize_call(session, attempt.job, reader),
         key=get_idempotency_key(attempt.job.intent),
         state=call.state,
         status=texts[call.state].format(depth=depth),
@@ -227,10 +223,14 @@ def list_cancelled(session: Session, script: bytes, spent: Collection[OutPoint])
     ]
 
 
-def _list_wallet_calls(session: Session, script: bytes) -> list[Pending]:
+def _list_wallet_calls(request: ApiCall, script: bytes) -> list[Pending]:
+    session = request.session
+    reader = make_reader(request, in_btc=request.in_btc)
     calls = list_pending_calls(session)
     return [
-        to_api_pending(session, script, call, calls) for call in calls if call.is_made_by(script)
+        to_api_pending(session, script, call, calls, reader)
+        for call in calls
+        if call.is_made_by(script)
     ]
 
 
@@ -238,7 +238,7 @@ async def list_pending(call: ApiCall) -> list[Pending]:
     """The wallet's calls that were interrupted, or whose transactions the node has lost."""
     wallet = open_local_wallet(call.session, call.path_params["wallet"])
     await call.session.refresh()
-    return _list_wallet_calls(call.session, wallet.script)
+    return _list_wallet_calls(call, wallet.script)
 
 
 async def retry(call: ApiCall, body: RetryRequest) -> Receipt:
@@ -283,19 +283,23 @@ async def cancel(call: ApiCall, body: CancelRequest) -> Cancellation:
         raise pending_actions.PendingChanged(
             "the call needs no further cancellation", hint=pending_actions.RELOAD_HINT
         )
-    return await _describe_cancellation(wallet, receipt)
+    return await _describe_cancellation(call, wallet, receipt)
 
 
 async def give_up(call: ApiCall, body: GiveUpRequest) -> Cancellation:
     """Cancel all pending calls, and revoke a watch-only wallet's PSBTs, by one transaction."""
     wallet = open_local_wallet(call.session, body.wallet)
     receipts = await wallet.give_up(fee_rate=body.fee_rate)
-    return await _describe_cancellation(wallet, next((r for r in receipts if not r.earlier), None))
+    return await _describe_cancellation(
+        call, wallet, next((r for r in receipts if not r.earlier), None)
+    )
 
 
-async def _describe_cancellation(wallet: AsyncWallet, receipt: SdkReceipt | None) -> Cancellation:
+async def _describe_cancellation(
+    call: ApiCall, wallet: AsyncWallet, receipt: SdkReceipt | None
+) -> Cancellation:
     await wallet.session.refresh()
-    pending = _list_wallet_calls(wallet.session, wallet.script)
+    pending = _list_wallet_calls(call, wallet.script)
     if receipt is None:
         return Cancellation(None, pending)
     # The cancellation itself counts as running until the client has this answer.
@@ -307,4 +311,4 @@ async def dismiss(call: ApiCall, body: DismissRequest) -> list[Pending]:
     """Remove a call that can never pay from the list. Returns the remaining calls."""
     wallet = open_local_wallet(call.session, body.wallet)
     await pending_actions.dismiss_call(call.session, wallet.script, pasted_text.txid(body.txid))
-    return _list_wallet_calls(call.session, wallet.script)
+    return _list_wallet_calls(call, wallet.script)
