@@ -81,3 +81,16 @@ def test_the_faucets_button_fits_a_phone(new_tab, public_url):
     expect(button).to_contain_text("USD")
     assert button.evaluate("(button) => button.scrollWidth <= button.clientWidth")
     assert tab.evaluate("document.documentElement.scrollWidth") == PHONE["width"]
+
+
+def test_no_tab_of_a_chart_is_clipped_on_a_phone(new_tab, net):
+    with net.undo():
+        alice = net.wallet("alice")
+        net.mint(net.zkbtc, "1 BTC", to=alice)
+        alice.create_pool("zkBTC", "1 BTC", "USD", "60000 USD", name="BTCUSD")
+        alice.swap("BTCUSD", "USD", "100 USD")
+        tab = new_tab(**PHONE)
+        tab.goto(net.page().url + "apps/BTCUSD")
+        tabs = tab.locator("#chart nav")
+        expect(tabs).to_contain_text("USD held")
+        assert tabs.evaluate("(tabs) => tabs.scrollWidth <= tabs.clientWidth")
