@@ -524,7 +524,8 @@ def _hash_files(*files: Path) -> bytes:
         hasher = hashlib.sha256()
         for path in files:
             hasher.update(path.relative_to(PACKAGE).as_posix().encode() + b"\0")
-            hasher.update(hashlib.sha256(path.read_bytes()).digest())
+            with path.open("rb") as file:
+                hasher.update(hashlib.file_digest(file, "sha256").digest())
         digest = hasher.digest()
         store.store(name, digest)
     return digest

@@ -257,16 +257,10 @@ def test_a_changed_source_has_another_cache(tmp_path, monkeypatch) -> None:
 
     first = seen()
     with monkeypatch.context() as patched:  # nothing is read again
-        patched.setattr(Path, "read_bytes", lambda path: _cached(path, tmp_path))
+        patched.delattr("hashlib.file_digest")
         assert seen() == first
     source.write_text("ONE = 2")
     os.utime(source, ns=(1, 1))
     assert seen() != first
     source.write_text("ONE = 1")
     assert seen() == first
-
-
-def _cached(path: Path, folder: Path) -> bytes:
-    assert path.is_relative_to(folder / "cache"), path
-    with path.open("rb") as file:
-        return file.read()
