@@ -86,8 +86,6 @@ async function confirmCard(form, fields, attempt, button) {
 function paymentBody(form, fields, attempt) {
   if (typeof attempt.preview !== "object") return oldPaymentBody(form, fields, attempt);
   const body = { ...attempt.preview, arguments: fields.arguments };
-  // Collect has no field for the prices' direction, since after Flip its repeat would be a new call.
-  if (form.closest("#liquidity")) body.price_unit = liquidityTab().dataset.priceUnit;
   // A repeat also keeps to the slippage on display, which the user may have lowered since the card.
   const hasSlippage = form !== swapForm() && form.querySelector(".slippage:not(.unneeded)");
   return attempt.wasSent && hasSlippage ? { ...body, slippage_percent: fields.slippage_percent } : body;

@@ -233,17 +233,3 @@ def test_the_shell_rejects_a_low_minimum_only_without_its_unit(served):
     assert shell(*remove, "290000", "0").returncode == 2
     assert shell(*remove, "29 USD", "0").returncode == 0
     assert served.net.pool("SHARES").reserves[served.net.token("USD")] < 301_000 * 10**6
-
-
-@pytest.mark.parametrize("unit", ["USD per BTC", "BTC per USD"])
-def test_a_receipt_shows_its_range_in_the_requested_direction(served, unit):
-    def send(verb, **wish):
-        card = served.post(f"card/{V3}/{verb}", wallet="tom", price_unit=unit, **wish)
-        return dict(served.post(f"{V3}/{verb}", **card["terms"])["rows"])["range"]
-
-    added = send("add", amounts={"zkBTC": "0.1 BTC"}, prices=RANGE)
-    [position] = list_positions(served, price_unit=unit)
-    prices = added.removesuffix(f" {unit}").replace(",", "").split(" to ")
-    assert [*map(float, prices)] == pytest.approx(position["prices"])
-    trade(served)
-    assert send("collect") == send("remove", part="50%") == added

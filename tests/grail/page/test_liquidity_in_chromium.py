@@ -81,7 +81,6 @@ def test_a_range_is_flipped_enlarged_and_removed_in_parts(net, tab):
         expect(form.locator(".live-card")).to_contain_text("BTC per USD")
         form.get_by_role("button", name="Add liquidity as tom").click()
         expect(form.locator("output")).to_contain_text("Done")
-        expect(form.locator("output")).to_contain_text("BTC per USD")
         [position] = tom.liquidity(pool)
         assert position.prices == pytest.approx((50_000, 62_500), rel=0.004)
 
@@ -161,15 +160,3 @@ def test_a_visitor_quotes_before_connecting_and_then_signs_a_deposit(net, tab):
     expect(panel.locator("#liquidity-add output")).to_contain_text("Done")
     expect(panel.locator("#position-shares")).to_contain_text("0.4975 %")
     page.close()
-
-
-def test_the_receipt_of_collected_fees_follows_flip(net, tab):
-    play_provider.deploy_pool(net, "v3")
-    play_provider.Trader(net).trade()
-    with Served(net) as served:
-        panel = open_tab(tab, served.url)
-        panel.get_by_role("button", name="Flip").click()
-        expect(panel.locator("#position-1")).to_contain_text("BTC per USD")
-        panel.get_by_role("button", name="Collect").click()
-        panel.get_by_role("button", name="Send as alice").click()
-        expect(panel.locator("#position-result.done")).to_contain_text("BTC per USD")

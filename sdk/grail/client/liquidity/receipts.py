@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
-from types import MappingProxyType
+from collections.abc import Sequence
 from typing import Any
 
 from grail.client.app_results import AppReceipt
@@ -29,17 +28,12 @@ class LiquidityReceipt(AppReceipt):
     price_impact: float | None = None
     liquidity_rows: Sequence[tuple[str, str]] = ()
     """The labels and texts that show these members."""
-    rows_by_price_unit: Mapping[str, Sequence[tuple[str, str]]] = MappingProxyType({})
-    """The `liquidity_rows` of a call on a chain, for each direction of the prices."""
 
     @classmethod
     def from_receipt(cls, receipt: AppReceipt, quote: LiquidityQuote | None) -> LiquidityReceipt:
         """Return a copy of a receipt, with the members of the quote that was sent."""
         clone = object.__new__(cls)
         vars(clone).update(vars(receipt), **({} if quote is None else get_quote_members(quote)))
-        if quote is not None:
-            quotes = quote, quote.flip()
-            clone.rows_by_price_unit = {q.price_unit: q.format_receipt_rows() for q in quotes}
         return clone
 
     def as_dict(self) -> dict[str, Any]:

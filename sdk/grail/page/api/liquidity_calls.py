@@ -105,7 +105,6 @@ class FeeCollection(Paying):
 
     wallet: WalletName
     position: PositionId = None
-    price_unit: PriceUnit = ""
 
 
 class LiquidityQuote(Struct):
@@ -207,11 +206,10 @@ def _to_api_quote(call: ApiCall, quote: results.LiquidityQuote) -> LiquidityQuot
 
 
 async def _to_api_receipt(
-    wallet: AsyncWallet, receipt: LiquidityReceipt, body: _LiquidityWish | FeeCollection
+    wallet: AsyncWallet, receipt: LiquidityReceipt, *, in_btc: bool
 ) -> Receipt:
-    api_receipt = await to_api_receipt(wallet, receipt, in_btc=body.in_btc)
-    rows = receipt.rows_by_price_unit.get(body.price_unit, receipt.liquidity_rows)
-    api_receipt.rows = [*rows, *api_receipt.rows]
+    api_receipt = await to_api_receipt(wallet, receipt, in_btc=in_btc)
+    api_receipt.rows = [*receipt.liquidity_rows, *api_receipt.rows]
     return api_receipt
 
 
@@ -269,7 +267,7 @@ async def add_liquidity(call: ApiCall, body: LiquidityDeposit) -> Receipt:
             fee_rate=body.fee_rate,
             once=call.once,
         )
-    api_receipt = await _to_api_receipt(wallet, receipt, body)
+    api_receipt = await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)
     # Only the pool's author knows what its action returns. `returned` still has it.
     api_receipt.rows = [row for row in api_receipt.rows if row[0] != "result"]
     return api_receipt
@@ -289,7 +287,7 @@ async def remove_liquidity(call: ApiCall, body: LiquidityRemoval) -> Receipt:
             fee_rate=body.fee_rate,
             once=call.once,
         )
-    return await _to_api_receipt(wallet, receipt, body)
+    return await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)
 
 
 async def collect_fees(call: ApiCall, body: FeeCollection) -> Receipt:
@@ -300,4 +298,4 @@ async def collect_fees(call: ApiCall, body: FeeCollection) -> Receipt:
         receipt = await wallet.collect_fees(
             app, position=read_position_id(body.position), fee_rate=body.fee_rate, once=call.once
         )
-    return await _to_api_receipt(wallet, receipt, body)
+    return await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)

@@ -292,7 +292,6 @@ async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWi
     request = liquidity_calls.LiquidityDeposit(
         wallet=body.wallet,
         terms=quote.terms.encode(),
-        price_unit=body.price_unit,
         slippage=slippage,
         fee_rate=body.fee_rate,
         in_btc=body.in_btc,
@@ -327,7 +326,6 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
     request = liquidity_calls.LiquidityRemoval(
         wallet=body.wallet,
         terms=quote.terms.encode(),
-        price_unit=body.price_unit,
         slippage=slippage,
         fee_rate=body.fee_rate,
         in_btc=body.in_btc,
