@@ -1,0 +1,91 @@
+"""Stores a local network as plain data, and opens it again under a later version.
+
+A record has the network's configuration, its blocks, its mempool and the wallets' files, byte for
+byte. The operator's keys come from the seed. The operator starts without its earlier votes, so
+tests of those need a devnet: see `open.sh` in the records.
+"""
+
+from __future__ import annotations
+
+import json
+import lzma
+from functools import cache
+from pathlib import Path
+from unittest.mock import AsyncMock, patch
+
+import grail
+from grail.bitcoin.tx import Tx
+from grail.protocol.requests.configuration import Configuration
+from grail.storage.store import MemoryStore
+from grail.wallet.ledger import parents_first
+from grail_devnet.bootstrap import genesis
+from grail_devnet.local.node.bitcoin import Bitcoin
+
+RECORDS = Path(__file__).resolve().parents[1] / "released" / "records"
+
+
+def start_network():
+    """Start a network whose operator has the same keys in each run."""
+    return grail.local(1, 1, proofs=False, seed=1)
+
+
+def capture_network(net) -> dict:
+    """Return the present state of a network of `start_network`, as JSON values."""
+    moment = net.snapshot().moment
+    files = {
+        f"{folder}/{name}".removeprefix("/"): data.hex()
+        for folder, contents in moment.store._folders.items()
+        for name, data in contents.items()
+    }
+    mempool = {txid: entry.tx for txid, entry in moment.bitcoin.mempool.entries.items()}
+    return {
+        "configuration": moment.configuration.to_json(),
+        "blocks": [
+            {"time": block.time, "txs": [tx.serialize().hex() for tx in block.txs]}
+            for block in moment.bitcoin.chain.blocks[1:]
+        ],
+        "mempool": [tx.serialize().hex() for tx in parents_first(mempool).values()],
+        "files": files,
+    }
+
+
+def write_networks(networks: dict[str, dict], file: Path) -> None:
+    file.write_bytes(lzma.compress(json.dumps(networks).encode()))
+
+
+@cache
+def read_networks(release: str) -> dict[str, dict]:
+    return json.loads(lzma.decompress((RECORDS / release / "networks.json.xz").read_bytes()))
+
+
+def open_network(release: str, name: str):
+    """Return a local network in a recorded state. Close it after use."""
+    record = read_networks(release)[name]
+
+    async def load_chain(faucet, *_, **__) -> Configuration:
+        faucet.node._line.restore(_build_node(record))
+        return Configuration.from_json(record["configuration"])
+
+    # The recorded chain has the deploy of zkBTC already, and the host finds it there.
+    with patch.multiple(genesis, configure=load_chain, deploy=AsyncMock()):
+        net = start_network()
+    net.network.store.restore(_build_store(record))
+    net.read_again()
+    return net
+
+
+def _build_node(record: dict) -> Bitcoin:
+    node = Bitcoin()
+    for block in record["blocks"]:
+        txs = tuple(Tx.parse(bytes.fromhex(raw)) for raw in block["txs"])
+        node.chain._mine_blocks([tuple(tx.txid for tx in txs)], [txs], [block["time"]])
+    for raw in record["mempool"]:
+        node.send(Tx.parse(bytes.fromhex(raw)))
+    return node
+
+
+def _build_store(record: dict) -> MemoryStore:
+    store = MemoryStore()
+    for name, data in record["files"].items():
+        store.write(name, bytes.fromhex(data))
+    return store
