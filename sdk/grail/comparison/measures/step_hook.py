@@ -10,6 +10,7 @@ from grail.errors import InvalidInput
 from grail.market.venue import Venue
 from grail.simulation.apps import Running, SimulatedApp
 from grail.simulation.network import Simulation
+from grail.user_input.callbacks import check_accepts_arguments
 from grail.user_input.short_repr import as_given
 
 OnStep = Callable[[Simulation, Any, float], object]
@@ -30,6 +31,7 @@ def guard_hook(on_step: OnStep, originals: Sequence[Running]) -> OnStep:
         raise InvalidInput(
             f"on_step: got {as_given(on_step)}, expected a function that is not async", hint=HINT
         )
+    check_accepts_arguments(on_step, "on_step", "sim", "app", "price")
 
     def read_progress() -> list[tuple[int, ...]]:
         worlds = [original.world for original in originals]
