@@ -23,12 +23,12 @@ Parameters:
     Description: The RPC server of a node that you run, without its password. If empty, each machine runs its own, on signet
   NodeRelease:
     Type: String
-    Default: "31.1"
+    Default: "31.4"
     AllowedPattern: '([3-9][0-9])(\.[0-9]+)+'
-    Description: The release of Bitcoin Core, 30 or newer
+    Description: The release of Bitcoin Core. It has public peers, so take at least 30.5, 31.3 or 32.1
   NodeSha256:
     Type: String
-    Default: b80d9c3e04da78fb6f0569685673418cf686fadba9042d926d13fb87ff503f9e
+    Default: 1417765ce27809bf219bdd8b3c86ccacc85483bc4d2cfcdbac7a70de5c5e0360
     AllowedPattern: "[0-9a-f]{64}"
     Description: The hash of that release's archive for x86_64-linux-gnu, from its signed SHA256SUMS
   Disk:

@@ -220,13 +220,14 @@ def test_a_release_that_is_not_there_is_unavailable(machine) -> None:
         node_release.fetch(machine / "x", lambda _: None, url="http://127.0.0.1:9", sha256="00")
 
 
-def test_the_previous_release_serves_only_until_the_download_works(monkeypatch) -> None:
+@pytest.mark.parametrize("version", ["30.2", "31.1"])
+def test_the_previous_release_serves_only_until_the_download_works(monkeypatch, version) -> None:
     folder = private_folder(bitcoind_binary.cache_root() / "bitcoind")
-    previous = script(folder / f"release-30.2-{node_release.target()}", "exit 0")
+    previous = script(folder / f"release-{version}-{node_release.target()}", "exit 0")
     messages: list[str] = []
     with serving(b"", 503) as url:
         assert bitcoind_binary.made(messages.append, release_url=url) == previous
-    assert "30.2" in messages[-1]
+    assert version in messages[-1]
     release = archive(b"new")
     digest = hashlib.sha256(release).hexdigest()
     monkeypatch.setitem(node_release.SHA256, node_release.target(), digest)
