@@ -27,7 +27,10 @@ def list_lan_addresses() -> list[str]:
 
     This asks only the operating system, and sends no packet.
     """
-    down = {name for name, stats in psutil.net_if_stats().items() if not stats.isup}
+    try:
+        down = {name for name, stats in psutil.net_if_stats().items() if not stats.isup}
+    except OSError:  # Docker on a Mac with an ARM processor rejects the query for link speeds
+        down = set()
     ranks = {}
     for name, entries in psutil.net_if_addrs().items():
         is_virtual = name.lower().startswith(VIRTUAL_INTERFACES)

@@ -1,7 +1,9 @@
 """The addresses of a shared server. The interfaces are made up, and only loopback is opened."""
 
+import errno
 import socket
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import psutil
 import pytest
@@ -30,6 +32,13 @@ def test_the_rooms_address_comes_before_those_of_containers_vpns_and_unplugged_c
     monkeypatch.setattr(psutil, "net_if_stats", lambda: stats)
     order = "Wi-Fi", "docker0", "utun3", "en5", "eth0"
     assert lan.list_lan_addresses() == [INTERFACES[name] for name in order]
+
+
+def test_sharing_works_where_the_interfaces_have_no_statistics(monkeypatch):
+    addresses = {"eth0": [SimpleNamespace(family=socket.AF_INET, address="192.168.7.2")]}
+    monkeypatch.setattr(psutil, "net_if_addrs", lambda: addresses)
+    monkeypatch.setattr(psutil, "net_if_stats", Mock(side_effect=OSError(errno.ENOTTY, "ioctl")))
+    assert lan.list_lan_addresses() == ["192.168.7.2"]
 
 
 def test_a_taken_or_invalid_port_is_rejected():
