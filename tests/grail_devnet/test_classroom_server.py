@@ -160,7 +160,6 @@ def test_an_rpc_method_with_a_lone_surrogate_is_rejected(room):
 @pytest.mark.usefixtures("room")
 def test_the_server_sends_without_delay_and_outlasts_idle_clients(network, monkeypatch):
     runs = []
-    monkeypatch.setattr(uvicorn.Config, "configure_logging", lambda _: None)
     monkeypatch.setattr(uvicorn.Server, "run", lambda self, sockets: runs.append((self, *sockets)))
     classroom.serve(SimpleNamespace(file=network[0]), "127.0.0.1", 0, lambda _: None)
     [(server, listener)] = runs

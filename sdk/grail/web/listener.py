@@ -16,6 +16,7 @@ from starlette.types import ASGIApp
 
 from grail.errors import InvalidInput, Unavailable
 from grail.user_input.short_repr import as_given
+from grail.web.server_config import EmbeddedConfig
 
 LOOPBACK = "127.0.0.1"
 
@@ -41,14 +42,12 @@ def start_server(
     protocol: type[asyncio.Protocol] | None = None,
 ) -> Callable[[], None]:
     """Serve an app. The returned function sets `stop_event`, stops it, and closes `closeables`."""
-    config = uvicorn.Config(
+    config = EmbeddedConfig(
         app,
         loop="asyncio",
         http=protocol or "h11",
         ws="none",
         lifespan="off",
-        log_level="error",
-        access_log=False,
         server_header=False,
         proxy_headers=False,
         timeout_graceful_shutdown=1,
