@@ -25,6 +25,7 @@ from grail.bitcoin.spv import merkle_root_of
 from grail.cli import build
 from grail.commands import esplora as command
 from grail.errors import InvalidInput
+from grail.esplora import routes
 from grail.esplora.server import EsploraServer
 from grail.esplora.submissions import MAX_BODY, MAX_PACKAGE_BODY
 from grail.types import Txid
@@ -156,6 +157,22 @@ def test_after_txid_continues_a_history_from_any_transaction(net, busy, http):
         assert http.get(f"address/{busy.address}/txs?after_txid={after}").status_code == 400
 
 
+@pytest.mark.parametrize(
+    ("max_txs", "sizes"), [("", [2, 26, 5]), (2, [2] * 16 + [1]), (3, [3] * 11), (40, [33])]
+)
+def test_pages_reach_each_transaction_once(net, busy, http, monkeypatch, max_txs, sizes):
+    monkeypatch.setattr(routes, "MAX_MEMPOOL_TXS", 2)
+    pages = []
+    query = {"max_txs": max_txs}
+    with net.undo():
+        unconfirmed = [str(net.wallet("alice").pay(999, busy.address).txid) for _ in range(3)]
+        while page := http.get(f"address/{busy.address}/txs", params=query).json():
+            pages.append([tx["txid"] for tx in page])
+            query["after_txid"] = page[-1]["txid"]
+    assert list(map(len, pages)) == sizes
+    assert [txid for page in pages for txid in page] == [*busy.txids, *unconfirmed][::-1]
+
+
 def test_only_a_confirmed_transaction_has_a_merkle_block(net, http):
     txid = str(net.wallet("alice").pay(5_000, net.wallet("bob")).txid)
     assert http.get(f"tx/{txid}/merkleblock-proof").status_code == 404
@@ -237,7 +254,8 @@ def test_a_request_asks_the_node_only_for_what_has_changed(net, busy, http, monk
 def test_bad_requests_get_400_unknown_things_404_and_other_routes_501(busy, http):
     txid = busy.txids[0]
     missing = [f"tx/{'0' * 64}", f"block/{'0' * 64}", "block-height/99999999"]
-    missing += [f"tx/{txid}/outspend/99", f"tx/{'0' * 64}/merkleblock-proof"]
+    missing += [f"tx/{'0' * 64}/outspend/0", f"tx/{'0' * 64}/merkleblock-proof"]
+    assert http.get(f"tx/{txid}/outspend/99").json() == {"spent": False}
     lacking = ["", "address-prefix/bcrt", f"tx/{txid}/rbf", f"address/{busy.address}/txs/summary"]
     assert {path: http.get(path).status_code for path in lacking} == dict.fromkeys(lacking, 501)
     invalid = ["tx/xyz", "tx/ab", "block-height/-1", "blocks/²", f"blocks/{'9' * 5_000}"]
