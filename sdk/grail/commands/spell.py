@@ -100,7 +100,8 @@ def verify(
 
     The exit code is 0 if the proof is valid, 1 if not, 2 if FILE is not a Charms transaction,
     and 4 if the proof's key is not on this machine. FILE may also have the JSON that Charms writes.
-    In a list, all spells must be valid, and transactions without a spell are skipped.
+    In a list, all spells must be valid, and transactions without a spell are skipped. A spell of
+    Charms 16 cannot be verified, so it fails.
     """
     from grail.views.charms_view import is_of_charms
     from grail.views.views import read_spell
@@ -163,9 +164,14 @@ def _read_transactions(path: str) -> tuple[list[Tx], bool]:
 
 
 def _decode_tx_hex(item: object) -> bytes:
-    """The bytes of a transaction in hex, which Charms wraps as `{"bitcoin": HEX}`."""
+    """The bytes of a transaction in hex, which Charms wraps as `{"bitcoin": HEX}`.
+
+    Version 16 also writes `{"bitcoin": {"tx": HEX, "spell": HEX}}`. Only `tx` is read.
+    """
     if isinstance(item, dict) and [key.lower() for key in item] == ["bitcoin"]:
         [item] = item.values()
+    if isinstance(item, dict) and "tx" in item:
+        item = item["tx"]
     if not isinstance(item, str):
         raise InvalidInput(f'got {as_given(item)}, expected {{"bitcoin": HEX}} or a list of these')
     return saved_hex(item.encode(errors="replace"))

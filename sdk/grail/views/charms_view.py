@@ -154,7 +154,7 @@ def charms_view(tx: Tx, keys: Keys, height: int | None = None) -> CharmsView:
     try:
         enchanted = proof.read(tx)
     except SpellIncorrect as exc:
-        return CharmsView(tx.txid, None, INVALID, str(exc))
+        return CharmsView(tx.txid, None, _STATUS_BY_RULE.get(exc.rule, INVALID), str(exc))
     if enchanted is None:
         return CharmsView(tx.txid, None, ABSENT)
     try:

@@ -15,14 +15,15 @@ from harness.vectors import OWN_VECTORS
 from reference_models import upstream_real as real
 from typer.testing import CliRunner, Result
 
-from grail.bitcoin.tx import Tx
+from grail.bitcoin.script import op_return
+from grail.bitcoin.tx import Tx, TxIn
 from grail.cli import build, prune_unused_commands
 from grail.commands.terminal import get_exit_code
 from grail.errors import GrailError
 from grail.protocol.charms.upstream import item, versions
 from grail.protocol.charms.upstream.keys import VARIABLE
 from grail.protocol.charms.upstream.proof import Enchanted
-from grail.types import Sats
+from grail.types import OutPoint, Sats, Txid, TxOut
 from grail.views.charms_view import CharmsView
 from grail.views.views import spell_view
 
@@ -183,6 +184,35 @@ def test_a_version_that_is_not_known_is_no_invalid_proof(
     assert (shown["proof"], shown["version"]) == ("unchecked", number)
     assert "VersionUnknown: no such version of Charms is known here" in shown["verdict"]
     assert code(grail("spell", "verify", str(tmp_path / "one.hex"), "--keys", keys)) == 1
+
+
+def add_marker_16(tx: Tx, data: bytes) -> Tx:
+    output = TxOut(Sats(0), op_return(bytes.fromhex("f09f928e"), data))
+    return replace(tx, outputs=(*tx.outputs, output))
+
+
+@pytest.mark.parametrize("data", [bytes(32), bytes(1_400)], ids=["hash", "payload"])
+@pytest.mark.parametrize("is_attached", [False, True])
+def test_a_spell_of_version_16_is_unchecked(data: bytes, is_attached: bool, tmp_path: Path) -> None:
+    tx = add_marker_16(Tx(2, (TxIn(OutPoint(Txid(bytes(range(32))), 0)),), ()), data)
+    raw = tx.serialize().hex()
+    path = tmp_path / "tx.json"
+    path.write_text(json.dumps({"bitcoin": {"tx": raw, "spell": "00"} if is_attached else raw}))
+    shown = json.loads(grail("spell", "show", str(path), "--json").output)
+    assert (shown["format"], shown["proof"]) == ("charms", "unchecked")
+    assert on_chain(tx, 200, 100).proof == "unchecked"
+    result = grail("spell", "verify", str(path))
+    assert (code(result), result.exception.rule) == (1, "VersionUnknown")
+
+
+def test_a_valid_spell_does_not_hide_one_of_version_16(vectors: Path, tmp_path: Path, keys: str):
+    valid = Tx.parse(real.raw(vectors, V12))
+    alone = add_marker_16(replace(valid, outputs=()), bytes(32))
+    path = tmp_path / "list.json"
+    for txs in ([valid, alone], [add_marker_16(valid, bytes(32))]):
+        path.write_text(json.dumps([{"bitcoin": tx.serialize().hex()} for tx in txs]))
+        result = grail("spell", "verify", str(path), "--keys", keys)
+        assert (code(result), result.exception.rule) == (1, "VersionUnknown")
 
 
 def test_one_of_ours_says_the_same_things(tmp_path: Path, keys: str) -> None:

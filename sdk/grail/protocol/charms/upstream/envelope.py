@@ -5,6 +5,9 @@ witness, in one piece or more:
 
     OP_RETURN "spell" payload
     OP_FALSE OP_IF "spell" piece piece ... OP_ENDIF
+
+Version 16 has another marker, which is followed by the payload or by its hash. This module only
+recognizes that marker.
 """
 
 from __future__ import annotations
@@ -21,6 +24,9 @@ from grail.protocol.charms.envelope import WORD, one_spell
 MAX_PAYLOAD = 100_000
 """Maximum size in bytes of a payload. Nodes relay no larger OP_RETURN. Spells of Charms have
 approximately 1,000 bytes."""
+
+MARKER_16 = bytes.fromhex("f09f928e")
+"""What version 16 pushes instead of "spell"."""
 
 _IF, _ENDIF = 0x63, 0x68
 _ANNEX = 0x50
@@ -47,10 +53,17 @@ class Envelope:
 def find(tx: Tx) -> Envelope | None:
     """Find the spell of a transaction. Returns None if it has none.
 
-    Raises `SpellIncorrect` with rule TwoSpells, or with rule EnvelopeInvalid for a payload that is
-    too large and for an OP_RETURN of another form.
+    Raises `SpellIncorrect` with rule TwoSpells, with rule VersionUnknown for the marker of version
+    16, or with rule EnvelopeInvalid for a payload that is too large and for an OP_RETURN of another
+    form.
     """
     index = one_spell(tx)
+    if any(_has_marker_16(output.script) for output in tx.outputs):
+        raise SpellIncorrect(
+            "VersionUnknown",
+            "the spell has the marker of Charms 16, and only versions 1 to 15 can be verified",
+            hint="verify it with the tools of Charms",
+        )
     if index is not None:
         return _build_envelope(
             Place.OP_RETURN, index, _read_op_return_payload(tx.outputs[index].script)
@@ -58,6 +71,11 @@ def find(tx: Tx) -> Envelope | None:
     last = len(tx.inputs) - 1
     payload = _read_witness_payload(tx.inputs[last].witness)
     return None if payload is None else _build_envelope(Place.WITNESS, last, payload)
+
+
+def _has_marker_16(script_pubkey: bytes) -> bool:
+    # Charms accepts only the shortest form of a push.
+    return script_pubkey.startswith(script.op_return(MARKER_16))
 
 
 def _build_envelope(place: Place, index: int, payload: bytes) -> Envelope:

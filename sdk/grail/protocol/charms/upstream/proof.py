@@ -58,7 +58,7 @@ class Enchanted:
 def read(tx: Tx) -> Enchanted | None:
     """Read the spell of a transaction. Returns None if it has none.
 
-    Raises `SpellIncorrect` with rule TwoSpells, EnvelopeInvalid or SpellInvalid.
+    Raises `SpellIncorrect` with rule TwoSpells, VersionUnknown, EnvelopeInvalid or SpellInvalid.
     """
     located = envelope.find(tx)
     if located is None:
