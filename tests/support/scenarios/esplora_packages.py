@@ -48,3 +48,10 @@ def check_packages(net, http):
     txids = {str(parent.txid), str(child.txid)}
     assert {verdict["txid"] for verdict in result["tx-results"].values()} == txids
     assert txids <= set(http.get("mempool/txids").json())
+    verdicts = {verdict["txid"]: verdict for verdict in result["tx-results"].values()}
+    assert verdicts[str(child.txid)]["vsize"] == child.vsize
+    assert [verdicts[str(tx.txid)]["fees"]["base"] for tx in (parent, child)] == [0, 0.0001]
+    assert result["replaced-transactions"] == []
+
+    replacement = spend(coin, TxOut(50_000, ANYONE))
+    assert set(submit(replacement).json()["replaced-transactions"]) == txids

@@ -258,14 +258,24 @@ class Calls:
             raise CallError(
                 -25, "Unspendable output exceeds maximum configured by user (maxburnamount)"
             )
+        mempool = self._mempool
+        spenders = {mempool.spenders.get(txin.outpoint) for tx in txs for txin in tx.inputs}
+        conflicts = set(filter(None, spenders)) - {tx.txid for tx in txs}
+        replaceable = mempool.descendants(conflicts)
         rejections = self._state.send_together(txs, parse_amount(maxfeerate))
-        results = {
-            str(wtxid(tx)): {"txid": str(tx.txid)}
-            | ({"error": str(rejections[tx.txid])} if tx.txid in rejections else {})
-            for tx in txs
+        results = {}
+        for tx in txs:
+            result: dict[str, object] = {"txid": str(tx.txid)}
+            if tx.txid in rejections:
+                result["error"] = str(rejections[tx.txid])
+            else:
+                result |= {"vsize": tx.vsize, "fees": {"base": btc(mempool.entries[tx.txid].fee)}}
+            results[str(wtxid(tx))] = result
+        return {
+            "package_msg": "transaction failed" if rejections else "success",
+            "tx-results": results,
+            "replaced-transactions": sorted(map(str, replaceable - mempool.entries.keys())),
         }
-        message = "transaction failed" if rejections else "success"
-        return {"package_msg": message, "tx-results": results}
 
     def getrawmempool(self, verbose: bool = False) -> object:
         """Return the txids of all transactions in the mempool, with their entries if `verbose`."""
