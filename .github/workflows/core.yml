@@ -14,14 +14,14 @@ jobs:
       image: rust:1.100-bookworm
       options: --privileged --init  # the enclaves' sandbox makes namespaces, and devnets leave orphans
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - name: cache the crate, the Bitcoin node and keys
-        uses: actions/cache@v5
+        uses: actions/cache@v6
         with:
           path: |
             ~/.cache/grail-pro

@@ -16,15 +16,15 @@ jobs:
       volumes:
         - /engine  # the files of a container engine cannot lie on an overlay file system
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           fetch-depth: 0  # some tests install earlier releases
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - name: cache the crate, the Bitcoin node and keys
-        uses: actions/cache@v5
+        uses: actions/cache@v6
         with:
           path: |
             ~/.cache/grail-pro
@@ -32,7 +32,7 @@ jobs:
             sdk/native/target
           key: smoke-${{ hashFiles('uv.lock', '**/Cargo.lock') }}
           restore-keys: test-
-      - uses: actions/setup-node@v6  # for snarkjs and ESLint; Debian's is too old for ESLint
+      - uses: actions/setup-node@v7  # for snarkjs and ESLint; Debian's is too old for ESLint
         with:
           node-version: 26
       - name: install what make begins with

@@ -18,14 +18,14 @@ jobs:
       image: rust:1.100-bookworm  # a newer clippy may refuse unchanged code
       options: --privileged --init  # the enclaves' sandbox makes namespaces, and devnets leave orphans
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - name: cache the crate, the Bitcoin node and keys
-        uses: actions/cache@v5
+        uses: actions/cache@v6
         with:
           path: |
             ~/.cache/grail-pro
@@ -33,7 +33,7 @@ jobs:
             sdk/native/target
           key: test-${{ hashFiles('uv.lock', '**/Cargo.lock') }}
           restore-keys: test-
-      - uses: actions/setup-node@v6  # for snarkjs and ESLint; Debian's is too old for ESLint
+      - uses: actions/setup-node@v7  # for snarkjs and ESLint; Debian's is too old for ESLint
         with:
           node-version: 26
       - name: install what make test begins with
@@ -58,10 +58,10 @@ jobs:
       RUSTUP_TOOLCHAIN: 1.100.1
       UV_PYTHON: python${{ matrix.python }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: ${{ matrix.python }}
       - run: rustup toolchain install 1.100.1 --profile minimal
@@ -77,10 +77,10 @@ jobs:
     env:
       RUSTUP_TOOLCHAIN: 1.100.1
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - run: rustup toolchain install 1.100.1 --profile minimal
@@ -90,7 +90,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: docker build -t grail .

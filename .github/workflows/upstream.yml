@@ -15,7 +15,7 @@ jobs:
       image: rust:1.100.1-bookworm
       options: --privileged --init  # the build's sandbox makes namespaces
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: install what make begins with
@@ -29,10 +29,10 @@ jobs:
     env:
       RUSTUP_TOOLCHAIN: stable
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.x"
           check-latest: true

@@ -24,10 +24,10 @@ jobs:
       CIBW_TEST_COMMAND: python {project}/examples/demo.py --local
       CIBW_TEST_COMMAND_WINDOWS: python {project}/.ci/readme_example.py
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - run: rustup toolchain install 1.100.1 --profile minimal

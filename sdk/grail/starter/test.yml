@@ -7,8 +7,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - name: restore packages
@@ -27,7 +27,7 @@ jobs:
           path: ~/.cache/pip
           key: ${{ steps.packages.outputs.cache-primary-key }}
       - name: cache circuits and keys
-        uses: actions/cache@v5
+        uses: actions/cache@v6
         with:
           path: ~/.cache/grail-pro
           key: test-${{ hashFiles('**/fund.py', '**/requirements*.txt') }}
@@ -57,8 +57,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - name: restore packages
@@ -69,7 +69,7 @@ jobs:
       - name: install
         run: pip install -r requirements.txt
       - name: cache circuits, keys and the Bitcoin node
-        uses: actions/cache@v5
+        uses: actions/cache@v6
         with:
           path: ~/.cache/grail-pro
           key: devnet-${{ hashFiles('**/fund.py', '**/requirements*.txt') }}

@@ -6,7 +6,7 @@ use std::io::{BufRead, Write};
 use std::panic;
 
 use charms_client::bitcoin_tx::BitcoinTx;
-use charms_client::tx::{committed_normalized_spell, spell_vk, to_serialized_pv, Tx};
+use charms_client::tx::{Tx, committed_normalized_spell, spell_vk, to_serialized_pv};
 use charms_lib::SPELL_VK;
 
 fn judged(line: &str) -> Result<String, String> {
