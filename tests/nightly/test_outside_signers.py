@@ -5,6 +5,7 @@ import secrets
 
 import pytest
 from drivers.outside_wallet import ACCOUNT, OutsideWallet
+from harness.skips import import_peer
 from sample_apps.pawnshop import open_pawnshop
 from scenarios.public_world import VisitorClient
 
@@ -49,7 +50,7 @@ def open_core(net):
 
 def open_bdk(_net):
     """Return the public descriptor as BDK writes it, and a signer."""
-    bdk = pytest.importorskip("bdkpython")
+    bdk = import_peer("bdkpython")
     kind = bdk.NetworkKind.TEST
     root = bdk.DescriptorSecretKey(kind, bdk.Mnemonic(bdk.WordCount.WORDS12), None)
     receiving, change = (

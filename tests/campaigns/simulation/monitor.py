@@ -55,9 +55,9 @@ ALL_CHECKS = frozenset(r.name for r in RULES if r.step < VOTING_STEP and Stage.S
 
 @remembering
 def _verify_spend(raw: bytes, prevouts: tuple[TxOut, ...]) -> None:
-    """The crate's verdict lets the campaigns also run on a Python without libbitcoinkernel."""
+    """The crate's verdict lets the campaigns also run without libbitcoinkernel."""
     verify_inputs(Tx.parse(raw), prevouts)
-    if kernel.HAS_WHEEL:
+    if kernel.IS_INSTALLED:
         kernel.verify_spend(raw, prevouts)
 
 

@@ -84,7 +84,7 @@ def test_bdk_pays_through_esplora_which_follows_a_loaded_state(net):
     assert totals["chain_stats"]["tx_count"] == totals["mempool_stats"]["tx_count"] == 0
 
 
-def test_D27_a_light_client_syncs_as_a_peer_on_loopback(net, peer_port, tmp_path):
+def test_D27_a_light_client_syncs_as_a_peer_on_loopback(net, peer_port):
     wallet = BdkWallet()
     bdk = wallet.bdk
     net.revert(net.snapshot())  # the restarted node keeps its port
@@ -99,7 +99,7 @@ def test_D27_a_light_client_syncs_as_a_peer_on_loopback(net, peer_port, tmp_path
     address = bdk.IpAddress.from_ipv4(127, 0, 0, 1)
     peer = bdk.Peer(address=address, port=peer_port, v2_transport=False)
     builder = bdk.CbfBuilder().peers([peer]).only_configured_peers().connections(1)
-    builder = builder.configure_timeout_millis(60_000, 60_000).data_dir(str(tmp_path))
+    builder = builder.configure_timeout_millis(60_000, 60_000)
     light = builder.scan_type(bdk.ScanType.SYNC()).build(wallet.inner)
     light.node.run()
     try:

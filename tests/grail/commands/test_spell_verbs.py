@@ -186,15 +186,14 @@ def test_a_version_that_is_not_known_is_no_invalid_proof(
     assert code(grail("spell", "verify", str(tmp_path / "one.hex"), "--keys", keys)) == 1
 
 
-def add_marker_16(tx: Tx, data: bytes) -> Tx:
-    output = TxOut(Sats(0), op_return(bytes.fromhex("f09f928e"), data))
-    return replace(tx, outputs=(*tx.outputs, output))
+def make_output_16(data: bytes = bytes(32)) -> TxOut:
+    return TxOut(Sats(0), op_return(bytes.fromhex("f09f928e"), data))
 
 
 @pytest.mark.parametrize("data", [bytes(32), bytes(1_400)], ids=["hash", "payload"])
 @pytest.mark.parametrize("is_attached", [False, True])
 def test_a_spell_of_version_16_is_unchecked(data: bytes, is_attached: bool, tmp_path: Path) -> None:
-    tx = add_marker_16(Tx(2, (TxIn(OutPoint(Txid(bytes(range(32))), 0)),), ()), data)
+    tx = Tx(2, (TxIn(OutPoint(Txid(bytes(range(32))), 0)),), (make_output_16(data),))
     raw = tx.serialize().hex()
     path = tmp_path / "tx.json"
     path.write_text(json.dumps({"bitcoin": {"tx": raw, "spell": "00"} if is_attached else raw}))
@@ -207,9 +206,10 @@ def test_a_spell_of_version_16_is_unchecked(data: bytes, is_attached: bool, tmp_
 
 def test_a_valid_spell_does_not_hide_one_of_version_16(vectors: Path, tmp_path: Path, keys: str):
     valid = Tx.parse(real.raw(vectors, V12))
-    alone = add_marker_16(replace(valid, outputs=()), bytes(32))
+    alone = replace(valid, outputs=(make_output_16(),))
+    both = replace(valid, outputs=(*valid.outputs, make_output_16()))
     path = tmp_path / "list.json"
-    for txs in ([valid, alone], [add_marker_16(valid, bytes(32))]):
+    for txs in ([valid, alone], [both]):
         path.write_text(json.dumps([{"bitcoin": tx.serialize().hex()} for tx in txs]))
         result = grail("spell", "verify", str(path), "--keys", keys)
         assert (code(result), result.exception.rule) == (1, "VersionUnknown")

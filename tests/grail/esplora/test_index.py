@@ -4,6 +4,7 @@ import random
 from dataclasses import asdict
 
 import pytest
+from harness.skips import import_peer
 
 from grail.bitcoin.script import op_return, p2tr, p2wpkh, push
 from grail.bitcoin.spv import Header
@@ -81,7 +82,7 @@ def test_a_transaction_whose_parent_is_unknown_is_omitted():
 
 
 def test_scripts_are_disassembled_as_by_rust_bitcoin():
-    bdk = pytest.importorskip("bdkpython")
+    bdk = import_peer("bdkpython")
     rng = random.Random(0)
     pieces = [bytes([opcode]) for opcode in (0, *range(0x4F, 0x100))]
     pieces += [push(rng.randbytes(size)) for size in (1, 20, 75, 76, 255, 256)]

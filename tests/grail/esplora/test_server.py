@@ -13,6 +13,7 @@ from types import SimpleNamespace
 import httpx
 import pytest
 from btclib_wallet.fetch.esplora import EsploraFetcher
+from harness import skips
 from scenarios.bdk_wallet import BdkWallet
 from scenarios.esplora_packages import check_packages
 from typer.testing import CliRunner
@@ -160,7 +161,7 @@ def test_after_txid_continues_a_history_from_any_transaction(net, busy, http):
 @pytest.mark.parametrize(
     ("max_txs", "sizes"), [("", [2, 26, 5]), (2, [2] * 16 + [1]), (3, [3] * 11), (40, [33])]
 )
-def test_pages_reach_each_transaction_once(net, busy, http, monkeypatch, max_txs, sizes):
+def test_pages_reach_each_transaction_once(net, busy, http, monkeypatch, *, max_txs, sizes):
     monkeypatch.setattr(routes, "MAX_MEMPOOL_TXS", 2)
     pages = []
     query = {"max_txs": max_txs}
@@ -216,7 +217,7 @@ def test_a_malformed_package_gets_400(busy, http):
 
 def test_bitcoinlib_reads_an_address(busy, url, tmp_path):
     if importlib.util.find_spec("bitcoinlib") is None:
-        pytest.skip("bitcoinlib is not installed on this Python")
+        skips.lacks("setup", "bitcoinlib is not installed on this Python")
     env = {**os.environ, "BCL_DATA_DIR": str(tmp_path), "no_proxy": "127.0.0.1"}
     output = subprocess.check_output([sys.executable, "-c", BITCOINLIB, url, busy.address], env=env)
     result = json.loads(output)

@@ -160,7 +160,7 @@ def test_the_release_is_unpacked_and_can_be_run(machine) -> None:
 
 
 def test_a_release_with_another_hash_is_never_opened(machine) -> None:
-    with pytest.raises(DecodeError, match=r"SHA-256 is .*, expected b80d"):
+    with pytest.raises(DecodeError, match=r"SHA-256 is .*, expected 1417"):
         fetch(machine, archive(b"evil"), sha256=node_release.SHA256["x86_64-linux-gnu"])
     assert not (machine / "bitcoind").exists()
 

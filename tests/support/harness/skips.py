@@ -1,5 +1,6 @@
 """A test skips if the machine lacks what it needs, unless the variable REQUIRE lists that."""
 
+import importlib.util
 import os
 from collections import Counter, defaultdict
 from typing import NoReturn
@@ -12,6 +13,13 @@ def lacks(name: str, reason: str) -> NoReturn:
     if name in os.environ.get("REQUIRE", "").split(","):
         pytest.fail(f"{name} is required: {reason}")
     pytest.skip(reason)
+
+
+def import_peer(name: str):
+    """Import an independent implementation that `make setup` installs where it has a wheel."""
+    if importlib.util.find_spec(name) is None:
+        lacks("setup", f"{name} is not installed on this Python")
+    return importlib.import_module(name)
 
 
 @pytest.hookimpl(trylast=True)  # below the reports of CPU time and memory

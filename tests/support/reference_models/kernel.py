@@ -5,15 +5,17 @@ Rules of today, taproot included. No node is needed; a verdict takes well under 
 
 from __future__ import annotations
 
+import importlib.util
 import sys
 from collections.abc import Sequence
+from pathlib import Path
 
-import pytest
+from harness.skips import import_peer
 
 from grail.types import TxOut
 
-HAS_WHEEL = sys.version_info < (3, 14)
-"""Whether the library is available for this Python."""
+sys.path.append(str(Path(__file__).resolve().parents[3] / ".tools/kernel"))  # see pyproject.toml
+IS_INSTALLED = importlib.util.find_spec("pbk") is not None
 
 
 class SpendInvalid(AssertionError):
@@ -21,12 +23,8 @@ class SpendInvalid(AssertionError):
 
 
 def library():
-    """Return the module `pbk`. On a Python for which it has no wheel, the test is skipped."""
-    if not HAS_WHEEL:
-        pytest.importorskip("pbk")
-    import pbk.script
-
-    return pbk
+    """Return the module `pbk`. Without it, the test is skipped."""
+    return import_peer("pbk")
 
 
 def verify_spend(tx_raw: bytes, prevouts: Sequence[TxOut]) -> None:

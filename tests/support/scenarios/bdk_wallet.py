@@ -1,13 +1,13 @@
 """A wallet of another project, with its own keys and its own clients."""
 
-import pytest
+from harness.skips import import_peer
 
 
 class BdkWallet:
     """A new taproot wallet of bdkpython. The test is skipped if that is not installed."""
 
     def __init__(self):
-        self.bdk = bdk = pytest.importorskip("bdkpython")
+        self.bdk = bdk = import_peer("bdkpython")
         kind = bdk.NetworkKind.TEST
         root = bdk.DescriptorSecretKey(kind, bdk.Mnemonic(bdk.WordCount.WORDS12), None)
         keychains = bdk.KeychainKind.EXTERNAL, bdk.KeychainKind.INTERNAL
