@@ -27,6 +27,7 @@ VERSIONED = [
     "1c82faf",
     "5033c4a",
     "1c4cb8d",
+    "713775d",
 ]
 """The releases from 0.6.0 on."""
 

@@ -42,6 +42,7 @@ CELLS = {
     "1c82faf": ["1c82faf/apps.py"],
     "5033c4a": ["5033c4a/apps.py"],
     "1c4cb8d": ["1c4cb8d/apps.py"],
+    "713775d": ["713775d/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -149,6 +150,10 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
     if apps := cells.get("1c4cb8d/apps.py"):
         shared = deploy(apps.SharedExchange, eur="A", usd="B", euros=10**6, dollars=2 * 10**6)
         yield alice.add_liquidity(shared, "1_000 A").gets["B"], -2_000
+    if apps := cells.get("713775d/apps.py"):
+        booth = deploy(apps.Booth, gold="A", usd="B", oracle=alice, ounces=10**6, dollars=10**6)
+        alice.set_price(booth, "2 B per A")
+        yield alice.swap(booth, "A", 1_000).amount_out, 1_996
 
 
 def _read_fields(app: type) -> None:

@@ -32,7 +32,17 @@ def net(monkeypatch):
 
 @pytest.mark.parametrize(
     "release",
-    ["43f0cde", "d5f78fd", "2a6371c", "06f2887", "3244796", "1c82faf", "5033c4a", "1c4cb8d"],
+    [
+        "43f0cde",
+        "d5f78fd",
+        "2a6371c",
+        "06f2887",
+        "3244796",
+        "1c82faf",
+        "5033c4a",
+        "1c4cb8d",
+        "713775d",
+    ],
 )
 def test_each_payment_is_made_once_although_names_have_changed(net, tmp_path, release):
     python = install(release, tmp_path) / "python"
