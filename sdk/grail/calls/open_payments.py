@@ -333,8 +333,8 @@ def tracks_payments(
             paid_before, callbacks = len(context.paid_txids), list[Callback]()
             reset_token = _CALLBACK_LISTS.set((*_CALLBACK_LISTS.get(), callbacks))
             try:
-                with watch_call(args[0] if args else None, method.__name__, args) as record:
-                    return record(await method(*args, **kwargs))
+                with watch_call(args[0] if args else None, method.__name__, args):
+                    return await method(*args, **kwargs)
             except BaseException as exc:
                 context.abandon_inner_call(callbacks)
                 if isinstance(exc, GrailError):

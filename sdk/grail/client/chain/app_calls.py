@@ -252,7 +252,6 @@ async def deploy(
 
     if deployment.arguments.decimals:  # the receipt needs them before the next refresh
         session.decimals_index.add([await session.known(receipt.txid)])
-    handle._is_from_repeat = receipt.earlier  # noqa: SLF001 -- public names belong to apps
     handle.contract = (await _register_new_app(wallet, receipt, vk, name, previous_holder)).contract
     await _name_own_tokens(wallet, name, minters)
     record_deployed_class(handle, deployed_class)

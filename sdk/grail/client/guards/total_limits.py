@@ -139,11 +139,6 @@ class TotalLimits:
     impact_error: Refused | None = field(default=None, compare=False)
 
     @property
-    def is_explicit(self) -> bool:
-        """Whether the user has passed `at_least` or `slippage`."""
-        return bool(self.at_least) or self.both
-
-    @property
     def wants_gain(self) -> bool:
         """Whether `at_least` asks for a gain, which makes warnings of large trades needless."""
         return any(minimum > 0 for minimum in self.at_least.values())

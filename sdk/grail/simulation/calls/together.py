@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from typing import Any, Self
@@ -297,7 +296,6 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
     def __init__(self, wallet: Owned, limits: TotalLimits, once: str | None) -> None:
         self._wallet = wallet
         self._limits = limits
-        self._has_limit = limits.is_explicit
         self._once = once
         self._steps: list[_Step | _RepeatedStep] = []
         self._planned_at: set[tuple[World, int, int]] = set()
@@ -628,16 +626,15 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         self._wallet.simulation.open_blocks.enter(self, (self._world, self._wallet.number))
         return self
 
-    def _leave(self, error: object) -> AbstractContextManager[None]:
-        blocks: OpenBlocks = self._wallet.simulation.open_blocks
-        return blocks.leave(self, error)
+    def _leave(self) -> None:
+        self._wallet.simulation.open_blocks.leave(self)
 
-    def __exit__(self, kind: type[BaseException] | None, error: object = None, *_: object) -> None:
-        with self._leave(error):
-            if self._is_due and kind is None:
-                self.send()
-            elif self._is_due:
-                self.cancel()
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._leave()
+        if self._is_due and kind is None:
+            self.send()
+        elif self._is_due:
+            self.cancel()
 
     def _title(self) -> str:
         return f"{OPERATION_NAME}, simulated: {self._state()}"

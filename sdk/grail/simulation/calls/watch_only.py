@@ -159,9 +159,9 @@ class WatchOnlyWallet(SimulatedWallet):
         if txid in owner.sent and owner.sent[txid][0] <= self._world.count:  # else it was undone
             repeat: Receipt = mark_as_repeat(owner.sent[txid][1])
             return repeat
-        with watch_own_call(self, "submit") as record:
+        with watch_own_call(self, "submit"):
             self._send(signed)
-            return record(owner.sent[txid][1])
+            return owner.sent[txid][1]
 
     def together(self, **options: Any) -> Any:
         """See `Wallet.together`."""
@@ -363,8 +363,8 @@ def _require_signature(name: str) -> Callable[..., Any]:
         run = partial(method, signed_wallet, *args, **kwargs)
         if order is not None:
             order = order.with_place_arguments(None, {}, kwargs.get("delay"))
-        with watch_own_call(self, method.__name__, args) as record:
-            return record(self._sign_and_run(name, run, rehearse, kwargs.get("once"), order))
+        with watch_own_call(self, method.__name__, args):
+            return self._sign_and_run(name, run, rehearse, kwargs.get("once"), order)
 
     return call
 
