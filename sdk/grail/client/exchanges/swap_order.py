@@ -291,7 +291,11 @@ class Order:
                 )
 
     def check_price(self, quote: PathQuote) -> None:
-        """Raise `Refused` (PriceUnfair) for a loss that no limit accepts. Warn of a loose bound."""
+        """Raise `Refused` (PriceUnfair) for a loss that no limit accepts. Warn of a loose bound.
+
+        A cycle that gains loses nothing, however far it moves the prices. A bonding curve may start
+        at a price near 0, so its quote accepts any impact of a purchase.
+        """
         if self.bound is not None and self.buying:
             warn_of_high_maximum(self.bound, quote.paid, quote.ends[0])
         elif self.bound is not None:
@@ -303,9 +307,10 @@ class Order:
             limit = f"max_in={quote.paid}, or --max-in {quote.paid}"
         if self.slippage != SLIPPAGE:
             limit += ", instead of the slippage"
-        if quote.hops[0].give == quote.hops[-1].take:
+        if quote.is_cycle:
             check_round_trip(quote.paid, quote.taken, quote.ends[0], limit)
-        quote.check_price_impact(self.accepted_loss, limit)
+        elif not (self.accepted_loss >= MAX_QUOTED_IMPACT and quote.is_minted_purchase):
+            quote.check_price_impact(self.accepted_loss, limit)
 
     def make_expected_result(
         self, quote: Route | PathQuote, names: Sequence[str], height: int = 0
