@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
@@ -13,6 +14,7 @@ from grail.apps.pool.stated_limits import (
     warn_of_low_minimum,
 )
 from grail.calls.user_warnings import warn
+from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.compiled.description import Description
 from grail.contract.compiled.description_checks.sales import resolve_pairs
 from grail.display import amount
@@ -37,26 +39,33 @@ QuoteFunction = Callable[[dict[str, int]], Mapping[str, int]]
 """Plans the call with other arguments, and returns what its sender gets."""
 
 
-def format_large_trade_warning(
-    arguments: Mapping[str, int],
-    flows: Mapping[str, int],
-    tokens: Denominations,
-    *planners: QuoteFunction,
-    accepted_loss: int = 0,
-) -> str:
-    """Return a warning for `find_large_trade` or `format_lopsided_deposit_warning`; else ""."""
-    if loss := find_large_trade(arguments, flows, tokens, *planners):
-        return loss.describe() if is_loss_too_high(loss.basis_points, accepted_loss) else ""
-    return format_lopsided_deposit_warning(arguments, flows, tokens)
+def add_payouts(
+    flows: Mapping[str, int], payouts: Mapping[str, Mapping[str, int]]
+) -> dict[str, int]:
+    """Return a sender's `flows`. If the sender gets nothing, add what other receivers get.
+
+    A payout in a token that the sender pays is a fee or a transfer, and not a trade's output.
+    """
+    if any(units > 0 for units in flows.values()):
+        return dict(flows)
+    outputs = Counter[str]()
+    for amounts in payouts.values():
+        outputs.update({token: units for token, units in amounts.items() if not flows.get(token)})
+    if not +outputs:
+        return dict(flows)
+    # The sender also pays the sats that carry the receivers' outputs.
+    carriers = CARRIER * sum(map(len, payouts.values()))
+    paid = {name: units for name, units in flows.items() if name != "sats" or -units > carriers}
+    return {**paid, **+outputs}
 
 
-def find_large_trade(
+def measure_trade_loss(
     arguments: Mapping[str, int],
     flows: Mapping[str, int],
     tokens: Denominations,
     *planners: QuoteFunction,
 ) -> TradeLoss | None:
-    """Return the loss of a trade that gets a far worse price than a hundredth of it would.
+    """Return what a trade loses against the price of a hundredth of it; None for other calls.
 
     `arguments` has the call's arguments by name, and `flows` what its sender gets by token.
 
@@ -84,7 +93,8 @@ def find_large_trade(
         with suppress(GrailError):  # the app may refuse such a small amount
             small_flows = plan(reduced_arguments)
             small_trade = -small_flows.get(token_in, 0), small_flows.get(token_out, 0)
-            if (loss := _compare_with_small_trade(-flow_in, amount_out, small_trade, pair)) is None:
+            loss = _compare_with_small_trade(-flow_in, amount_out, small_trade, pair)
+            if loss is None or not is_loss_too_high(loss.basis_points):
                 break
             if (
                 small_trade[1]
@@ -102,14 +112,14 @@ def find_trade_parameter(app: Description, action: str) -> str:
     return next((sale.amount for sale in sales if sale.method.name == action), "")
 
 
-def find_declared_trade_loss(
+def measure_declared_trade_loss(
     arguments: Mapping[str, int],
     parameter: str,
     flows: Mapping[str, int],
     tokens: Denominations,
     *planners: QuoteFunction,
 ) -> TradeLoss | None:
-    """As `find_large_trade`, for an exchange's action whose `parameter` is known to be its size.
+    """As `measure_trade_loss`, for an exchange's action whose size is its `parameter`.
 
     It also measures trades of few units. Their rounding counts in favor of the trade.
     """
@@ -139,7 +149,7 @@ def find_declared_trade_loss(
         pair = tokens.of_pair(token_in, token_out)
         loss = TradeLoss(-flow_in, amount_out, fair, pair, _SMALL_TRADE_PRICE)
         if not is_loss_too_high(loss.basis_points):
-            return None
+            break
     return loss
 
 
@@ -149,12 +159,11 @@ def _compare_with_small_trade(
     small_trade: tuple[int, int],
     tokens: tuple[Denomination, Denomination],
 ) -> TradeLoss | None:
-    """Return a trade's loss if it is above the default bound. `small_trade` shows the price."""
+    """Return a trade's loss, unless `small_trade` is too coarse to show the price."""
     if min(small_trade) < MIN_TRIAL_UNITS:
         return None
     fair = small_trade[1] * amount_in // small_trade[0]
-    loss = TradeLoss(amount_in, amount_out, fair, tokens, _SMALL_TRADE_PRICE)
-    return loss if is_loss_too_high(loss.basis_points) else None
+    return TradeLoss(amount_in, amount_out, fair, tokens, _SMALL_TRADE_PRICE)
 
 
 def format_lopsided_deposit_warning(
@@ -217,7 +226,8 @@ def check_order(
                 small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
                 small_trade = amount_in // 100, small_out
                 pair = tokens.of_pair(token_in, token_out)
-                if loss := _compare_with_small_trade(amount_in, amount_out, small_trade, pair):
+                loss = _compare_with_small_trade(amount_in, amount_out, small_trade, pair)
+                if loss is not None and is_loss_too_high(loss.basis_points):
                     warn(UserWarning(loss.describe()))
         if min_out > 2 * amount_out:
             message = (

@@ -4,14 +4,22 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import NamedTuple, Self
 
-from grail.apps.pool.price_impact import ANY_LOSS
+from grail.apps.pool.price_impact import TradeLoss
 from grail.apps.pool.stated_limits import check_minimum_scale
+from grail.calls.user_warnings import warn
+from grail.client.guards.call_losses import CallLoss
 from grail.client.guards.call_risks import TOGETHER_HINT, AcceptedRisks
+from grail.client.guards.chained_trades import (
+    ACCEPT_LOSS_HINT,
+    BlockTrade,
+    ChainedLoss,
+    find_chained_loss,
+    is_step_limited,
+)
 from grail.client.guards.trade_limits import (
     CALL_AGAIN_HINT,
     CAUSE_OTHERS_FASTER,
@@ -42,6 +50,8 @@ SENDER = ""
 """Takes the place of a coin in a key of `Quoted.own`, for what goes to the sender's wallet."""
 
 AT_LEAST_HINT = "nothing was sent: lower at_least=, or wait for a better price"
+
+_LARGE_STEP_HINT = f"give together a limit: at_least= or --at-least, or {ACCEPT_LOSS_HINT}"
 
 
 def collect_accepted_risks(limits: TotalLimits, previews: Iterable[Quoted | None]) -> AcceptedRisks:
@@ -123,7 +133,7 @@ class TotalLimits:
     - `advice`: tells the user how to get a new `expected`.
     - `outputs`: the limits of the swaps among the steps.
     - `without_unit`: the tokens whose minimum in `at_least` the user gave as a bare number.
-    - `impact_error`: the rejection of a large trade, unless a step moves a token of `at_least`.
+    - `trades`: the losses and the limits of the trades among the steps, when they were added.
     """
 
     fee: FeeLimit
@@ -136,45 +146,49 @@ class TotalLimits:
     advice: str = CALL_AGAIN_HINT
     outputs: tuple[MinimumOutput, ...] = ()
     without_unit: frozenset[str] = frozenset()
-    impact_error: Refused | None = field(default=None, compare=False)
+    trades: tuple[BlockTrade, ...] = ()
 
     @property
-    def wants_gain(self) -> bool:
-        """Whether `at_least` asks for a gain, which makes warnings of large trades needless."""
-        return any(minimum > 0 for minimum in self.at_least.values())
+    def has_minimum(self) -> bool:
+        """Whether `at_least` has a minimum. Only the last step shows which steps lead to it."""
+        return any(minimum >= 0 for minimum in self.at_least.values())
 
-    def find_accepted_loss(self, paid_tokens: Iterable[str]) -> int:
-        """Return the loss to price impact that these limits accept for a step, in basis points.
+    def add_trade(self, trade: BlockTrade) -> Self:
+        """Return limits that check this trade with all other steps."""
+        return replace(self, trades=(*self.trades, trade))
 
-        A later step may take the step's output, so any minimum counts. A maximum payment counts
-        only for its own token.
-        """
-        has_minimum = any(minimum >= 0 for minimum in self.at_least.values())
-        if has_minimum or not self.at_least.keys().isdisjoint(paid_tokens):
-            return ANY_LOSS
-        return self.slippage or 0
-
-    def check_impact(self, paid_tokens: Sequence[str], check: Callable[[int], object]) -> Self:
-        """Run a step's check of its price impact, which takes the accepted loss.
-
-        A minimum of 0 also holds if no step moves its token, and then it limits nothing. Only the
-        last step shows that, so the returned limits keep the rejection for `check_minimums`.
-        """
-        accepted_loss = self.find_accepted_loss(paid_tokens)
-        has_zero = 0 in self.at_least.values()
-        limits_this_payment = not self.at_least.keys().isdisjoint(paid_tokens)
-        if self.wants_gain or not has_zero or limits_this_payment:
-            check(accepted_loss)
+    def check_call(
+        self, step: int, gets: Mapping[str, int], measure_loss: Callable[[], CallLoss]
+    ) -> Self:
+        """Raise or warn as `wallet.use` does, unless later steps may lead to a minimum."""
+        maximums = {token: units for token, units in self.at_least.items() if units < 0}
+        is_limited = is_step_limited(gets, self.at_least)
+        pays_one_token = sum(units < 0 for name, units in gets.items() if name != "sats") < 2
+        if is_step_limited(gets, maximums) or (is_limited and pays_one_token):
             return self
-        try:
-            check(self.slippage or 0)
-        except Refused as error:
-            if error.error_code != "unfair_price":
-                raise
-            check(accepted_loss)
-            replace_hint(error, f"no step moves the token of your minimum: {error.hint}")
-            return replace(self, impact_error=error.with_traceback(None))
-        return self
+        call = measure_loss()
+        slippage = self.slippage or 0
+        if not isinstance(call.loss, TradeLoss):
+            # If a deposit names only its shares, a minimum of them does not limit their cost.
+            if not is_limited or (call.loss is not None and not call.loss.has_offers):
+                call.check(slippage, ACCEPT_LOSS_HINT)
+            return self
+        if not self.has_minimum and call.format_warning(slippage):
+            call.check(slippage, _LARGE_STEP_HINT)
+            return self
+        trade = BlockTrade(range(step, step + 1), call.loss, can_reject=call.can_reject)
+        return self.add_trade(trade)
+
+    def _find_chained_loss(self, gains: Sequence[Gain], *, can_reject: bool) -> ChainedLoss | None:
+        trades = [trade for trade in self.trades if trade.can_reject or not can_reject]
+        step_gets = [gets for gets, _ in gains]
+        return find_chained_loss(step_gets, trades, self.at_least, self.slippage or 0)
+
+    def warn_of_trades(self, gains: Sequence[Gain]) -> None:
+        """Warn of a high loss that `check_minimums` does not reject."""
+        loss = self._find_chained_loss(gains, can_reject=False)
+        if loss is not None and self._find_chained_loss(gains, can_reject=True) is None:
+            warn(UserWarning(loss.describe()))
 
     def check_minimum_scales(self, gains: Sequence[Gain], labels: Labels) -> None:
         """Raise `InvalidInput` for a minimum that seems to count whole tokens.
@@ -203,12 +217,10 @@ class TotalLimits:
         return None
 
     def check_minimums(self, gains: Sequence[Gain], labels: Labels) -> None:
-        """Raise `Refused` (StaleTip) if steps that are not sent yet miss a minimum."""
-        moved = {name for gets, _ in gains for name, units in gets.items() if units}
-        tokens_with_minimum = {name for name, units in self.at_least.items() if units >= 0}
-        if self.impact_error and moved.isdisjoint(tokens_with_minimum):
-            raise copy(self.impact_error)  # each caller may add to its message
+        """Raise `Refused` if unsent steps miss a minimum, or lose over a tenth without one."""
         if (missed := self.find_missed_minimum(gains)) is None:
+            if loss := self._find_chained_loss(gains, can_reject=True):
+                raise loss.make_error()
             return
         step, name, units, minimum = missed
         token = labels.denominations.of(name)

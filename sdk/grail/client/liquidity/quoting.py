@@ -6,6 +6,7 @@ buy, and never on what the pool writes to its maps: any trade changes that.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -130,6 +131,19 @@ def plan_without_guards(provider: Provider, request: Request) -> Steps[Liquidity
     return (yield from _quote_typed_removal(provider, request))[0]
 
 
+def quote_direct_deposit(
+    provider: Provider, action: str, arguments: Sequence[int]
+) -> Steps[tuple[LiquidityQuote, Deposit]]:
+    """Quote a call of the pool's `add` or `increase` action. Raises as `quote_request` does."""
+    terms = _make_empty_terms(provider, Request(ADD))
+    if action == provider.declared.increase:
+        stake = choose_stake(provider, arguments[0])
+        terms = structs.replace(terms, position=stake.id, bounds=stake.bounds)
+    elif provider.has_ranges:
+        terms = structs.replace(terms, bounds=tuple(arguments[:2]))
+    return (yield from _quote_deposit(provider, terms, (None, None), provider.direction, arguments))
+
+
 def requote(
     provider: Provider, shown: LiquidityTerms, limits: Limits, request: Request | None = None
 ) -> Steps[LiquidityQuote]:
@@ -225,8 +239,13 @@ def _quote_typed_removal(provider: Provider, request: Request) -> Steps[tuple[Li
 
 
 def _quote_deposit(
-    provider: Provider, terms: LiquidityTerms, caps: Caps, direction: PriceDirection
+    provider: Provider,
+    terms: LiquidityTerms,
+    caps: Caps,
+    direction: PriceDirection,
+    arguments: Sequence[int] = (),
 ) -> Steps[tuple[LiquidityQuote, Deposit]]:
+    """Quote the action with these `arguments`, or else the largest deposit within `caps`."""
     action = provider.get_action(ADD, has_position=terms.position is not None)
     old = None if terms.position is None else _find_quoted_stake(provider, terms)
     target = terms.bounds if old is None or old.id is None else (old.id,)
@@ -235,7 +254,10 @@ def _quote_deposit(
     if old is not None and provider.declared.collect is not None:
         with suppress(Unsatisfied):
             start = (yield from provider.collect(old)).after
-    trial = sized = yield from size_deposit(start, action, target, caps, follows=terms.follows)
+    if arguments:
+        trial = sized = yield from start.run(action, *arguments)
+    else:
+        trial = sized = yield from size_deposit(start, action, target, caps, follows=terms.follows)
     if start is not provider:
         trial = yield from provider.run(action, *sized.arguments)
     paid = -sized.gets[0], -sized.gets[1]

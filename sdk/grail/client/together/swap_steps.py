@@ -6,10 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from grail.apps.pool.price_impact import ANY_LOSS, MAX_QUOTED_IMPACT
 from grail.client.async_app import Preview
 from grail.client.exchanges.market import Quotes, get_pair_sales
 from grail.client.exchanges.paths import build_hops, quote_path
 from grail.client.exchanges.swap_order import Order
+from grail.client.guards.chained_trades import BlockTrade, is_step_limited
 from grail.client.guards.total_limits import MinimumOutput, TotalLimits
 from grail.client.together.checks import reject_options_of_the_whole
 from grail.client.together.linked import Linked, Source, get_formula
@@ -17,9 +19,12 @@ from grail.client.together.receipts import BY_APP, flow_told
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.scalars import TOKEN
 from grail.display import Cell, Renderable
-from grail.errors import InvalidInput, WrongArguments
+from grail.display.amounts import replace_hint
+from grail.errors import InvalidInput, Refused, WrongArguments
 from grail.wallet.named_values import Gets
 from grail.wallet.names import Labels
+
+_WHOLE_BLOCK_HINT = "or, if other steps make up for it, pass the block's profit as at_least="
 
 
 @dataclass(frozen=True, repr=False)
@@ -116,15 +121,31 @@ class SwapSteps:
             units = self.previews[-1].gets.get(output, 0)
 
     def check_quote(
-        self, markets: Sequence[Quotes], height: int, limits: TotalLimits
+        self, markets: Sequence[Quotes], height: int, limits: TotalLimits, last_step: int
     ) -> TotalLimits:
-        """Raise and warn as `wallet.swap` does. Returns the block's limits, which count too."""
+        """Raise and warn as `wallet.swap` does, unless later steps may lead to a minimum.
 
-        def check(accepted_loss: int) -> None:
-            accepted_loss = max(self._order.accepted_loss, accepted_loss)
-            replace(self._order, accepted_loss=accepted_loss).quote(markets, height)
-
-        return limits.check_impact(self._names[:1], check)
+        Returns the block's limits, which then check this swap with all other steps.
+        """
+        order = self._order
+        quote = replace(order, accepted_loss=ANY_LOSS).quote(markets, height)
+        steps = range(last_step + 1 - len(order.pools), last_step + 1)
+        if order.accepted_loss >= ANY_LOSS:
+            return limits.add_trade(BlockTrade(steps, has_minimum=not order.buying))
+        is_cycle_limited = quote.is_cycle and self._names[0] in limits.at_least
+        if is_cycle_limited or is_step_limited(self.summarize().gets, limits.at_least):
+            return limits.add_trade(BlockTrade(steps))
+        try:
+            accepted_loss = max(order.accepted_loss, limits.slippage or 0)
+            replace(order, accepted_loss=accepted_loss).check_price(quote)
+        except Refused as error:
+            if quote.is_cycle or not limits.has_minimum:
+                replace_hint(error, f"{error.hint}; {_WHOLE_BLOCK_HINT}")
+                raise
+        else:
+            if quote.is_cycle or order.accepted_loss >= MAX_QUOTED_IMPACT:
+                return limits.add_trade(BlockTrade(steps))  # it gains, or its loss was shown
+        return limits.add_trade(BlockTrade(steps, quote.measure_loss()))
 
     def add_limits(self, limits: TotalLimits, last_step: int) -> TotalLimits:
         """Add the swap's limits, for each build. Steps that seem a repeat get no `check_quote`."""

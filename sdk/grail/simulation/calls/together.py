@@ -9,7 +9,7 @@ from typing import Any, Self
 
 from grail.calls.missing_arguments import explain_missing_arguments
 from grail.calls.open_blocks import UNWATCHED, OpenBlocks, Watch
-from grail.calls.user_warnings import PrivacyWarning, warn
+from grail.calls.user_warnings import PrivacyWarning
 from grail.client.arguments.call_options import check_preview_alone
 from grail.client.exchanges.swap_order import read_swap_order
 from grail.client.guards.call_risks import report_risks
@@ -64,6 +64,7 @@ from grail.simulation.engine.once import (
 )
 from grail.simulation.engine.plans import Plan, collect_effects, make_step_row
 from grail.simulation.engine.world import AppState, Deployed, World
+from grail.simulation.guards.call_losses import measure_call_loss
 from grail.simulation.guards.call_warnings import iter_leaks
 from grail.simulation.guards.callee_outputs import check_callee_outputs
 from grail.simulation.guards.payees import check_payments_to_apps
@@ -76,7 +77,6 @@ from grail.simulation.receipts import (
     SimulatedReceipt,
     SimulatedTransaction,
     draw_steps,
-    format_size_warning,
     quote_plan,
 )
 from grail.wallet.named_values import Gets
@@ -330,7 +330,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
 
     def use(self, action: Any, /, *args: object, **kwargs: object) -> SimulatedPreview:
         """Add an action, given as for `wallet.use`, and return its preview."""
-        return self._add_step(action, args, kwargs, warns_of_size=not self._limits.wants_gain)
+        return self._add_step(action, args, kwargs, warns_of_size=True)
 
     @explain_missing_arguments
     def swap(
@@ -361,7 +361,8 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
                 action = SimulatedApp(self._wallet.simulation, state.app).action(name)
                 swap.previews.append(self._add_step(action, (), arguments, warns_of_size=False))
             if not has_used_key(self._wallet, self._once):
-                self._limits = swap.check_quote(markets, world.height, self._limits)
+                last_step = len(self._steps) - 1
+                self._limits = swap.check_quote(markets, world.height, self._limits, last_step)
         except BaseException:
             del self._steps[step_count:]
             raise
@@ -463,11 +464,8 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         self._check_step_compatible(step)
         if warns_of_size and isinstance(step, _Step) and step.shown is None:
             gets, _ = step.gain
-            accepted_loss = self._limits.find_accepted_loss(
-                token for token, units in gets.items() if units < 0
-            )
-            if message := format_size_warning(step.plan, accepted_loss):
-                warn(UserWarning(message))
+            measure_loss = partial(measure_call_loss, step.plan)
+            self._limits = self._limits.check_call(len(self._steps), gets, measure_loss)
         return self._append_step(step)
 
     def _read_previewed_step(self, preview: SimulatedPreview) -> _Step | _RepeatedStep:
@@ -569,6 +567,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         gains = _list_gains(plans)
         limits.check_minimums(gains, self._world.labels)
         limits.check_minimum_scales(gains, self._world.labels)
+        limits.warn_of_trades(gains)
         previews = [
             (f"{plan.app_name}: {plan.name}", step.shown, quote_plan(plan))
             for step, plan in zip(steps, plans, strict=True)

@@ -25,9 +25,9 @@ from grail.simulation.engine.arguments import Coins
 from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.engine.private_calls import classify_plain_call, vary_secret_arguments
 from grail.simulation.engine.world import SATS_NUMBER, AppState, Deployed, Order, World
+from grail.simulation.guards.call_losses import measure_call_loss
 from grail.simulation.guards.used_addresses import is_address_used
 from grail.simulation.reading.views import Views
-from grail.simulation.receipts import format_size_warning
 from grail.types import OutPoint, Txid
 
 _PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
@@ -37,7 +37,7 @@ def warn_of_large_trade(plan: Plan, slippage: int = 0) -> None:
     """Warn of a large trade. This costs a run, so payments below 1 % of a reserve skip it."""
     for units, reserve in zip(plan.gets, plan.tx.main_utxo_after.holds):  # noqa: B905 -- faster
         if units < 0 and -100 * units > reserve:
-            if message := format_size_warning(plan, slippage):
+            if message := measure_call_loss(plan).format_warning(slippage):
                 plan.balances()  # an error comes before a warning
                 warn(UserWarning(message))
             return

@@ -11,10 +11,11 @@ import pytest
 from drivers.outside_wallet import OutsideWallet
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from sample_apps.open_apps import Curve
 from scenarios.page_world import Served
 
 import grail
-from grail import U64, Call, Token
+from grail import U64, Call, Owner, Token
 from grail.apps.batch.rules import Exchange
 from grail.commands import pool as pool_commands
 from grail.commands import wallet as wallet_commands
@@ -247,6 +248,80 @@ def test_on_a_chain_a_pool_of_few_units_has_the_bound_too(chain):
     for units in 2, 15, 150, 1_500:
         assert alice.use(tiny.swap(units, a_to_b=True)).gets["ETH"] == -units
     assert reject(chain, alice.use, tiny.swap(5_000, a_to_b=True)).error_code == "unfair_price"
+
+
+def test_rounding_is_not_price_impact():
+    sim = open_pool(grail.simulate())
+    alice = sim.wallet("alice")
+    for reserve in 45, 75, 140, 155:
+        with sim.undo():
+            pool = alice.deploy(Tiny(eth="ETH", usd="USD"), eth_units=75, usd_units=reserve)
+            with sim.undo():
+                assert alice.swap(pool, "ETH", 5).amount_out == 5 * reserve // 80
+            assert reject(sim, alice.swap, pool, "ETH", 40).error_code == "unfair_price"
+
+
+class Tiny(grail.PooledApp):
+    eth: Token
+    usd: Token
+    trades = grail.Trades("eth", "usd", "sell")
+
+    def start(self, tx: Call, eth_units: U64, usd_units: U64):
+        tx.pay_in(self.eth, eth_units)
+        tx.pay_in(self.usd, usd_units)
+
+    @grail.action
+    def sell(self, tx: Call, token: Token, amount: U64):
+        other = self.usd if token == self.eth else self.eth
+        tx.pay_out(other, self.holds(other) * amount // (self.holds(token) + amount))
+        tx.pay_in(token, amount)
+
+
+def test_the_quote_of_a_first_purchase_on_a_bonding_curve_is_sent():
+    sim = open_pool(grail.simulate())
+    alice = sim.wallet("alice")
+    curve = alice.deploy(Curve(usd="USD"), name="MEME")
+    quote = sim.pool(curve).quote("USD", "1_000 USD")
+    assert quote.price_impact > 0.75
+    assert alice.swap(quote).amount_out == quote.amount_out
+
+
+class Router(grail.PooledApp):
+    eth: Token
+    usd: Token
+    pool: grail.Pool
+
+    @grail.action
+    def sell(self, tx: Call, amount: U64, to: Owner):
+        tx.pay_in(self.eth, amount)
+        tx.call(self.pool.swap(amount, a_to_b=True))
+        tx.pay_out(self.usd, self.holds(self.usd), to=to)
+
+
+def test_a_large_trade_for_another_receiver_gets_the_warning(net, alice):
+    router = alice.deploy(Router(eth="ETH", usd="USD", pool=net.app("POOL")))
+    carol = net.wallet("carol")
+    alice.use(router.sell(10**6, carol))
+    with pytest.warns(UserWarning, match="price impact"):
+        alice.use(router.sell(25 * 10**6, carol))
+    assert carol.balance("USD") > 40_000 * 10**6
+
+
+class Forwarding(Tiny):
+    @grail.action
+    def sell_to(self, tx: Call, amount: U64, to: Owner):
+        tx.pay_out(
+            self.usd, self.holds(self.usd) * amount // (self.holds(self.eth) + amount), to=to
+        )
+        tx.pay_in(self.eth, amount)
+
+
+def test_an_exchange_rejects_a_large_trade_for_another_receiver(chain):
+    alice, carol = chain.wallet("alice"), chain.wallet("carol")
+    pool = alice.deploy(Forwarding(eth="ETH", usd="USD"), eth_units=10**8, usd_units=10**8)
+    error = reject(chain, alice.use, pool.sell_to(10**8, carol))
+    alice.use(pool.sell_to(10**8, carol), slippage=read_hint(error.hint, "slippage"))
+    assert carol.balance("USD") == 5 * 10**7
 
 
 def test_a_simulated_use_may_crash_a_pool_and_its_replay_follows():

@@ -296,3 +296,17 @@ def test_a_key_of_an_earlier_release_still_pays_once(sim, mallory):
         assert mallory.balance() == before
     with pytest.raises(InvalidInput, match="once"):
         mallory.add_liquidity("POOL", "0.02 BTC", "1_300 USD", once="0")
+
+
+@pytest.mark.parametrize(
+    ("code", "prices"),
+    [
+        ("unconfirmed_price", ("50_000 USD", "80_000 USD")),
+        ("other_amount_too_large", ("30_000 USD", "66_000 USD")),
+    ],
+)
+def test_the_hint_for_a_first_range_names_only_the_quote(alice, code, prices):
+    error = reject(code, alice, alice.add_liquidity, "V3", "0.01 BTC", prices=prices)
+    assert "each token" not in error.hint
+    assert "quote_add_liquidity" in error.hint
+    assert alice.add_liquidity(alice.quote_add_liquidity("V3", "0.01 BTC", prices=prices)).gets

@@ -1,0 +1,198 @@
+"""The bound on price impact for the steps of one transaction.
+
+Steps that pay each other's output have one bound together. A limit replaces the bound of the steps
+whose output leads to it, and a cycle that gains needs none. Tokens connect the steps, and not their
+order or their linked amounts: a step may spend what a later one gives.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from typing import NamedTuple
+
+from grail.apps.pool.price_impact import TradeLoss, format_loss, is_loss_too_high
+from grail.client.together.receipts import total
+from grail.display import amount
+from grail.display.amounts import short_amount
+from grail.errors import Refused
+
+ACCEPT_LOSS_HINT = "accept this loss with slippage={loss} or --slippage {loss}"
+
+
+@dataclass(frozen=True)
+class BlockTrade:
+    """The consecutive `steps` that one call has added to a block, and what they lose.
+
+    - `loss`: None if the steps are not a trade, or if the user has accepted their loss.
+    - `has_minimum`: whether the call has its own `min_out`.
+    - `can_reject`: whether a high loss rejects the block, or only warns.
+    """
+
+    steps: range
+    loss: TradeLoss | None = None
+    has_minimum: bool = False
+    can_reject: bool = True
+
+
+@dataclass(frozen=True, eq=False)
+class _Node:
+    """A trade or any other step, with what it gives the sender by token."""
+
+    trade: BlockTrade
+    gets: Mapping[str, int]
+
+    @property
+    def inputs(self) -> set[str]:
+        return {token for token, units in self.gets.items() if units < 0}
+
+    @property
+    def outputs(self) -> set[str]:
+        return {token for token, units in self.gets.items() if units > 0}
+
+
+class ChainedLoss(NamedTuple):
+    """The `loss` of the last of some `steps`, with the losses of those that lead to it.
+
+    `results` has the tokens that these steps lead to, with the units that the block gives of each.
+    """
+
+    loss: TradeLoss
+    steps: Collection[int]
+    results: Mapping[str, int]
+
+    def describe(self) -> str:
+        """State the steps and their loss."""
+        numbers = [str(step + 1) for step in sorted(self.steps)]
+        if len(numbers) == 1:
+            return f"in step {numbers[0]}, {self.loss.describe()}"
+        loss, token = self.loss, self.loss.tokens[1]
+        return (
+            f"steps {', '.join(numbers)} pay each other's output, and would get "
+            f"{amount(loss.amount_out, token)}, but {short_amount(loss.fair, token)} at the "
+            f"current prices. You would lose {format_loss(loss.basis_points)} to price impact"
+        )
+
+    def make_error(self) -> Refused:
+        """Return the rejection of the block."""
+        hints = ["trade less at a time"]
+        if self.results:
+            minimums = ", ".join(f'"{token}": {units}' for token, units in self.results.items())
+            hints.append(f"limit the output with at_least={{{minimums}}} or --at-least")
+        hints.append(ACCEPT_LOSS_HINT.format(loss=self.loss.basis_points))
+        return self.loss.make_error("; or ".join(hints), self.describe())
+
+
+def is_step_limited(gets: Mapping[str, int], at_least: Mapping[str, int]) -> bool:
+    """Whether `at_least` has a minimum for a step's output, or a maximum for its payment."""
+    return any(
+        gets.get(token, 0) < 0 if minimum < 0 else gets.get(token, 0) > 0
+        for token, minimum in at_least.items()
+    )
+
+
+def find_chained_loss(
+    step_gets: Sequence[Mapping[str, int]],
+    trades: Sequence[BlockTrade],
+    at_least: Mapping[str, int],
+    slippage: int,
+) -> ChainedLoss | None:
+    """Return the highest loss that no limit covers, if it is above the bound and `slippage`."""
+    if not any(trade.loss for trade in trades):
+        return None
+    nodes = _build_nodes(step_gets, trades)
+    paid, given = Counter[str](), Counter[str]()
+    for node in nodes:
+        given.update({token: node.gets[token] for token in node.outputs})
+        paid.update({token: -node.gets[token] for token in node.inputs})
+    # A limit on a small part of an output says little about the rest.
+    passed_on = {token for token, units in given.items() if paid[token] >= units // 2}
+    minimums = {token: units for token, units in at_least.items() if units >= 0}
+
+    def is_covered(node: _Node) -> bool:
+        leads_to_limit = any(
+            later.trade.has_minimum or is_step_limited(later.gets, minimums)
+            for later in _list_followers(node, nodes, passed_on)
+        )
+        return leads_to_limit or _is_in_gaining_cycle(node, nodes, given)
+
+    uncovered = [node for node in nodes if not is_covered(node)]
+    losses = _iter_chained_losses(uncovered, paid, given)
+    worst = max(losses, key=lambda each: each[1].basis_points, default=None)
+    if worst is None or not is_loss_too_high(worst[1].basis_points, slippage):
+        return None
+    node, loss, steps = worst
+    followers = _list_followers(node, nodes, passed_on)
+    results = {
+        token: given[token] - paid[token]
+        for token in given
+        if given[token] > paid[token] and any(token in later.outputs for later in followers)
+    }
+    return ChainedLoss(loss, steps, results)
+
+
+def _build_nodes(
+    step_gets: Sequence[Mapping[str, int]], trades: Sequence[BlockTrade]
+) -> list[_Node]:
+    traded = {step for trade in trades for step in trade.steps}
+    others = (BlockTrade(range(i, i + 1)) for i in range(len(step_gets)) if i not in traded)
+    return [
+        _Node(trade, total(step_gets[step] for step in trade.steps))
+        for trade in sorted((*trades, *others), key=lambda trade: trade.steps.start)
+    ]
+
+
+def _list_followers(start: _Node, nodes: Sequence[_Node], tokens: Collection[str]) -> list[_Node]:
+    """Return `start`, and all nodes that its output leads to through these tokens."""
+    followers = [start]
+    waiting = [start]
+    while waiting:
+        outputs = waiting.pop().outputs.intersection(tokens)
+        takers = [node for node in nodes if node not in followers and outputs & node.inputs]
+        followers += takers
+        waiting += takers
+    return followers
+
+
+def _is_in_gaining_cycle(start: _Node, nodes: Sequence[_Node], tokens: Collection[str]) -> bool:
+    """Whether the nodes that lead back to `start` cost nothing in sum but their outputs' sats."""
+    followers = _list_followers(start, nodes, tokens)
+    cycle = [node for node in followers if start in _list_followers(node, nodes, tokens)]
+    gets = total(node.gets for node in cycle)
+    return len(cycle) > 1 and all(units >= 0 for name, units in gets.items() if name != "sats")
+
+
+def _iter_chained_losses(
+    nodes: Sequence[_Node], paid: Mapping[str, int], given: Mapping[str, int]
+) -> Iterator[tuple[_Node, TradeLoss, set[int]]]:
+    """Yield each trade's loss with those of the steps before it, and the indexes of all these.
+
+    An earlier loss counts for the part of a payment that other steps give, and not the wallet.
+    """
+    lost_units: dict[str, Fraction] = {}
+    steps_by_token: dict[str, set[int]] = {}
+    for node in _sort_by_flow(nodes):
+        steps = set(node.trade.steps)
+        factor = Fraction(1)  # the fair output, divided by the actual one
+        for token in node.inputs & lost_units.keys():
+            factor = max(factor, 1 + lost_units[token] / max(paid[token], given[token]))
+            steps |= steps_by_token[token]
+        if (loss := node.trade.loss) is not None:
+            yield node, replace(loss, fair=int(loss.fair * factor)), steps
+            # One unit may be lost to rounding.
+            factor *= max(Fraction(loss.fair, loss.amount_out + 1), Fraction(1))
+        for token in node.outputs if factor > 1 else ():
+            lost_units[token] = lost_units.get(token, 0) + node.gets[token] * (factor - 1)
+            steps_by_token[token] = steps_by_token.get(token, set()) | steps
+
+
+def _sort_by_flow(nodes: Sequence[_Node]) -> Iterator[_Node]:
+    """Yield each node after those that give its inputs. A cycle begins with its first step."""
+    waiting = list(nodes)
+    while waiting:
+        outputs = {token for node in waiting for token in node.outputs}
+        node = next((node for node in waiting if not node.inputs & outputs), waiting[0])
+        waiting.remove(node)
+        yield node
