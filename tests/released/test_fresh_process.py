@@ -82,11 +82,9 @@ def test_the_nested_pickles_of_a_long_log_load(loader, release):
     assert count_opened(loader, "long-log", release) == 1
 
 
-@pytest.mark.skipif(sys.version_info[:2] != (3, 11), reason="the records have bytecode of 3.11")
-@both_loaders
 @pytest.mark.parametrize("release", ["43f0cde", "3244796", "1c4cb8d"])
-def test_a_simulation_with_a_notebooks_classes_continues(loader, release):
-    assert count_opened(loader, "notebook", release) == 1
+def test_a_simulation_with_a_notebooks_classes_continues(release):
+    assert count_opened("grail.load", "notebook", release) == 1
 
 
 @both_loaders

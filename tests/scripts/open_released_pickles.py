@@ -42,8 +42,10 @@ def open_results(loads, release: str, folder: Path) -> int:
     grail.dump((sim, alice, curve, call), folder / "again.pickle")
     for each in (sim, alice, curve, call), grail.load(folder / "again.pickle"):
         continue_simulation(*each)
-    has_our_bytecode = sys.version_info[:2] == (3, 11)
-    pickles = [data for data, _ in results.values() if has_our_bytecode or b"cloudp" not in data]
+    # Plain `pickle.loads` would create code objects from the bytecode of another Python.
+    pickles = [
+        data for data, _ in results.values() if loads is not pickle.loads or b"cloudp" not in data
+    ]
     assert all(str(loads(data)) for data in pickles)
     return len(pickles)
 

@@ -49,13 +49,19 @@ CELLS = {
 
 def run_cell(path: str) -> SimpleNamespace:
     """Run a file so that its classes cannot be imported, and return these classes."""
+    names = run_cell_for_globals(path)
+    return SimpleNamespace(
+        **{name: value for name, value in names.items() if inspect.isclass(value)}
+    )
+
+
+def run_cell_for_globals(path: str) -> dict[str, object]:
     source = (RECORDS / path).read_text().partition("\ndef main(")[0]
     filename = f"ipykernel/{path}"
     linecache.cache[filename] = len(source), None, source.splitlines(keepends=True), filename
     names = {"__name__": "__main__"}
     exec(compile(source, filename, "exec", dont_inherit=True), names)
-    classes = {name: value for name, value in names.items() if inspect.isclass(value)}
-    return SimpleNamespace(**classes)
+    return names
 
 
 def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, object]]:

@@ -117,13 +117,13 @@ def is_simulator_module(module: str | None) -> bool:
 
 
 def is_simulated_operator(function: FunctionType) -> bool:
-    """Return whether a simulation has added this method to an author's enum.
+    """Return whether a simulation or a load has added this method to an author's enum.
 
-    A pickle has such methods under the module name of its release, so the name cannot tell. They
-    are the compiler's only closures that an enum can have.
+    A pickle has such methods under the module name of its release, so the name cannot tell. Those
+    of a simulation are the compiler's only closures that an enum can have.
     """
-    is_closure = function.__closure__ is not None
-    return is_closure and find_origin(function.__module__) is Origin.COMPILER
+    is_added = function.__closure__ is not None or function.__name__ == "is_same_member"
+    return is_added and find_origin(function.__module__) is Origin.COMPILER
 
 
 def list_packages(modules: Iterable[str | None]) -> frozenset[str]:

@@ -31,6 +31,9 @@ from grail.contract.reflection.source_match import Source, get_first_line, match
 SOURCE_ATTRIBUTE = "__grail_source__"
 """The attribute of an app's class that holds its `Carried`."""
 
+STORED_SOURCE_PREFIX = "<source "
+"""Begins the file name of code whose text only `linecache` has."""
+
 CodeKey = tuple[str, int, bytes]
 Text = tuple[str, str]
 """The name of a file, and its text."""
@@ -174,6 +177,11 @@ class Carried:
             carried.nearby = list(filter(definition.search, _iter_caller_strings()))
         return carried
 
+    def adopt(self, stored: Carried) -> None:
+        """Take the source and the order that a pickle has for this class."""
+        self.known = stored.known
+        self.order = stored.order
+
     def __reduce__(self) -> tuple[Any, ...]:
         by_text: dict[Text, list[CodeType]] = {}
         for function in self._functions():
@@ -182,7 +190,7 @@ class Carried:
                 by_text.setdefault((code.co_filename, source.text), []).append(code)
         sources = dict(self.known)
         for (file, text), code_objects in by_text.items():
-            excerpt = _excerpt(
+            excerpt = make_excerpt(
                 text, frozenset(code_object.co_firstlineno for code_object in code_objects)
             )
             sources |= dict.fromkeys(map(_key, code_objects), (file, excerpt))
@@ -207,7 +215,7 @@ def list_definitions(app: type) -> Iterator[tuple[type, Mapping[str, object]]]:
 def _recover_order(known: Mapping[CodeKey, Text]) -> Order:
     """Read the order from the source, for a pickle that does not store it."""
     texts = dict.fromkeys(known.values())
-    if any(file.startswith("<source ") for file, _ in texts):
+    if any(file.startswith(STORED_SOURCE_PREFIX) for file, _ in texts):
         return {}  # it may be the copy of a copy, whose simulation numbered its coins by name
     return read_order(parse_text(text) for _, text in texts)
 
@@ -231,12 +239,17 @@ def restore_source(function: FunctionType, app: type) -> None:
         source = match_source(unwrap_code(code), text)
         # A string with the function at another line is not what `exec` got.
         if source and get_first_line(source.tree) == code.co_firstlineno:
-            digest = hashlib.sha256(text.encode()).hexdigest()[:12]
-            file = f"<source {digest}>/{PurePath(name).name}"
-            lines = [f"{line}\n" for line in text.split("\n")]
-            linecache.cache[file] = len(text), None, lines, file
-            function.__code__ = _replace_filename(code, file)
+            function.__code__ = _replace_filename(code, register_text(name, text))
             return
+
+
+def register_text(name: str, text: str) -> str:
+    """Put the text of a file or cell into `linecache`, and return its file name there."""
+    digest = hashlib.sha256(text.encode()).hexdigest()[:12]
+    file = f"{STORED_SOURCE_PREFIX}{digest}>/{PurePath(name).name}"
+    lines = [f"{line}\n" for line in text.split("\n")]
+    linecache.cache[file] = len(text), None, lines, file
+    return file
 
 
 def relocate(function: FunctionType, source: Source | None) -> None:
@@ -260,13 +273,14 @@ def _replace_filename(value: Any, file: str) -> Any:
 
 
 @lru_cache(64)
-def _excerpt(text: str, lines: frozenset[int]) -> str:
+def make_excerpt(text: str, lines: frozenset[int], *, has_imports: bool = True) -> str:
     """Keep the imports, and the statements at these lines. The others may hold secrets."""
     kept_lines: set[int] = set()
     for node in parse_text(text).body:
         first = get_first_line(node)
         span = range(first, (node.end_lineno or first) + 1)
-        if isinstance(node, ast.Import | ast.ImportFrom) or not lines.isdisjoint(span):
+        is_import = isinstance(node, ast.Import | ast.ImportFrom)
+        if (is_import and has_imports) or not lines.isdisjoint(span):
             kept_lines.update(span)
     return "\n".join(
         line if number in kept_lines else "" for number, line in enumerate(text.split("\n"), 1)

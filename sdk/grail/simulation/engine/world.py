@@ -27,11 +27,14 @@ from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.edits import Rules
 from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.execution.plain.stored import Stored
+from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.execution.price import Signer
 from grail.contract.pipeline.pooled_compiler import compile_dependencies, trace_if_needed
 from grail.display.amounts import Denomination, short_unit
 from grail.errors import InvalidInput, WrongArguments
 from grail.payments.status import TxStatus
+from grail.pickling.bindings import DeployedBindings
+from grail.pickling.pickler import Isolated, is_importable
 from grail.protocol.charms.app import App, Contract, fe, script_fe
 from grail.runtime.copying import Immutable
 from grail.simulation.engine.coin_log import CoinLogEntry
@@ -197,6 +200,10 @@ class Deployed(Immutable):
         self.outline = describe_without_circuits(self.plain.layout)
         self.scope = contract.fe, fe(directory.network_id)
         self.as_deployed = DeployedClass(self.plain.rules.app)
+        self._bindings: DeployedBindings | None = None
+        """Only for a class that a pickle stores by value."""
+        if not is_importable(self.plain.rules.app):
+            self._bindings = DeployedBindings(self.plain.list_originals())
         self.kept_calls = KeptCalls()
         self.author_classes = self.plain.author_classes
         """Those of the class that `deploy` or `sim.app` got last. All handles share one log."""
@@ -245,7 +252,11 @@ class Deployed(Immutable):
         return self._reopened or self
 
     def __reduce__(self) -> tuple[Any, ...]:
-        arguments = self.plain.portable_rules, self.contract, self.directory, self.script
+        rules: object = self.plain.portable_rules
+        if self._bindings is not None:
+            is_unchanged = self.as_deployed.summary.matches(summarize_class(self.plain.rules.app))
+            rules = Isolated(rules, None if is_unchanged else self._bindings.values)
+        arguments = rules, self.contract, self.directory, self.script
         if self._reopened is None:
             return Deployed, arguments
         state: dict[str, object] = {"amount_declarations": self.amount_declarations}

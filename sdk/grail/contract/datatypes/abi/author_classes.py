@@ -64,6 +64,19 @@ def is_enum_like(enum: type[Enum], title: str, members: Iterable[str]) -> bool:
     return enum.__name__ == title and set(enum.__members__) == set(members)
 
 
+def is_same_member(member: Enum, other: object) -> bool:
+    """The `==` of a loaded enum. A member equals that of an enum with the same name and members."""
+    if type(other) is type(member):
+        return other is member
+    if not isinstance(other, Enum) or _describe_enum(type(other)) != _describe_enum(type(member)):
+        return NotImplemented  # type: ignore[no-any-return]
+    return bool(other._value_ == member._value_)
+
+
+def _describe_enum(enum: type[Enum]) -> object:
+    return enum.__name__, [(member._name_, member._value_) for member in enum]
+
+
 def is_redefined_as(old: type, new: type | None) -> bool:
     """Return whether a class's name now refers to `new`, as after a notebook's cell ran again."""
     if new is None or new is old:

@@ -1,7 +1,7 @@
 """Tells whether a class was edited between the deploy of an app and the load of its pickle.
 
-A pickle names a class, and has no copy of it. Bytecode is the best evidence, since it is what has
-run. But each version of Python has its own, so between versions the syntax trees are compared.
+A pickle names an imported class, and has no copy of it. Bytecode is the best evidence, since it is
+what has run. But each version of Python has its own, so the syntax trees are compared too.
 """
 
 from __future__ import annotations
@@ -19,13 +19,14 @@ from grail.contract.circuits.compiler import compiler_digest
 from grail.contract.execution.plain.frozen import Code, Constants
 from grail.contract.execution.plain.summary import ClassSummary
 from grail.contract.reflection import source
+from grail.contract.reflection.missing_code import find_missing_code
 from grail.contract.reflection.source_match import (
     get_first_line,
     list_functions_at,
     match_source,
     parse_text,
 )
-from grail.contract.reflection.source_text import unwrap_code
+from grail.contract.reflection.source_text import STORED_SOURCE_PREFIX, unwrap_code
 from grail.runtime.code_origin import (
     Origin,
     find_origin,
@@ -103,7 +104,8 @@ def _is_portable(function: FunctionType) -> bool:
     """Return False for code that differs between versions, such as a dataclass's `__repr__`."""
     module = function.__globals__.get("__name__", "")
     file = function.__code__.co_filename
-    return not source.is_generated(function) and not source.is_foreign(module, file)
+    is_generated = source.is_generated(function) or module.startswith("namedtuple_")
+    return not is_generated and not source.is_foreign(module, file)
 
 
 def _serialize_syntax_tree(node: object, hashed_names: Mapping[str, str]) -> Iterator[object]:
@@ -129,17 +131,29 @@ def _hash_unordered(parts: Iterable[object]) -> bytes:
     return hashlib.sha256("".join(sorted(map(repr, parts))).encode()).digest()
 
 
-def warn_if_edited(saved: Rules, current: Rules, *, has_debug_code: bool = False) -> bool:
-    """Warn of rules whose bytecode differs, unless the version of Python is the only cause.
+def is_comparable(saved: Rules, codes: Iterable[Code]) -> bool:
+    """Return False if a difference of the hashes would say nothing about an edit."""
+    functions = [function for code in codes for function in code.functions]
+    if any(find_missing_code(function.__code__) for function in functions):
+        return False  # a call of that function says so
+    if saved.syntax is not None or saved.python == PYTHON_VERSION:
+        return True
+    return not all(
+        function.__code__.co_filename.startswith(STORED_SOURCE_PREFIX)
+        for function in filter(_is_portable, functions)
+    )
 
-    If the app `has_debug_code`, its bytecode also depends on which prints the SDK has guarded.
+
+def warn_if_edited(saved: Rules, current: Rules) -> bool:
+    """Warn of rules whose bytecode differs, unless their syntax trees are the same.
+
+    Bytecode also depends on the version of Python, and on which prints the SDK has guarded.
     Returns whether it has warned.
     """
     if find_origin(current.app.__module__) is Origin.SHIPPED_APP:
         return False  # users do not edit it, and an upgrade may only restate its invariants
     is_same_python = saved.python == current.python
-    may_differ = has_debug_code or not is_same_python
-    if may_differ and saved.syntax is not None and saved.syntax == current.syntax:
+    if saved.syntax is not None and saved.syntax == current.syntax:
         return False
     is_certain = is_same_python or None not in (saved.syntax, current.syntax)
     caveat = "" if is_certain else ", or pickled by another version of Python"

@@ -140,6 +140,11 @@ class ClassCopier:
             return tuple.__new__(self.of(kind), map(self.of, value))
         return self._copy_instance(value)
 
+    @property
+    def originals(self) -> Sequence[object]:
+        """The values that have been copied."""
+        return self._originals
+
     def copy_of(self, kind: type) -> Any:
         """Return the copy of a class if there is one, and else the class."""
         return self._copies.get(id(kind), kind)

@@ -7,7 +7,6 @@ import subprocess
 import sys
 import threading
 from pathlib import Path
-from types import SimpleNamespace
 
 import joblib
 import numpy as np
@@ -15,7 +14,7 @@ import pytest
 
 import grail
 from grail.errors import InvalidInput
-from grail.storage import pickle_files, pickles
+from grail.storage import pickles
 
 NOTEBOOK = """
 import grail
@@ -134,10 +133,9 @@ def test_a_later_releases_file_is_rejected_whatever_it_starts_with(file, monkeyp
     assert f"version {later_version}" in str(load_error(file))
 
 
-def test_only_a_file_with_bytecode_needs_the_same_python(sim, file, monkeypatch):
-    with_code = file.with_name("code.pickle")
-    monkeypatch.setattr(pickle_files, "sys", SimpleNamespace(version_info=(3, 2, 0)))
+def test_a_changed_bit_never_changes_the_value(sim, file):
     grail.dump(sim, file)
-    grail.dump((sim, lambda: 1), with_code)
-    assert grail.load(file).wallet("alice").balance("GOLD") == 1_000
-    assert "Python 3.2" in load_error(with_code).hint
+    data = file.read_bytes()
+    for position in (*range(16, 60), *range(60, len(data), 37)):
+        file.write_bytes(data[:position] + bytes([data[position] ^ 4]) + data[position + 1 :])
+        assert "corrupt" in str(load_error(file))
