@@ -430,3 +430,34 @@ def test_amounts_of_zkbtc_and_prices_parse_back_exactly(first_sim, units):
     assert first_sim.parse_units(f"{units:_} sats of zkBTC") == units
     price = Denomination("USD", 6).format_number(10 * units)
     assert parse_price(first_sim.world.labels, f"{price} USD per ETH", None).value == units
+
+
+class Sale(grail.PooledApp):
+    usd: Token
+
+    @action
+    def reserve(self, tx, amount: U64):
+        tx.pay_in(self.usd, amount * 20)
+
+    @action
+    def subscribe(self, tx, monthly: Dollars, months: U64):
+        tx.pay_in(self.usd, monthly * months)
+
+    @action
+    def top_up(self, tx, target: U64):
+        tx.pay_in(self.usd, 3 * (target - 5 * 10**6))
+
+
+def test_an_amount_is_rejected_if_far_more_of_its_token_moves(net):
+    alice = net.wallet("alice")
+    sale = alice.deploy(Sale(usd="USD"))
+    balance = alice.balance()
+    with pytest.raises(InvalidInput, match=r"20\.00 USD") as rejected:
+        alice.use(sale.reserve("1 USD"))
+    assert rejected.value.error_code == "wrong_token"
+    assert alice.balance() == balance
+    [units] = rejected.value.hint.split('"')[1::2]
+    assert alice.use(sale.reserve(units)).gets["USD"] == -20 * 10**6
+    assert alice.use(sale.subscribe("1 USD", months=12)).gets["USD"] == -12 * 10**6
+    with pytest.warns(UserWarning, match=r"3\.00 USD"):
+        assert alice.use(sale.top_up("6 USD")).gets["USD"] == -3 * 10**6

@@ -21,6 +21,9 @@ Move = tuple[Asset, str, int]
 
 SENDER = "sender"
 
+_FAR_MORE = 2
+"""A move of more than this multiple of an amount is not that amount with a fee."""
+
 MoveSums = Mapping[tuple[Asset, str], int]
 
 TrialRunner = Callable[[Mapping[str, int]], Iterable[Move]]
@@ -33,7 +36,8 @@ def check_moved_tokens(
     """Run a call again with each written amount changed, and see which tokens follow it.
 
     Raises `InvalidInput` if another token follows one for one, or nearly so as with a fee, and the
-    amount's own does not. Warns in doubtful cases: see `_list_suspects`.
+    amount's own does not; or if far more of its own token moves. Warns in doubtful cases: see
+    `_list_suspects`.
     """
     columns: dict[object, list[WrittenAmount]] = {}
     for written in arguments.amounts:
@@ -55,8 +59,13 @@ def check_moved_tokens(
         else:
             suspects = exact or _list_suspects(first, step, changes)
         if suspects:
-            key = max(suspects, key=lambda move: move[1] == SENDER and moved[move] < 0)
             total = sum(written.units for written in column)
+            excessive = [
+                move
+                for move in suspects
+                if move[0] in first.assets and abs(moved[move]) > _FAR_MORE * abs(total)
+            ]
+            key = max(excessive or suspects, key=lambda move: move[1] == SENDER and moved[move] < 0)
             message = (
                 f"{first.column}: got {_format_asset(labels, total, first.assets[-1])}, "
                 f"but the call moves {_format_asset(labels, abs(moved[key]), key[0])}"
@@ -64,7 +73,7 @@ def check_moved_tokens(
             hint = f"{_format_token_hint(first.units)}, or declare its token with grail.AmountOf"
             if is_confirmed:
                 hint = "use a separate parameter for each token; if this is right, pass an integer"
-            elif any(_is_near(changes[suspect], step) for suspect in suspects):
+            elif excessive or any(_is_near(changes[suspect], step) for suspect in suspects):
                 raise InvalidInput(message, hint=hint).with_code("wrong_token")
             warnings.append(f"{message}: {hint}")
     if not are_all_confirmed:  # also if the app accepts no other number, so that trials fail
@@ -87,7 +96,7 @@ def _list_suspects(written: WrittenAmount, step: int, changes: MoveSums) -> list
     if any(key in own for key in near):
         return []
     # A maximum may move less than itself, but a number that moves far more counts something else.
-    return near or [key for key in own or changes if not own or changes[key] > 2 * step]
+    return near or [key for key in own or changes if not own or changes[key] > _FAR_MORE * step]
 
 
 def _list_second_payments(
