@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from itertools import chain
 
 from grail.calls.user_warnings import warn
-from grail.client.apps.amount_declarations import PRICE_PATHS, Declarations
+from grail.client.apps.amount_declarations import PRICE_PATHS, SHARES, Declarations
 from grail.client.arguments.amount_checks import (
     TokenLister,
     WrittenAmount,
@@ -17,8 +18,10 @@ from grail.client.arguments.amount_checks import (
     iter_amount_texts,
     iter_number_cells,
 )
+from grail.client.arguments.bare_numbers import reject_bare_amounts
+from grail.client.arguments.list_arguments import find_deploy_lists
 from grail.client.guards.leaf_values import collect_numbers, iter_input_leaves, iter_row_leaves
-from grail.client.lists.entries import ParsedEntries, report_list_argument
+from grail.client.lists.entries import BareNumber, ParsedEntries, report_list_argument
 from grail.client.prices.declarations import find_declared_price, has_number_price
 from grail.client.prices.written_prices import WrittenPrices
 from grail.contract.app_class.call import DEPLOY
@@ -28,7 +31,7 @@ from grail.contract.datatypes.abi.composites import ListOf
 from grail.contract.datatypes.abi.defined import RecordType
 from grail.contract.datatypes.abi.scalars import APP, TOKEN
 from grail.contract.datatypes.abi.types import AbiType, Leaf, join_path, prefix_errors
-from grail.display.amounts import AmountText
+from grail.display.amounts import AmountText, Denomination
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
 from grail.user_input.amount_parser import (
@@ -150,6 +153,11 @@ class AmountTokens:
         type_ = method.types[name]
         items = {name: (name, value)}
         if isinstance(value, ParsedEntries) and isinstance(type_, ListOf):
+            scalars = {n: t for n, t in method.types.items() if not isinstance(t, ListOf)}
+            is_record = len(type_.types) == 1 and isinstance(type_.types[0], RecordType)
+            children = type_.types[0].children if is_record else type_.children
+            paths = [join_path(f"{method.name}.{name}", child) for child in children]
+            self._reject_bare_amounts(value, paths, [*iter_input_leaves(scalars, inputs)])
             list_tokens = partial(self.list_call_tokens, method, inputs)
             report_list_argument(check_entries(self.labels, value, list_tokens))
             is_row = len(type_.types) > 1 or isinstance(type_.types[0], RecordType)
@@ -197,18 +205,22 @@ class AmountTokens:
                 parse_amount(self.labels, cell, expected)
 
     def check_field_entries(
-        self, parsed: ParsedEntries, inputs: Mapping[str, int]
+        self, parsed: ParsedEntries, inputs: Mapping[str, int], decimals: int = 0
     ) -> ParsedEntries:
-        """Check the entries for a field, given the inputs of the deploy. See `check_entries`."""
+        """Check a field's entries, given a deploy's inputs and decimals. See `check_entries`."""
         deploy = self.description.method(DEPLOY)
         shape = parsed.shape
         declarations = self.get_declarations()
         deploy_leaves = [*iter_input_leaves(deploy.types, inputs)]
+        # Only a map's values have declarations. Those of a list field are its items'.
+        items = find_deploy_lists(self.description).get(shape.name)
+        paths = [f"{DEPLOY}.{items[0]}" if items else ""] * len(shape.keys)
         for index, column in enumerate(shape.values, len(shape.keys)):
             path = f"{DEPLOY}.{shape.name}"
             # Each field of a record is a column.
             if path not in declarations and find_declared_price(declarations, path) is None:
                 path = join_path(path, column.name)
+            paths.append(path)
             has_amount = any(declared.startswith(path) for declared in declarations)
             if not has_amount and not has_number_price(declarations, path):
                 continue
@@ -224,4 +236,37 @@ class AmountTokens:
                     self.check_value(
                         path, column.abi, entry.cells[index], [*deploy_leaves, *tokens]
                     )
+        self._reject_bare_amounts(parsed, paths, deploy_leaves, decimals)
         return check_entries(self.labels, parsed, partial(self.list_call_tokens, deploy, inputs))
+
+    def _reject_bare_amounts(
+        self,
+        parsed: ParsedEntries,
+        paths: Sequence[str],
+        call_leaves: Sequence[Leaf],
+        new_decimals: int = 0,
+    ) -> None:
+        """See `reject_bare_amounts`. `paths` has the key of each column in the declarations."""
+        columns = parsed.shape.columns
+        declarations = self.get_declarations()
+
+        @cache
+        def find_token(path: str, leaf_path: str, tokens: tuple[Leaf, ...]) -> Denomination | None:
+            if new_decimals and declarations[path] == SHARES:
+                return Denomination("", new_decimals)
+            assets = self.find_declared(path, [*call_leaves, *tokens], leaf_path) or ()
+            scaled = [asset for asset in filter(None, assets) if asset in self.labels.decimals]
+            return self.labels.denomination(scaled[0]) if scaled else None
+
+        def find_cell_token(number: BareNumber) -> Denomination | None:
+            index = number.field.position[0]
+            inner_path = re.sub(r"^[^.\[]*", "", number.field.name)  # without the column's name
+            path = paths[index] + inner_path
+            if not declarations.get(path):
+                return None
+            entry = parsed.entries[number.entry_index]
+            row = iter_row_leaves(columns, (*entry.key, *entry.values))
+            tokens = tuple(leaf for leaf in row if leaf.type in (TOKEN, APP))
+            return find_token(path, columns[index].name + inner_path, tokens)
+
+        reject_bare_amounts(parsed, find_cell_token)

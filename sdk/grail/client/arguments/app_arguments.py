@@ -289,10 +289,11 @@ class ArgumentReader:
         return replace(arguments, amounts=amounts) if amounts or lists else arguments
 
     def check_lists(
-        self, lists: Iterable[ParsedEntries], deploy_inputs: Mapping[str, int]
+        self, lists: Iterable[ParsedEntries], deploy: Arguments | None = None
     ) -> list[ParsedEntries]:
         """Check the amounts in the entries for an app's fields. See `check_entries`."""
-        return [self.amounts.check_field_entries(parsed, deploy_inputs) for parsed in lists]
+        inputs, decimals = (deploy.private, deploy.decimals) if deploy else ({}, 0)
+        return [self.amounts.check_field_entries(parsed, inputs, decimals) for parsed in lists]
 
     def reject_decimal_fields(self, values: Mapping[str, object]) -> None:
         """Reject a `Decimal` among fields' values. See `reject_decimal_arguments`."""

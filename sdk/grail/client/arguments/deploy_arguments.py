@@ -213,7 +213,7 @@ class DeployArguments:
         items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
         values = _convert_prices(reader.amounts, {**values, **items}, options.get("name"), decimals)
         arguments = replace(reader.read(description.method(DEPLOY), (), values), decimals=decimals)
-        lists = reader.check_lists(lists, arguments.private)
+        lists = reader.check_lists(lists, arguments)
         return cls(app, description, reader, values, arguments, lists)
 
     def read_maps(self) -> list[ParsedEntries]:

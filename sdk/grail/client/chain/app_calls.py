@@ -372,7 +372,7 @@ async def _read_deployment(
     )
     await related_apps.check_app_value_interfaces(session, app, arguments.private)
     maps = await anyio.to_thread.run_sync(parsed.read_maps)
-    maps = handle.reader.check_lists(maps, arguments.private)
+    maps = handle.reader.check_lists(maps, arguments)
     pays_in = first_entries.can_deploy_pay_in(description)
     first_entries.report_entries(
         [*parsed.lists, *maps], session.ledger.owner_script, pays_in=pays_in

@@ -67,6 +67,7 @@ class AmountColumn:
 
     def __init__(self, amounts: Amounts, schema: RowSchema, read: Read) -> None:
         self.field = check_amounts(amounts, schema)
+        self.counts_units = amounts.counts_units
         self._options = amounts
         self._read = read
         unit = str(extract_token(amounts.token) or amounts.token)
