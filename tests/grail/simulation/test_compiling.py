@@ -49,7 +49,7 @@ def test_each_deploy_raises_the_compilers_error_with_its_line(alice, lines, at):
 
 def test_a_sweep_over_a_constant_is_checked_once(alice, monkeypatch):
     checked = []
-    monkeypatch.setattr(compiling, "check_without_keys", checked.append)
+    monkeypatch.setattr(compiling, "check_without_keys", lambda app, _: checked.append(app))
 
     def app_for(fee):
         class Swept(grail.PooledApp):

@@ -107,6 +107,7 @@ def is_small(n):
     return n < LIMIT
 
 class Jar(grail.PooledApp):
+    apps_may_read = True
     total: grail.U64 = 0
     marks: list[grail.U64] = [0] * 2
 

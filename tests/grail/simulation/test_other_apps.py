@@ -254,10 +254,19 @@ class Misuses(PooledApp):
         tx.call(self.pool.swap(1_000, True))
 
 
-@pytest.mark.parametrize("name", ["twice", "forgets", "assigns", "third", "no_action", "unnamed"])
-def test_a_misuse_of_another_app_names_its_line(w, name):
-    app = w.alice.deploy(Misuses(usd="USD", pool=w.pool, vault=w.vault))
-    with pytest.raises(Unsatisfied if name == "unnamed" else InvalidInput) as raised:
-        w.alice.use(app.action(name)())
+MISUSES = "twice", "forgets", "assigns", "third", "no_action", "unnamed"
+
+
+@pytest.mark.parametrize("name", MISUSES)
+def test_a_misuse_of_another_app_names_its_line(w, name, monkeypatch):
     line = getattr(Misuses, name).__code__.co_firstlineno + 2 + (name == "twice")
-    assert f"test_other_apps.py:{line}" in str(raised.value)
+    place = f"test_other_apps.py:{line}"
+    members = {"__module__": __name__} | dict.fromkeys(set(MISUSES) - {name})
+    misuse = type("Misuse", (Misuses,), members)(usd="USD", pool=w.pool, vault=w.vault)
+    if name != "unnamed":  # only a call shows which token the pool pays
+        with pytest.raises(InvalidInput, match=place):
+            w.alice.deploy(misuse)
+        monkeypatch.setattr("grail.simulation.wallet.check_deployable", lambda _: None)
+    app = w.alice.deploy(misuse)
+    with pytest.raises(Unsatisfied if name == "unnamed" else InvalidInput, match=place):
+        w.alice.use(app.action(name)())

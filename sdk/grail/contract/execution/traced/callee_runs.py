@@ -33,6 +33,7 @@ from grail.protocol.charms.fact_list import (
     Name,
     width,
 )
+from grail.zk import location
 from grail.zk.circuit import Circuit, Field
 
 
@@ -118,6 +119,7 @@ class CalleeRun(TracedCall):
         self.power_search = outer.power_search
         self.left_out = outer.left_out
         self.spans = outer.spans
+        self.callee_branches = outer.callee_branches
         self.proves = outer.proves
 
     def _read_arguments(self, method: Callable[..., object]) -> dict[str, object]:
@@ -142,6 +144,9 @@ class CalleeRun(TracedCall):
             require_fork("a condition inside a function of Python or the SDK")
             self._answer_if_implied(condition)
         if condition.answer is None:
+            line = location.app_line()
+            if all(line != known_line for _, known_line in self.callee_branches):
+                self.callee_branches.append((self._layout.app.__name__, line))
             self.decisions.append(self._outer._decide_branch(condition))
             self._assume_answer(condition)
         return bool(condition.answer)
