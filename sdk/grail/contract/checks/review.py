@@ -10,6 +10,7 @@ from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.method_cache import MethodCache
 from grail.contract.checks import ignored_code, pitfalls, record_writes
 from grail.contract.checks.constant_quotients import find_rounded_up_constants
+from grail.contract.checks.privacy.annotations import find_unchecked_annotations
 from grail.contract.checks.privacy.suspects import find_certain_leaks
 from grail.contract.language.doubts import Doubt, Flaw, Leak
 from grail.errors import InvalidInput
@@ -36,6 +37,7 @@ def review_class(
         *(suspect for suspect in suspects if isinstance(suspect, Flaw)),
         *pitfalls.find_swapped_parameters(app),
         *map(_to_flaw, pitfalls.find_swapped_results(app, runs)),
+        *find_unchecked_annotations(layout, runs),
         *find_certain_leaks(app, runs),
     ]
     return list(dict.fromkeys(flaws))

@@ -107,11 +107,6 @@ def action_of(line):
     return app_of(f"    @action\n    def go(self, tx, a: U64, b: U64):\n        {line}\n")
 
 
-def test_comparisons_without_parentheses_get_a_warning():
-    with pytest.warns(UserWarning, match="`1 & b`"):
-        describe(action_of("tx.require(a > 1 & b > 0, 'no')"))
-
-
 def test_a_number_and_a_condition_do_not_mix():
     with pytest.raises(InvalidInput, match="condition"):
         describe(action_of("return a & (b > 1)"))

@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-import inspect
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from grail.contract.app_class.parameters import (
-    find_private_parameters,
-    is_declared_private,
-    list_parameter_names,
-    parameters,
-)
+from grail.contract.app_class.parameters import find_private_parameters, parameters
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import MainUtxo, actions_of, collect_app_code
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.checks.privacy.dataflow import (
     HASHES,
     SHOWS,
@@ -29,7 +22,6 @@ from grail.contract.datatypes.bytes32.halves import list_piece_input_names
 from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.composites.packed import Packed, list_leaf_classes
 from grail.contract.datatypes.declarations.list_parameters import ListType
-from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.datatypes.maps.hashes import NOTE_PART, Hash, Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.contract.execution.traced.call import TracedCall
@@ -47,9 +39,6 @@ def find_likely_leaks(
     app: type[MainUtxo], runs: Mapping[str, Sequence[TracedCall]]
 ) -> Iterator[Finding]:
     """Yield the line and the text of each `PrivacyWarning` about a class."""
-    yield from _find_unchecked_annotations(app)
-    yield from _find_private_constructor_parameters(app)
-    yield from _find_dropped_annotations(app)
     for calls in filter(None, runs.values()):
         types = dict(parameters(calls[0].method, app))
         has_secret = any(type_ in (Note, Secret) for type_ in types.values())
@@ -74,73 +63,6 @@ def find_certain_leaks(
             yield from _find_unsalted_hashes(flow, types, private_names)
         for flow in flows if may_link else ():
             yield from _find_linking_hashes(flow)
-
-
-# ---- a `Private` that nothing checks
-
-
-def _find_unchecked_annotations(app: type[MainUtxo]) -> Iterator[Finding]:
-    """Find the functions with a `Private` parameter that an action without one calls."""
-    code = collect_app_code(app)
-    annotated = [
-        (function, name)
-        for function in code.functions
-        for name in _list_private_annotations(function, app)
-    ]
-    for action, method in {"start": app.start, **actions_of(app)}.items() if annotated else ():
-        if find_private_parameters(method, app):
-            continue
-        callees = code.find_called_functions(action)
-        for function, name in annotated:
-            if function in callees:
-                text = (
-                    f"{name} is declared Private here, but nothing checks that when {action} calls "
-                    f"{function.__name__}. Only an action's own parameters count, so declare it "
-                    f"in {action}"
-                )
-                yield locate_function(function), text
-
-
-def _find_private_constructor_parameters(app: type[MainUtxo]) -> Iterator[Finding]:
-    """`__init__` runs as plain Python before a deploy, so no trace shows what it stores."""
-    for function in _list_definitions(app, "__init__"):
-        for name in _list_private_annotations(function, app):
-            text = (
-                f"{name} is declared Private here, but nothing checks __init__, and the fields "
-                "that it assigns are public. Take the value as a parameter of start"
-            )
-            yield locate_function(function), text
-
-
-def _find_dropped_annotations(app: type[MainUtxo]) -> Iterator[Finding]:
-    """Find the parameters that are `Private` in a base or an interface, but not in the override."""
-    for action, method in {"start": app.start, **actions_of(app)}.items():
-        for overridden in _list_definitions(app, action)[1:]:
-            for name in _list_private_annotations(overridden, app):
-                is_kept = name in list_parameter_names(method, app)
-                if is_kept and not is_declared_private(method, app, name):
-                    text = (
-                        f"{name} is Private in {overridden.__qualname__}, but not in this "
-                        "override, so nothing checks it. Declare it as Private here too; to "
-                        "publish it, use grail.reveal(...)"
-                    )
-                    yield locate_function(method), text
-
-
-def _list_definitions(app: type[MainUtxo], name: str) -> list[Callable[..., object]]:
-    """Return a method, and then those that it overrides."""
-    members = (vars(base).get(name) for base in app.__mro__)
-    return [member for member in members if inspect.isfunction(member)]
-
-
-def _list_private_annotations(function: Callable[..., object], app: type[MainUtxo]) -> list[str]:
-    names = []
-    with suppress(NameError):  # Python 3.14 evaluates annotations only now
-        for name in get_own_annotations(function):
-            with suppress(Exception):  # the annotations of a helper may be anything
-                if name != "return" and is_declared_private(function, app, name):
-                    names.append(name)
-    return names
 
 
 # ---- forks in an action with a note or a secret

@@ -20,6 +20,7 @@ from grail.contract.execution import function_syntax
 from grail.contract.execution.debug import printing
 from grail.contract.execution.debug.recompile import (
     build_hook_call,
+    copy_locations,
     is_hook_call,
     recompile_function,
 )
@@ -39,7 +40,7 @@ class Observations:
         for site, value in log:
             self._values[site].append(value)
 
-    def list_values(self, function: FunctionType, node: ast.expr) -> list[Any]:
+    def list_values(self, function: FunctionType, node: ast.expr | ast.arg) -> list[Any]:
         """Return the values of a node. There are none if it never ran, or only for a message."""
         if isinstance(node, ast.Constant):
             return [node.value]
@@ -125,7 +126,9 @@ def _compile_with_probes(code: CodeType, file: str, text: str) -> CodeType | Non
     """Return a function's code with probes. None if it has no source, or nothing to observe."""
     guard = printing.find_print_guard(code)
     found = find_source(code)
-    if found is None or not any(_iter_observed_nodes(found.tree)):
+    if found is None:
+        return None
+    if not any(_iter_observed_nodes(found.tree)) and not _list_annotated_arguments(found.tree):
         return None
     probes = Probes(unwrap_code(code), guard.effects if guard else printing.NO_EFFECTS)
 
@@ -137,9 +140,20 @@ def _compile_with_probes(code: CodeType, file: str, text: str) -> CodeType | Non
 
 
 def insert_probes(tree: ast.FunctionDef, file: str) -> None:
-    """Pass each observed expression of a function through the hook `observe`, in place."""
+    """Pass each observed expression and parameter through the hook `observe`, in place."""
     inserter = _ProbeInserter(tree, file)
     tree.body = list(map(inserter.visit, tree.body))
+    for function in [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef)]:
+        for argument in _list_annotated_arguments(function.args):
+            site: Any = file, *source.get_span(argument)
+            value = ast.Name(argument.arg, ast.Load())
+            probe = build_hook_call("observe", ast.Constant(site), value, anchor=function.body[0])
+            function.body.insert(0, copy_locations(ast.Expr(probe), function.body[0]))
+
+
+def _list_annotated_arguments(tree: ast.AST) -> list[ast.arg]:
+    """Return the parameters that may be `Private`."""
+    return [node for node in ast.walk(tree) if isinstance(node, ast.arg) and node.annotation]
 
 
 class _ProbeInserter(ast.NodeTransformer):
@@ -173,7 +187,11 @@ def _iter_observed_nodes(tree: ast.AST) -> Iterator[ast.expr]:
                 parts = [items, key]
             case ast.BinOp(left, ast.BitAnd() | ast.BitXor() | ast.Sub(), right):  # of sets
                 parts = [left, right]
-            case ast.ListComp(item) | ast.GeneratorExp(item):
+            case (
+                ast.ListComp(item)
+                | ast.GeneratorExp(item)
+                | ast.AnnAssign(value=ast.expr() as item)
+            ):
                 parts = [item]
             case ast.Match(subject) | ast.For(iter=subject) | ast.comprehension(iter=subject):
                 parts = [subject]

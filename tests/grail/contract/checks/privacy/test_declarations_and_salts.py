@@ -8,14 +8,17 @@ from merged_methods import compare
 from reference_models.unique_apps import choices
 from sample_apps.private_actions import find_marked_place, make_app
 
+from grail.contract.checks.privacy.annotations import find_unchecked_annotations
 from grail.contract.checks.privacy.suspects import find_certain_leaks, find_likely_leaks
 from grail.contract.language.private import PrivacyError
 from grail.contract.pipeline.pooled_compiler import trace_trials
 
 
 def list_warned_places(app):
-    runs = trace_trials(app).runs
-    findings = dict.fromkeys([*find_likely_leaks(app, runs), *find_certain_leaks(app, runs)])
+    traced = trace_trials(app)
+    runs = traced.runs
+    leaks = [*find_unchecked_annotations(traced.layout, runs), *find_certain_leaks(app, runs)]
+    findings = dict.fromkeys([*find_likely_leaks(app, runs), *leaks])
     return [f"{file}:{line}" for (file, line), *_ in findings]
 
 
@@ -39,7 +42,7 @@ def test_a_field_with_a_default_may_have_the_name_of_a_private_argument():
     assert list_warned_places(make_app("pass", "", start)) == []
 
 
-def test_private_in_a_constructor_is_warned_of():
+def test_private_in_a_constructor_is_found():
     constructor = "def __init__(self, boss: Private[Owner]):  # here\n    self.boss = boss"
     app = make_app("pass", "", constructor)
     assert list_warned_places(app) == [find_marked_place(app)]
@@ -49,7 +52,7 @@ def test_private_in_a_constructor_is_warned_of():
     ("base", "type_", "count"),
     [("PooledApp", "U64", 1), ("grail.Interface", "U64", 1), ("PooledApp", "Hidden", 0)],
 )
-def test_an_override_that_omits_private_is_warned_of(base, type_, count):
+def test_an_override_that_omits_private_is_found(base, type_, count):
     app = import_source(f"""
 Hidden = grail.Private[U64]
 class Base({base}):

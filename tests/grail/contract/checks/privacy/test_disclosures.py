@@ -6,14 +6,17 @@ import pytest
 from sample_apps.private_actions import MAP, SET, find_marked_place, make_app
 
 import grail
+from grail.contract.checks.privacy.annotations import find_unchecked_annotations
 from grail.contract.checks.privacy.suspects import find_certain_leaks, find_likely_leaks
 from grail.contract.pipeline.pooled_compiler import trace_trials
 from grail.errors import InvalidInput
 
 
 def list_warned_places(app):
-    runs = trace_trials(app).runs
-    findings = dict.fromkeys([*find_likely_leaks(app, runs), *find_certain_leaks(app, runs)])
+    traced = trace_trials(app)
+    runs = traced.runs
+    leaks = [*find_unchecked_annotations(traced.layout, runs), *find_certain_leaks(app, runs)]
+    findings = dict.fromkeys([*find_likely_leaks(app, runs), *leaks])
     return [f"{file}:{line}" for (file, line), *_ in findings]
 
 
@@ -184,7 +187,7 @@ def test_a_fork_that_alone_shows_an_undeclared_argument_is_warned_of(line, is_re
 
 
 @pytest.mark.parametrize(("type_", "count"), [("U64", 1), ("Private[U64]", 0)])
-def test_private_on_a_helper_alone_is_warned_of(type_, count):
+def test_private_on_a_helper_alone_is_found(type_, count):
     helper = "def _check(self, n: Private[U64], other: 'Unknown' = 0):  # here\n    assert n > 5"
     app = make_app("self._check(n)", f"n: {type_}", helper)
     assert list_warned_places(app) == [find_marked_place(app)] * count
