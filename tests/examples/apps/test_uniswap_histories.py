@@ -12,8 +12,8 @@ from uniswap_v3 import Q96, PoolV3
 
 import grail
 
-# The histories have large trades and lopsided deposits.
-pytestmark = pytest.mark.filterwarnings("ignore:.*(trade is large|price is far from yours)")
+# The histories have large trades, and deposits that are lopsided or follow such a trade.
+pytestmark = pytest.mark.filterwarnings("ignore:.*(trade is large|far from yours|of the deposit)")
 
 HISTORIES = json.loads((OWN_VECTORS / "uniswap_histories.json").read_text())
 TOKENS = "AAA", "BBB"

@@ -72,7 +72,8 @@ class ChainedLoss(NamedTuple):
         return (
             f"steps {', '.join(numbers)} pay each other's output, and would get "
             f"{amount(loss.amount_out, token)}, but {short_amount(loss.fair, token)} at the "
-            f"current prices. You would lose {format_loss(loss.basis_points)} to price impact"
+            "current prices: this trade is large for its pools. "
+            f"You would lose {format_loss(loss.basis_points)} to price impact"
         )
 
     def make_error(self) -> Refused:
