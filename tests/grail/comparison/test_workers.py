@@ -52,8 +52,9 @@ assert not uses_workers(pool)
 
 pool = deploy()
 assert uses_workers(pool)
-settings.DISCOUNT = Fraction(1, 2)  # a worker imports the file's value
-assert not uses_workers(deploy())
+settings.DISCOUNT = Fraction(1, 2)  # the file has another value
+assert not uses_workers(pool)
+assert uses_workers(deploy())
 
 def charge(amount):
     return amount // 20
@@ -61,17 +62,71 @@ def charge(amount):
 assert not uses_workers(pool)
 """
 
+EDITS = """
+import importlib, pathlib
+import joblib, grail, policy
 
-def test_workers_play_only_with_the_deployed_rules(tmp_path):
-    (tmp_path / "study.py").write_text(STUDY)
-    (tmp_path / "settings.py").write_text("import fractions\nDISCOUNT = fractions.Fraction(1)")
+alice = grail.simulate().wallet("alice")
+a, b = (alice.issue(10**12, name).token for name in "AB")
+pool = alice.deploy(grail.Pool(asset_a=a, asset_b=b, fee=30), a=10**10, b=10**10)
+
+def compare(hook):
+    results = []
+    for workers in (2, 1):
+        with joblib.parallel_config(n_jobs=workers):
+            results.append(grail.compare([pool], grail.random_walk(2), runs=3, on_step=hook))
+    assert results[0] == results[1]
+    return results[0]
+
+def edit(name, old, new):
+    file = pathlib.Path(name)
+    file.write_text(file.read_text().replace(old, new))
+
+first = compare(policy.set_fee)
+edit("policy.py", "FEE = 5", "FEE = 900")
+assert compare(policy.set_fee) == first, "saved, but not reloaded"
+importlib.reload(policy)
+assert compare(policy.set_fee) != first
+policy.FEE = 5
+assert compare(policy.set_fee) == first
+
+assert compare(policy.import_fee) == first
+edit("late.py", "5", "900")
+importlib.reload(importlib.import_module("late"))
+assert compare(policy.import_fee) != first
+"""
+
+POLICY = """
+FEE = 5
+
+def set_fee(sim, app, price):
+    sim.set(app, fee=FEE)
+
+def import_fee(sim, app, price):
+    import late
+    sim.set(app, fee=late.FEE)
+"""
+
+
+def run_script(folder, script, **modules):
+    for name, source in {"study": script, **modules}.items():
+        (folder / f"{name}.py").write_text(source)
     process = subprocess.run(
         [sys.executable, "study.py"],
-        cwd=tmp_path,
+        cwd=folder,
         capture_output=True,
         text=True,
         timeout=180,
         check=False,
     )
     assert process.returncode == 0, process.stderr
-    assert "RulesWarning" not in process.stderr
+    return process.stderr
+
+
+def test_workers_play_only_with_the_deployed_rules(tmp_path):
+    settings = "import fractions\nDISCOUNT = fractions.Fraction(1)"
+    assert "RulesWarning" not in run_script(tmp_path, STUDY, settings=settings)
+
+
+def test_workers_run_the_code_that_this_process_has_now(tmp_path):
+    assert "in this process" not in run_script(tmp_path, EDITS, policy=POLICY, late="FEE = 5")
