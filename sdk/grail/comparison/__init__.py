@@ -1,1 +1,1 @@
-"""`grail.compare()`: plays one market on several exchanges in a simulation, and measures them."""
+"""What goes into a market, and what comes out: prices, traders, estimates and plots."""

@@ -8,7 +8,7 @@ import pytest
 
 import grail
 from grail import U64, Call, Owner, Token, action
-from grail.comparison.measures.backtest import Backtest
+from grail.studies.measures.backtest import Backtest
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 

@@ -4,7 +4,7 @@ import pytest
 
 import grail
 from grail import U64, Call, Owner, Token, action
-from grail.comparison.measures.backtest import Backtest
+from grail.studies.measures.backtest import Backtest
 
 X = 10**10
 PRICES = [1, 1.05, 0.97, 1.03]

@@ -11,10 +11,10 @@ from typing import NamedTuple
 from grail.client.exchanges.declarations import FeeUnits, StatedFee
 from grail.client.exchanges.market import ROUNDING_UNITS, Fill
 from grail.comparison.market import Traders
-from grail.comparison.measures import fees
-from grail.comparison.measures.dilution import Dilution
-from grail.comparison.measures.holdings import describe_other_holdings
-from grail.comparison.measures.step_hook import OnStep, StepHook
+from grail.studies.measures import fees
+from grail.studies.measures.dilution import Dilution
+from grail.studies.measures.holdings import describe_other_holdings
+from grail.studies.measures.step_hook import OnStep, StepHook
 from grail.comparison.plots import DEPTH_RANGE
 from grail.comparison.results import MEASURES, Columns
 from grail.errors import InvalidInput

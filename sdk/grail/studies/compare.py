@@ -14,18 +14,18 @@ from grail.calls.user_warnings import warn
 from grail.client.exchanges.market import Quotes, list_trading_pairs
 from grail.client.prices.trades import takes_prices
 from grail.comparison.market import Traders, Walk, random_walk, resolve_seed
-from grail.comparison.measures.backtest import (
+from grail.studies.measures.backtest import (
     Backtest,
     BacktestRun,
     ExchangeSetup,
     Played,
     choose_sample_steps,
 )
-from grail.comparison.measures.step_hook import OnStep, guard_hook
+from grail.studies.measures.step_hook import OnStep, guard_hook
 from grail.comparison.prices import read_relative_prices
 from grail.comparison.results import Comparison
 from grail.comparison.runs import Comparisons
-from grail.comparison.workers import run_in_parallel
+from grail.studies.workers import run_in_parallel
 from grail.display.amounts import PriceScale
 from grail.display.progress import showing
 from grail.errors import InvalidInput

@@ -14,7 +14,7 @@ from reference_models.amm_models import Accounts, Product, Ranges, best_profit
 
 import grail
 from grail import U64, Call, Token, action
-from grail.comparison.measures.backtest import FEE_MEASURES, Backtest
+from grail.studies.measures.backtest import FEE_MEASURES, Backtest
 from grail.market.agents import Agents
 
 
@@ -149,8 +149,8 @@ def judged(kind, seed, *, stated, steps=12):
 
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        patch.setattr("grail.comparison.compare.Backtest", Watched)
-        patch.setattr("grail.comparison.measures.backtest.Agents", WatchedAgents)
+        patch.setattr("grail.studies.compare.Backtest", Watched)
+        patch.setattr("grail.studies.measures.backtest.Agents", WatchedAgents)
         [found] = grail.compare([app], walk, traders=traders).measured.values()
     true, warned = books[0].figures(), " ".join(str(each.message) for each in said)
     assert found["result"][-1] == pytest.approx(float(true["result"]), abs=1e-14)
