@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime
+from itertools import groupby
 from typing import Any, NamedTuple
 
 from grail.comparison import cells
@@ -27,6 +28,38 @@ _COUNTERS = (
 )
 """Names of the columns that order a chain's events, from the coarsest to the finest."""
 
+_ID_WORDS = {
+    "id",
+    "ids",
+    "seq",
+    "seqno",
+    "sequence",
+    "nonce",
+    "number",
+    "no",
+    "nr",
+    "index",
+    "round",
+}
+"""Words in the names of numbers that are not Unix times, however large they are."""
+
+_TOKEN_WORDS = {
+    "symbol",
+    "ticker",
+    "pair",
+    "token",
+    "coin",
+    "asset",
+    "market",
+    "pool",
+    "instrument",
+}
+_TOKEN_WORDS |= {"name", "currency", "product"}
+"""Words in the name of a column that tells whose price a row has."""
+
+MAX_TIE_RATIO = 1.1
+"""Rows of one time whose prices differ more are taken for different tokens."""
+
 _HOUR = re.compile(r"(?i)\d\d?:\d\d(:\d\d(\.\d+)?)?( ?[AP]M)?")
 
 
@@ -38,10 +71,15 @@ class RowOrder(NamedTuple):
     guess: str = ""
 
 
+def is_ordering_name(name: str) -> bool:
+    """Whether this is the name of times, or of a counter of a chain's events."""
+    return bool(TIME_NAME.search(name)) or any(_has_name(name, pattern) for pattern in _COUNTERS)
+
+
 def is_ordering_column(table: Table, index: int) -> bool:
     """Whether a column has times or counts blocks, so that it has no prices."""
     name = table.names[index]
-    if TIME_NAME.search(name) or any(_has_name(name, pattern) for pattern in _COUNTERS):
+    if is_ordering_name(name):
         return True
     is_stamp_name = _STAMP_NAME.fullmatch(name) is not None
     return is_stamp_name and cells.are_unix_timestamps(cells.sample_column(table, index))
@@ -52,7 +90,8 @@ def sort_rows_by_time(
 ) -> RowOrder:
     """Order the rows that have `prices`. `order` is a direction, a column, or None.
 
-    A time that comes twice with one price counts once. Raises `InvalidInput`.
+    A time that comes twice with one price counts once, except in a log of trades. Raises
+    `InvalidInput`.
     """
     rows = list(prices)
     table = source.select_rows(rows)
@@ -69,8 +108,10 @@ def sort_rows_by_time(
     time_cells = [] if time_column is None else _read_time_cells(table, time_column)
     if step:
         found = _keep_order(range(len(rows))[::step], time_cells[::step])
-    elif time_cells:
+    elif time_column is not None:
         found = _sort_by_time_cells(table, time_cells, counters, list(prices.values()))
+        if order is not None:
+            found = _correct_times_of_ids(table, found, time_column, others)
     elif counters and any(_has_name(table.names[index], _COUNTERS[0]) for index in others):
         found = RowOrder(_argsort(list(zip(*counters, strict=True))))
     else:
@@ -79,7 +120,28 @@ def sort_rows_by_time(
 
 
 def _has_name(name: str, pattern: re.Pattern[str]) -> bool:
-    return pattern.fullmatch(" ".join(split_words(name))) is not None
+    """Whether a name fits, or its last part, as that of `transaction.blockNumber`."""
+    parts = name, name.rpartition(".")[2]
+    return any(pattern.fullmatch(" ".join(split_words(part))) for part in parts)
+
+
+def _correct_times_of_ids(
+    table: Table, by_column: RowOrder, index: int, others: Sequence[int]
+) -> RowOrder:
+    """If the column of `order=` only numbers the rows, take their times from another, or none."""
+    name = table.names[index]
+    if TIME_NAME.search(name) or not cells.parse_counters(table.read_column(index)):
+        return by_column
+    dated = RowOrder(by_column.rows)
+    if (other := _find_time_column(table, [n for n in others if n != index], None)) is not None:
+        time_cells = _read_time_cells(table, other)
+        dated = _keep_order(by_column.rows, [time_cells[row] for row in by_column.rows])
+    if is_ordering_name(name) or not _ID_WORDS.isdisjoint(split_words(name)):
+        return dated if dated.times else dated._replace(guess=dated.guess or by_column.guess)
+    # With any other name, the numbers are ids if the rows' own dates are years away from them.
+    if dated.times and by_column.times and dated.times[0] != dated.times[-1]:
+        return dated if abs(dated.times[0] - by_column.times[0]).days > 365 else by_column
+    return by_column
 
 
 def _find_time_column(table: Table, indices: Sequence[int], order: object) -> int | None:
@@ -156,18 +218,20 @@ def _sort_by_time_cells(
 
     def sort_and_deduplicate(times: Sequence[Any]) -> list[int]:
         keys = list(zip(times, *counters, strict=True)) if counters else times
-        first, *later = _argsort(keys)
-        rows = [first]
-        for row in later:
-            if keys[row] != keys[rows[-1]]:
-                rows.append(row)
-            elif prices[row] != prices[rows[-1]]:
-                places = " and ".join(map(table.locate, sorted((rows[-1], row))))
-                raise InvalidInput(
-                    f"{places} have the same time, and different prices",
-                    hint=f"keep the rows of one token; to use every row, write {_ORDER_HINT}",
-                )
-        return rows
+        rows = _argsort(keys)
+        ties = [[*group] for _, group in groupby(rows, keys.__getitem__)]
+        conflicts = [tie for tie in ties if len({prices[row] for row in tie}) > 1]
+        if not conflicts:
+            return [tie[0] for tie in ties]
+        if _is_monotonic(rows) and _are_trades(table, ties, prices):
+            return rows
+        first, *later = conflicts[0]
+        second = next(row for row in later if prices[row] != prices[first])
+        places = " and ".join(map(table.locate, sorted((first, second))))
+        raise InvalidInput(
+            f"{places} have the same time, and different prices",
+            hint=f"keep the rows of one token; to use every row, write {_ORDER_HINT}",
+        )
 
     readings = cells.parse_time_candidates(time_cells)
     if not readings:
@@ -191,6 +255,20 @@ def _sort_by_time_cells(
             hint=f"write the dates as 2024-01-31, or write {_ORDER_HINT}",
         )
     return RowOrder(rows, None if other_orders else [readings[0][row] for row in rows])
+
+
+def _are_trades(table: Table, ties: Sequence[Sequence[int]], prices: Sequence[float]) -> bool:
+    """Whether these groups of rows with equal times are trades of one pair, and not many pairs."""
+    if len({len(tie) for tie in ties}) == 1:  # each time has a row for each token
+        return False
+    for index, name in enumerate(table.names):
+        words = split_words(name)
+        if words and words[-1] in _TOKEN_WORDS:
+            column = table.read_column(index)
+            if any(column[row] != column[tie[0]] for tie in ties for row in tie):
+                return False
+    groups = ([prices[row] for row in tie] for tie in ties)
+    return all(max(group) <= MAX_TIE_RATIO * min(group) for group in groups)
 
 
 def _make_date_error(table: Table, time_cells: Sequence[Any]) -> InvalidInput:
