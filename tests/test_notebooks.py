@@ -26,12 +26,13 @@ AMM = FOLDER / "04_your_own_amm.ipynb"
 
 V3 = FOLDER / "06_uniswap_v3.ipynb"
 MARKET = FOLDER / "07_a_market.ipynb"
-"""These two have only a simulation, and so no keys that they could show."""
+STUDY = FOLDER / "08_a_risk_study.ipynb"
+"""These have only a simulation, and so no keys that they could show."""
 
-NOTEBOOKS = sorted({*FOLDER.glob("*.ipynb")} - {AMM, V3, MARKET})
+NOTEBOOKS = sorted({*FOLDER.glob("*.ipynb")} - {AMM, V3, MARKET, STUDY})
 
 
-@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3, MARKET], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3, MARKET, STUDY], ids=lambda path: path.stem)
 def test_outputs_are_there_and_tell_nothing_of_the_machine(path: Path) -> None:
     book = json.loads(path.read_text())
     cells = [cell for cell in book["cells"] if cell["cell_type"] == "code"]
@@ -43,7 +44,7 @@ def test_outputs_are_there_and_tell_nothing_of_the_machine(path: Path) -> None:
         assert "<script" not in shown
 
 
-@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3, MARKET], ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*NOTEBOOKS, AMM, V3, MARKET, STUDY], ids=lambda path: path.stem)
 def test_stored_pictures_need_no_inline_svg(path: Path) -> None:
     assert not has_inline_pictures(json.loads(path.read_text())), "run `make notebooks`"
 
@@ -72,7 +73,7 @@ class Run:
         kept = folder / "kept"
         book = await executed(path, folder, kept)
         secrets = []
-        if path not in (V3, MARKET):
+        if path not in (V3, MARKET, STUDY):
             secrets = secrets_in(kept)
             shutil.rmtree(kept)
         outputs, errors = dict[str, str](), list[str]()
@@ -230,6 +231,13 @@ def test_market(tmp_path: Path) -> None:
     run = asyncio.run(Run.of(MARKET, tmp_path))
     assert not run.errors
     assert_holds(MARKET, run)
+
+
+@pytest.mark.docs
+def test_risk_study(tmp_path: Path) -> None:
+    run = asyncio.run(Run.of(STUDY, tmp_path))
+    assert not run.errors
+    assert_holds(STUDY, run)
 
 
 def amm_with(trades: int, folder: Path) -> Run:

@@ -53,6 +53,7 @@ TREES = {
         "Trade": [
             "how-to/exchanges",
             "how-to/run-a-market",
+            "how-to/study-risk",
             "how-to/compare-exchanges",
             "how-to/orders",
             "how-to/multi-app-transactions",

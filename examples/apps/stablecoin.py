@@ -121,6 +121,16 @@ class Stable(grail.PooledApp):
         tx.pay_out(self.btc, sats, out_of=loan)
         return repaid, sats
 
+    @grail.metric(claim=True)
+    def _collateral_claim(self, loan: Loan, price: Quote) -> Collateral:
+        """What closing pays. An owner would abandon a loan that is worth less than its debt."""
+        return loan.holds(self.btc) if price.of(loan.holds(self.btc)) >= loan.debt else 0
+
+    @grail.metric(claim=True)
+    def _debt_claim(self, loan: Loan, price: Quote) -> DebtChange:
+        """What closing costs, as a negative amount."""
+        return -loan.debt if self._collateral_claim(loan, price) else 0
+
     @invariant
     def shares_keep_their_worth(self, step: Step) -> bool:
         """Each coin is a debt within the ceiling, and all collateral lies in loans."""

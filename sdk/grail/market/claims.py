@@ -7,9 +7,12 @@ that collateral as the wallet's loss, and as the app's gain.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
+from copy import copy
 from itertools import chain
 
+from grail.client.metrics.specs import Subject
 from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
+from grail.market.declared_claims import list_claim_specs, takes_shares
 from grail.market.valuation import Holdings, add_holdings
 from grail.simulation.engine.changes import Effect
 from grail.simulation.engine.plans import Plan
@@ -27,10 +30,17 @@ def _iter_recorded_numbers(call: Plan) -> Iterator[int]:
             yield from value or ()
 
 
-def _iter_stored_numbers(state: AppState) -> Iterator[int]:
-    yield from state.pool.fields
+def _iter_undeclared_numbers(state: AppState) -> Iterator[int]:
+    """Yield an app's stored numbers, except in the coins and maps that its claims describe."""
+    specs = list_claim_specs(state)
+    if not specs:
+        yield from state.pool.fields
+    declared_kinds = {spec.kind for spec in specs}
     for position in state.coins.values():
-        yield from position.coin.fields
+        if position.coin.kind not in declared_kinds:
+            yield from position.coin.fields
+    if any(not spec.kind and Subject.OWNER in spec.roles.values() for spec in specs):
+        return
     for entries in state.maps:
         for key, value in entries.items():
             yield from key
@@ -38,7 +48,7 @@ def _iter_stored_numbers(state: AppState) -> Iterator[int]:
 
 
 class Claims:
-    """Finds claims in the apps that have moved tokens during a run.
+    """Finds undeclared claims: in the apps that have moved tokens in a run, or declare others.
 
     A wallet has a claim in each of these cases:
 
@@ -46,7 +56,8 @@ class Claims:
     - The wallet holds the app's shares, at one of these times.
     - The wallet has paid into the app without such a record, and has not got everything back.
 
-    Only the last case applies to `valued_apps`, whose positions the market can value.
+    Only the last case applies to `valued_apps`, whose positions the market can value. It
+    does not apply to an app that declares claims.
     """
 
     def __init__(self, valued_apps: Collection[bytes], priced_tokens: Collection[int]) -> None:
@@ -56,16 +67,30 @@ class Claims:
         self._earlier_claimants = dict[bytes, set[int]]()
         self._unrecorded_flows = dict[tuple[bytes, int], Holdings]()
 
+    def copy(self) -> Claims:
+        """Return an object that later transactions do not change."""
+        clone = copy(self)
+        clone._active_apps = dict(self._active_apps)  # noqa: SLF001 -- the same class
+        clone._earlier_claimants = dict(self._earlier_claimants)  # noqa: SLF001
+        clone._unrecorded_flows = dict(self._unrecorded_flows)  # noqa: SLF001
+        return clone
+
+    @staticmethod
+    def is_declared(world: World, app: bytes) -> bool:
+        """Whether an app has a metric with `claim=True`."""
+        return app in world.apps and bool(list_claim_specs(world.apps[app]))
+
     def note_start(self, world: World) -> None:
         """Remember the claims with which a run starts, since a liquidation may end one."""
         for key, state in world.apps.items():
             if key not in self._valued_apps:
                 claimants = self._find_claimants(world, state)
-                self._earlier_claimants.setdefault(key, set()).update(claimants)
+                self._earlier_claimants[key] = claimants | self._earlier_claimants.get(key, set())
 
     def _find_claimants(self, world: World, state: AppState) -> set[int]:
-        claimants = set(world.balances).intersection(_iter_stored_numbers(state))
-        if (shares := state.tokens[0]) not in self._priced_tokens:
+        claimants = set(world.balances).intersection(_iter_undeclared_numbers(state))
+        shares = state.share_token
+        if not (shares in self._priced_tokens or any(map(takes_shares, list_claim_specs(state)))):
             claimants.update(owner for owner, held in world.balances.items() if held.get(shares))
         return claimants
 
@@ -101,10 +126,11 @@ class Claims:
         """Return the owners who have a claim of unknown worth, by app."""
         claims = {
             key: self._find_claimants(world, state) | self._earlier_claimants.get(key, set())
-            for key in self._active_apps
-            if (state := world.apps.get(key)) is not None
+            for key, state in world.apps.items()
+            if key not in self._valued_apps
+            if key in self._active_apps or self.is_declared(world, key)
         }
         for (key, owner), flows in self._unrecorded_flows.items():
-            if key in world.apps and min(flows.values()) < 0:
+            if key in world.apps and min(flows.values()) < 0 and not self.is_declared(world, key):
                 claims.setdefault(key, set()).add(owner)
         return claims

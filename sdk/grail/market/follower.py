@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from grail.apps.pool.quotes import MAX_AMOUNT
@@ -32,23 +32,23 @@ class Follower:
     """Searches on a root of the price: within a range, its change is proportional to the amount."""
 
     def __init__(self) -> None:
-        self._depth = 0.0  # the units that the last trade paid for each unit of the root
-        self._ranges = [FULL_RANGE]
+        self._cost = 0.0  # the units that the last trade paid for each unit of `_weigh_move`
+        self._ranges: Mapping[Range, int] = {FULL_RANGE: 1}
 
-    def set_ranges(self, ranges: Iterable[Range]) -> None:
-        """Learn which prices have liquidity."""
-        self._ranges = []
-        for low, high in sorted(ranges):
-            if self._ranges and low <= self._ranges[-1][1]:
-                last_low, last_high = self._ranges[-1]
-                self._ranges[-1] = last_low, max(high, last_high)
-            else:
-                self._ranges.append((low, high))
+    def set_ranges(self, ranges: Mapping[Range, int]) -> None:
+        """Learn the liquidity of each range of prices."""
+        self._ranges = ranges
 
-    def _compute_root(self, price: float, side: int) -> float:
-        """Return a root that rises with a side's payment. It skips the gaps, which earn no fee."""
-        exponent = 0.5 if side else -0.5
-        return sum(math.pow(min(max(price, low), high), exponent) for low, high in self._ranges)
+    def has_liquidity_at(self, price: float) -> bool:
+        """Whether a trade can end at this price."""
+        return any(low <= price <= high for low, high in self._ranges)
+
+    def _weigh_move(self, price: float, other: float, side: int) -> float:
+        """Return a number that is proportional to a side's payment for moving the price."""
+        return sum(
+            size * _measure_move(min(max(price, low), high), min(max(other, low), high), side)
+            for (low, high), size in self._ranges.items()
+        )
 
     def find_move(
         self,
@@ -59,15 +59,15 @@ class Follower:
     ) -> Move | None:
         """Return the trade from `price` to `target`, or the largest one that stops before it."""
         side = int(target > price)
-        start = self._compute_root(price, side)
-        goal = self._compute_root(target, side)
-        if goal <= start * (1 + 1e-13):
+        goal = self._weigh_move(price, target, side)
+        if goal <= 0 or math.isclose(price, target, rel_tol=2e-13):
             return None
+        max_miss = PRECISION * _measure_move(price, target, side)
         probe_size = _choose_probe_size(quotes, side, price)
-        amount = self._depth * (goal - start) if self._depth else probe_size
+        amount = self._cost * goal if self._cost else probe_size
         low = last_paid = 0
         high = MAX_AMOUNT
-        last_root = start
+        last_weight = 0.0
         best = None
         for _ in range(MAX_QUOTES):
             units = max(1, min(round(amount), MAX_AMOUNT))
@@ -78,28 +78,37 @@ class Follower:
                 high = units
                 amount = (low + high) / 2 if low else probe_size
             else:
-                root = self._compute_root(price_after, side)
-                depth = (fill.paid - last_paid) / (root - last_root) if root != last_root else 0
-                one_unit = 1.5 / depth if depth > 0 else 0
-                if abs(root - goal) <= max((goal - start) * PRECISION, one_unit):
-                    if fill.paid > MIN_PRECISE_UNITS and depth > 0:
-                        self._depth = depth
+                weight = self._weigh_move(price, price_after, side)
+                gain = weight - last_weight
+                cost = (fill.paid - last_paid) / gain if gain else 0
+                missing_weight = self._weigh_move(price_after, target, side)
+                is_near = abs(_measure_move(price_after, target, side)) <= max_miss
+                is_near &= abs(missing_weight) <= PRECISION * goal
+                if is_near or (cost > 0 and abs(missing_weight) * cost <= 1.5):
+                    if fill.paid > MIN_PRECISE_UNITS:
+                        self._cost = fill.paid / weight
                     return Move(side, fill, price_after, has_arrived=True)
-                if root < goal:
+                if missing_weight > 0:
                     low = fill.paid
                     best = Move(side, fill, price_after, has_arrived=False)
                     if fill.paid < fill.offered:  # the liquidity ends before the price
                         break
                 else:
                     high = fill.paid
-                amount = fill.paid + depth * (goal - root)
+                amount = fill.paid + cost * missing_weight
                 last_paid = fill.paid
-                last_root = root
+                last_weight = weight
                 if not low < amount < high:
                     amount = min((low + high) / 2, 8 * units)
             if high - low <= 1:
                 break
         return best
+
+
+def _measure_move(price: float, other: float, side: int) -> float:
+    """Return the change of the root that rises with a side's payment."""
+    exponent = 0.5 if side else -0.5
+    return math.pow(other, exponent) - math.pow(price, exponent)
 
 
 def _choose_probe_size(quotes: Quotes, side: int, price: float) -> int:

@@ -28,7 +28,6 @@ class AgentWallets:
         self._backed_tokens = {token for token in tokens if find_issuer(world, token) is not None}
         self._minted = dict[tuple[Role, int], int]()
         self.owners = dict[Role, int]()
-        self.open(world)
 
     def open(self, world: World) -> None:
         """Create the wallets unless they exist, as after a revert. No block passes."""

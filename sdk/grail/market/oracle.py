@@ -5,12 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 from decimal import Decimal
+from fractions import Fraction
 from typing import Any, Protocol
 
+from grail.client.prices.declarations import Pair
 from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
-from grail.user_input.amount_parser import make_price_scale
+from grail.simulation.apps import get_deployed_app
+from grail.simulation.engine.arguments import SimulatedReader
+from grail.simulation.engine.prices import SimulatedPrices
+from grail.simulation.engine.world import Deployed
+from grail.simulation.wallet import SimulatedWallet
+from grail.user_input.amount_parser import MAX_PRICE_ROUNDING, make_price_scale
 from grail.wallet.names import Labels
+
+_MIN_EXACT_VALUE = int(1 / MAX_PRICE_ROUNDING)
+"""From this stored price on, `set_price` accepts any rounding."""
 
 
 class OracleWallet(Protocol):
@@ -57,9 +67,58 @@ class OracleFeed:
     def publish(self, price: float) -> None:
         """Set the price in all connected apps."""
         for app, is_inverse in self._subscribers:
-            self._wallet.set_price(app, self._format_price(price, is_inverse=is_inverse))
+            self._set_price(app, price, is_inverse=is_inverse)
+
+    def _set_price(self, app: Any, price: float, *, is_inverse: bool) -> None:
+        self._wallet.set_price(app, self._format_price(price, is_inverse=is_inverse))
+
+    def _round_price(self, price: float, *, is_inverse: bool) -> Decimal:
+        """Return a price in whole tokens, with the digits that the oracle publishes."""
+        number = self._scales[is_inverse].convert(1 / price if is_inverse else price)
+        return Decimal(f"{number:.12g}")
 
     def _format_price(self, price: float, *, is_inverse: bool) -> str:
-        scale = self._scales[is_inverse]
-        number = scale.convert(1 / price if is_inverse else price)
-        return f"{Decimal(f'{number:.12g}'):f} {scale.symbol}"
+        number = self._round_price(price, is_inverse=is_inverse)
+        return f"{number:f} {self._scales[is_inverse].symbol}"
+
+
+class SimulatedOracleFeed(OracleFeed):
+    """Replaces only the number of a price that `connect` has set, without parsing a string."""
+
+    def __init__(self, wallet: SimulatedWallet, pair: tuple[Denomination, Denomination]) -> None:
+        super().__init__(wallet, wallet.simulation.world.labels, pair)
+        self._sim = wallet.simulation
+        self._tokens = [self._sim.token(token.name) for token in pair]
+        self._stored_units = [
+            Fraction(scale.fine_quote.scale, scale.base.scale) for scale in self._scales
+        ]
+        self._targets = dict[tuple[int, bool], tuple[Deployed, set[Pair]]]()
+
+    def connect(self, apps: Iterable[Any], price: float) -> None:
+        """See `OracleFeed`."""
+        super().connect(apps, price)
+        self._targets = {}
+        for app, is_inverse in self._subscribers:
+            deployed = get_deployed_app(self._wallet, app)
+            feed = SimulatedReader(self._sim.world, deployed).prices
+            tokens = self._tokens[::-1] if is_inverse else self._tokens
+            pairs = {pair for pair in feed.list_pairs() if [*map(feed.get_token, pair)] == tokens}
+            self._targets[id(app), is_inverse] = deployed, pairs
+
+    def _set_price(self, app: Any, price: float, *, is_inverse: bool) -> None:
+        world = self._sim.world
+        deployed, pairs = self._targets[id(app), is_inverse]
+        number = Fraction(self._round_price(price, is_inverse=is_inverse))
+        value = round(number * self._stored_units[is_inverse])
+        state = world.state_of(deployed)
+        log = SimulatedPrices(world, deployed)
+        standing = log.read_standing()
+        own = [each for each in standing if each.pair in pairs]
+        is_still_oracle = len(own) == len(pairs) and all(
+            each.wallet == self._wallet.name and each.key in state.pool.fields for each in own
+        )
+        if not (is_still_oracle and _MIN_EXACT_VALUE <= value < 1 << 64):
+            super()._set_price(app, price, is_inverse=is_inverse)  # it checks all, and may raise
+            return
+        prices = [each._replace(value=value) if each in own else each for each in standing]
+        log.append(len(state.log), prices)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from grail.display.amounts import BTC, PriceScale
 from grail.simulation.engine.world import SATS_NUMBER
@@ -45,7 +45,7 @@ class Valuation:
 
     def at(self, price: float) -> Valuation:
         """Return the valuation at another price."""
-        return replace(self, price=price)
+        return Valuation(self.tokens, self.zkbtc, self.scale, price, self.btc_price)
 
     @property
     def whole_price(self) -> float:

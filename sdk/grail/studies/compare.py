@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import random
-from array import array
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -13,7 +11,16 @@ from typing import Any, overload
 from grail.calls.user_warnings import warn
 from grail.client.exchanges.market import Quotes, list_trading_pairs
 from grail.client.prices.trades import takes_prices
-from grail.comparison.market import Traders, Walk, random_walk, resolve_seed
+from grail.comparison.market import Traders, random_walk, reseed_traders, resolve_seed
+from grail.comparison.results import Comparison
+from grail.comparison.runs import Comparisons
+from grail.display.amounts import PriceScale
+from grail.display.progress import showing
+from grail.errors import InvalidInput
+from grail.market import inputs
+from grail.market.listing import normalize_rejection
+from grail.market.venue import copy_without_history
+from grail.simulation.reading.markets import get_builtin_pool_state, get_exchange_state
 from grail.studies.measures.backtest import (
     Backtest,
     BacktestRun,
@@ -22,19 +29,8 @@ from grail.studies.measures.backtest import (
     choose_sample_steps,
 )
 from grail.studies.measures.step_hook import OnStep, guard_hook
-from grail.comparison.prices import read_relative_prices
-from grail.comparison.results import Comparison
-from grail.comparison.runs import Comparisons
+from grail.studies.paths import PricePaths, validate_runs
 from grail.studies.workers import run_in_parallel
-from grail.display.amounts import PriceScale
-from grail.display.progress import showing
-from grail.errors import InvalidInput
-from grail.market import inputs
-from grail.market.listing import normalize_rejection
-from grail.market.venue import copy_without_history
-from grail.simulation.reading.markets import get_builtin_pool_state, get_exchange_state
-from grail.user_input.callbacks import check_accepts_arguments
-from grail.user_input.quantities import whole
 from grail.user_input.short_repr import as_given
 
 SAMPLES = 50
@@ -42,8 +38,6 @@ SAMPLES = 50
 
 SAMPLES_OF_RUNS = 20
 """Each of many runs keeps its measures of about so many steps."""
-
-MAX_RUNS = 10_000
 
 Exchanges = Iterable[object] | Mapping[str, object]
 
@@ -113,15 +107,11 @@ def compare(
             f"traders: got {as_given(traders)}, expected grail.Traders or None",
             hint="write traders=grail.Traders(per_step=5)",
         )
-    if runs is not None and not 2 <= (runs := whole(runs, "runs")) <= MAX_RUNS:
-        raise InvalidInput(
-            f"runs: got {runs:,}, expected 2 to {MAX_RUNS:,}", hint="for a single run, omit runs="
-        )
-    prices = random_walk() if prices is None else prices
+    if runs is not None:
+        runs = validate_runs(runs, "for a single run, omit runs=")
     seed = resolve_seed(seed)
-    price_factory = _make_price_factory(prices, seed)
-    first_prices = prices if price_factory is None else price_factory(0)
-    series = read_relative_prices(first_prices, column, order)
+    paths = PricePaths(random_walk() if prices is None else prices, seed, column, order)
+    series = paths.generate(0)
     apps = inputs.index_exchanges_by_name(exchanges)
     entries, names = _build_exchange_entries(apps, token)
     if on_step is None:
@@ -129,10 +119,13 @@ def compare(
     denominations = next(iter(entries.values())).world.labels.denominations.select(names)
     steps = len(series.path) - 1
     sampled_steps = choose_sample_steps(steps, SAMPLES if runs is None else SAMPLES_OF_RUNS)
-    game = _Game(entries, traders or Traders(per_step=0), seed, sampled_steps, on_step)
+    originals = [*map(inputs.get_simulation, apps.values())]
+    study_run = originals[0].study_run
+    progress = progress and study_run is None
+    traders = reseed_traders(traders or Traders(per_step=0), study_run)
+    game = _Game(entries, traders, seed, sampled_steps, on_step)
     local_game = game
     if on_step is not None:
-        originals = [app._simulation for app in apps.values()]  # noqa: SLF001 -- an app's public names are its methods
         local_game = replace(game, on_step=guard_hook(on_step, originals))
     if runs is None:
         with showing("compare", len(entries) * len(sampled_steps), shown=progress) as advance:
@@ -147,26 +140,25 @@ def compare(
             denominations=denominations,
             notes=_list_notes(entries, [results]),
         )
-    if price_factory is None and not game.traders.per_step:
+    if paths.fixed is not None and not game.traders.per_step:
         raise InvalidInput(
             "all runs would be the same: the prices are fixed, and there are no traders",
             hint="pass prices=grail.random_walk(...), "
             "or a function that generates prices from a seed",
         )
-    path = series.path if price_factory is None else partial(_path, price_factory, column, order)
-    paths = _generate_price_paths(path, runs, progress) if callable(prices) else [path] * runs
+    tasks = enumerate(each.path for each in paths.iter_runs(runs))
     all_results = []
     with showing("compare", runs, shown=progress) as advance:
         advance("runs")
         if on_step is not None:  # a worker cannot see whether the hook uses the wrong simulation
-            all_results.append(local_game.run(0, paths[0]))
+            all_results.append(local_game.run(*next(tasks)))
             advance("runs")
-        tasks = [*enumerate(paths)][len(all_results) :]
         for result in run_in_parallel("compare", game.run, tasks):
             all_results.append(result)
             if len(all_results) < runs:
                 advance("runs")
-    about = "" if price_factory else f"{series.about or 'as given'}; the same in all runs"
+    paths.warn_of_repeats()
+    about = "" if paths.fixed is None else f"{series.about or 'as given'}; the same in all runs"
     columns = {name: [result[name].columns for result in all_results] for name in entries}
     return Comparisons(
         columns,
@@ -179,54 +171,6 @@ def compare(
     )
 
 
-def _derive_run_seed(base_seed: Any, seed: Any, run: int) -> Any:
-    """The seed of a run's walk or traders. The first run of the seed 0 keeps their own."""
-    return base_seed if (f"{seed}", run) == ("0", 0) else f"{base_seed}, seed {seed}, run {run}"
-
-
-def _make_price_factory(prices: Any, seed: Any) -> Callable[[int], Any] | None:
-    """The function that makes the prices of each run. None for fixed prices, or an edited walk."""
-    if isinstance(prices, Walk) and prices == random_walk(**prices.given):
-        return partial(_walk, prices.given, seed)
-    if not callable(prices):
-        return None
-    check_accepts_arguments(prices, "prices", "seed")
-    return partial(_call_price_function, prices, seed)
-
-
-def _walk(arguments: Mapping[str, Any], seed: Any, run: int) -> list[float]:
-    return [*random_walk(**{**arguments, "seed": _derive_run_seed(arguments["seed"], seed, run)})]
-
-
-def _call_price_function(function: Callable[[int], Any], seed: Any, run: int) -> Any:
-    first_seed = random.Random(f"runs {seed}").getrandbits(31)  # noqa: S311 -- no secret
-    return function(first_seed + run)
-
-
-def _path(
-    price_factory: Callable[[int], Any], column: Any, order: Any, run: int
-) -> Sequence[float]:
-    return read_relative_prices(price_factory(run), column, order).path
-
-
-def _generate_price_paths(make_path: Any, runs: int, progress: bool) -> list[Any]:
-    """Call a user's function for each run here, in order. A worker would copy its generator."""
-    paths = []
-    with showing("compare", runs, shown=progress) as advance:
-        for run in range(runs):
-            advance("prices")
-            paths.append(array("d", make_path(run)))
-    if (distinct_count := len({hash(path.tobytes()) for path in paths})) < runs:
-        warn(
-            UserWarning(
-                f"{runs - distinct_count:,} of {runs:,} runs have the same prices as an earlier "
-                "one, so the intervals may be too narrow: "
-                "generate the prices from the seed that your function gets"
-            )
-        )
-    return paths
-
-
 @dataclass(frozen=True)
 class _Game:
     """All that a worker needs to play a run."""
@@ -237,9 +181,8 @@ class _Game:
     sampled: Sequence[int]
     on_step: OnStep | None
 
-    def run(self, run: int, paths: Sequence[float] | Callable[[int], Any]) -> dict[str, Played]:
+    def run(self, run: int, path: Sequence[float]) -> dict[str, Played]:
         """Play one of many runs, and keep only its sampled steps."""
-        path = paths(run) if callable(paths) else paths
         if len(path) != self.sampled[-1] + 1:
             raise InvalidInput(
                 f"run {run} has {len(path):,} prices, expected {self.sampled[-1] + 1:,} as in run 0"
@@ -251,7 +194,7 @@ class _Game:
     ) -> dict[str, Played]:
         """Play a run on each exchange. With `advance`, all steps are kept."""
         results = {}
-        traders = replace(self.traders, seed=_derive_run_seed(self.traders.seed, self.seed, run))
+        traders = reseed_traders(self.traders, (self.seed, run))
         for name, entry in self.entries.items():
             report = None if advance is None else partial(advance, name)
             backtest = Backtest(entry, self.on_step)
@@ -321,7 +264,7 @@ def _build_exchange_entries(
     value = reserves[first_base] * market_price + reserves[1 - first_base]
     entries = {}
     for name, pool in pools.items():
-        sim = apps[name]._simulation  # noqa: SLF001 -- an app's public names are its methods
+        sim = inputs.get_simulation(apps[name])
         state = get_exchange_state(sim.world, pool.contract)
         is_builtin = get_builtin_pool_state(sim.world, state) is not None
         entries[name] = ExchangeSetup(
@@ -340,7 +283,7 @@ def _build_exchange_entries(
 def _reject_signed_prices(apps: Mapping[str, Any]) -> None:
     """An oracle that never follows the market would let the arbitrageur drain its exchange."""
     for name, app in apps.items():
-        state = get_exchange_state(app._simulation.world, app.contract)  # noqa: SLF001 -- an app's public names are its methods
+        state = get_exchange_state(inputs.get_simulation(app).world, app.contract)
         if takes_prices(list_trading_pairs(state.app.outline, name)):
             raise InvalidInput(
                 f"{name} trades at a signed price, which nothing here would update",

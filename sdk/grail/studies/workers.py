@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import pickle
+import secrets
 import sys
+import threading
 from collections.abc import Callable, Generator, Iterable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, TypeVar
 
 import cloudpickle
 
@@ -20,10 +22,14 @@ from grail.contract.execution.plain.edits import RulesWarning
 from grail.display import notebook
 from grail.runtime.code_origin import Origin, find_origin
 
+T = TypeVar("T")
 
-def run_in_parallel[T](
+MAX_LOADED_FUNCTIONS = 8
+
+
+def run_in_parallel(
     caller: str, play: Callable[..., T], tasks: Iterable[tuple[Any, ...]]
-) -> Generator[T]:
+) -> Generator[T, None, None]:
     """Yield `play(*task)` for each task in order, on all cores or as joblib is configured.
 
     joblib takes only a few tasks ahead of its workers, so `tasks` may generate large ones.
@@ -128,16 +134,29 @@ class _PortableFunction:
     @cached_property
     def _reduced(self) -> tuple[Any, ...]:
         try:
-            return _load_function, (_pickle_with_user_code(self._play),)
+            return _PickledFunction, (_pickle_with_user_code(self._play), secrets.token_bytes(16))
         except Exception as error:  # noqa: BLE001 -- pickling may run any code
             return _Decliner, (f"they cannot be pickled: {error}",)
 
 
-def _load_function(pickled: bytes) -> Callable[..., object]:
+@dataclass(frozen=True)
+class _PickledFunction:
+    """`nonce` keeps a worker from using what it has loaded for an earlier `run_in_parallel`."""
+
+    pickled: bytes
+    nonce: bytes
+
+    def __call__(self, *task: Any) -> object:
+        return _load_function(self, threading.get_ident())(*task)
+
+
+@lru_cache(MAX_LOADED_FUNCTIONS)
+def _load_function(function: _PickledFunction, _thread: int) -> Callable[..., object]:
+    """Load once for each thread of a worker: building the apps can take longer than a run."""
     caught: list[Warning] = []
     try:
         with redirect_warnings(caught.append):
-            play: Callable[..., object] = pickle.loads(pickled)  # noqa: S301 -- it is part of joblib's own pickle
+            play: Callable[..., object] = pickle.loads(function.pickled)  # noqa: S301 -- it is part of joblib's own pickle
     except Exception as error:  # noqa: BLE001 -- such as a library that only the parent has
         return _Decliner(f"a worker cannot load them: {error}")
     if any(isinstance(warning, RulesWarning) for warning in caught):

@@ -6,7 +6,8 @@ from collections import Counter
 from itertools import pairwise
 
 import pytest
-from scenarios.trading_town import DOLLARS, SATS, Town, list_filled
+from scenarios.trading_town import DOLLARS, SATS, Town, list_filled, sum_results
+from stablecoin import Stable
 from uniswap_v2 import Pair
 from uniswap_v3 import PoolV3
 
@@ -207,6 +208,16 @@ def test_a_declared_price_that_trades_contradict_is_rejected():
         grail.Market(pool, [1, 2])
 
 
+def compute_range_fees(position, path):
+    """Return the USD that a range with a fee of 0.05 % earns, by the whitepaper's formulas."""
+    low, high = position.prices
+    roots = [math.sqrt(min(max(price, low), high) / 100) for price in path]
+    factor = position.size * 0.0005 / 0.9995
+    cash = factor * sum(max(b - a, 0) for a, b in pairwise(roots))
+    coins = factor * sum(max(1 / b - 1 / a, 0) for a, b in pairwise(roots))
+    return (coins * path[-1] / 100 + cash) / 1e6
+
+
 def test_recorded_swaps_give_each_range_its_fees_also_across_gaps():
     town = Town()
     ranges = ("2 BTC", 95_300, 96_000), ("2 BTC", 95_600, 95_800), ("200_000 USD", 94_000, 94_800)
@@ -216,13 +227,8 @@ def test_recorded_swaps_give_each_range_its_fees_also_across_gaps():
     path.insert(0, 95_000.0)
     market = grail.Market({"v3": pool}, path, traders="recorded", fee_rate=0).run()
     for position in town.alice.liquidity(pool):
-        low, high = position.prices
-        roots = [math.sqrt(min(max(price, low), high) / 100) for price in path]
-        factor = position.size * 0.0005 / 0.9995
-        cash = factor * sum(max(b - a, 0) for a, b in pairwise(roots))
-        coins = factor * sum(max(1 / b - 1 / a, 0) for a, b in pairwise(roots))
         fees = market.positions[f"alice in v3 #{position.id}"]["fees"]
-        assert fees == pytest.approx((coins * path[-1] / 100 + cash) / 1e6, rel=0.002)
+        assert fees == pytest.approx(compute_range_fees(position, path), rel=0.002)
 
 
 def test_recorded_swaps_also_move_a_pool_without_ranges():
@@ -236,3 +242,51 @@ def test_recorded_ticks_are_not_replayed_as_prices(tmp_path):
     (file := tmp_path / "swaps.csv").write_text("block,tick\n1,200000\n2,200010\n3,199990\n")
     with pytest.raises(InvalidInput, match="tick"):
         grail.Market(Town().deploy_v2(), file, column="tick", traders="recorded")
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_replayed_pool_follows_the_price_beyond_its_ranges(seed):
+    town = Town()
+    ranges = [("2 BTC", 94_500, 95_500), ("1 BTC", 97_000, 98_000)][: 1 + seed % 2]
+    pool = town.deploy_v3(*ranges)
+    path = [95_000 * price for price in grail.random_walk(24, volatility=0.012, seed=seed)]
+    market = grail.Market({"v3": pool}, path, traders="recorded", fee_rate=seed // 2)
+    seen = []
+    market.on_step(lambda step: seen.append((step.price, town.alice.liquidity(pool)[0].price)))
+    market.run(12).run()
+    assert seen == [pytest.approx((price, price), rel=1e-5) for price in path[:-1]]
+    assert [*market.positions] == [f"alice in v3 #{n + 1}" for n in range(len(ranges))]
+    for position in town.alice.liquidity(pool):
+        fees = market.positions[f"alice in v3 #{position.id}"]["fees"]
+        assert fees == pytest.approx(compute_range_fees(position, path), rel=0.002)
+    assert sum_results(market) == pytest.approx(0, abs=1e-6)
+    assert not market.exchanges["v3"]["note"]
+
+
+def test_a_strategy_and_an_oracle_do_not_see_a_recorded_swap_before_it_happens(tmp_path):
+    (file := tmp_path / "swaps.csv").write_text("date,price\n2025-01-01,95\n2025-01-02,99\n")
+    town = Town()
+    coin = town.alice.deploy(
+        Stable(btc=town.btc, oracle=town.olga, least=1), name="DAI", decimals=6
+    )
+    town.sim.mint(coin, "950_000 DAI", to=town.alice)
+    pair = Pair(token0=town.btc, token1=coin, keeper=town.alice)
+    pool = town.alice.deploy(pair, amount0="1 BTC", amount1="95_000 DAI")
+    market = grail.Market(pool, file, traders="recorded", oracle=town.olga)
+    town.alice.transfer(coin, "9_000 DAI", "market-traders")
+    seen = []
+    market.on_step(lambda step: seen.append((step.price, step.time.day, *coin.metrics().values())))
+    market.run()
+    assert seen == [pytest.approx((95_000, 1, 95_000 * 10**6))]
+    assert [*coin.metrics().values()] == [99_000 * 10**6]
+
+
+def test_a_pool_that_cannot_follow_the_recorded_price_ends_the_run():
+    class Narrow(PoolV3):
+        def _add_liquidity(self, tx, position, liquidity, maximum):
+            tx.require(self.deposits[position].lower > 0, "too wide a range")
+            super()._add_liquidity(tx, position, liquidity, maximum)
+
+    pool = Town().deploy_v3(("1 BTC", 94_000, 96_000), app_class=Narrow)
+    with pytest.raises(InvalidInput, match="too wide a range"):
+        grail.Market(pool, [95, 99], traders="recorded").run()

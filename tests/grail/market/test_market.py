@@ -109,8 +109,8 @@ def test_an_interrupt_inside_a_transaction_loses_nothing_and_counts_nothing_twic
 @pytest.mark.parametrize(
     ("owner", "name"),
     [
-        (PositionBook, "store"),  # at the start of a run
-        (Accounts, "build_rows"),
+        (PositionBook, "copy"),  # at the start of a run
+        (Accounts, "issue_statement"),
         (Accounts, "pause"),  # at its end
         (random.Random, "lognormvariate"),  # while the traders choose their orders
     ],

@@ -14,8 +14,8 @@ from reference_models.amm_models import Accounts, Product, Ranges, best_profit
 
 import grail
 from grail import U64, Call, Token, action
-from grail.studies.measures.backtest import FEE_MEASURES, Backtest
 from grail.market.agents import Agents
+from grail.studies.measures.backtest import FEE_MEASURES, Backtest
 
 
 class Unstated(grail.PooledApp):

@@ -8,9 +8,9 @@ import pytest
 
 import grail
 from grail import U64, Call, Owner, Token, action
-from grail.studies.measures.backtest import Backtest
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
+from grail.studies.measures.backtest import Backtest
 
 X = 10**10
 WALK = grail.random_walk(8, volatility=0.02, seed=1)

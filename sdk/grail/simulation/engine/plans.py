@@ -65,6 +65,7 @@ class Plan:
     - `tokens`: those of `Coin.holds`, and before the sats any others of the call or its callees.
     - `gets`: what the sender gets, in the order of `tokens`; negative for what he pays.
     - `carrier`: the sats in `gets` that only carry one coin, which a receipt leaves out.
+    - `carrier_sats`: all sats in `gets` that carry coins and payments.
     - `others`: the payments to other owners, those for their escrows first.
     - `orders`: the escrows that the call settles.
     - `coins`: the guarded coins that the call leaves, by kind and serial number.
@@ -73,6 +74,7 @@ class Plan:
     """
 
     carrier = 0
+    carrier_sats = 0
     others: Sequence[Payment] = ()
     orders: Mapping[OutPoint, Order] = {}
     coins: Mapping[tuple[int, int], Position] = {}
@@ -275,7 +277,7 @@ class Plan:
         for run in (plan.tx for plan in plans):
             closed_coins += len(run.before) - len(run.after) + sum(run.collected.values())
             closed_coins -= run._deploys  # noqa: SLF001
-        gets[-1] += CARRIER * closed_coins
+        self.carrier_sats = CARRIER * closed_coins
         for plan, (owner, token, units) in [
             (call, payment) for call in plans for payment in call.payments()
         ]:
@@ -283,8 +285,9 @@ class Plan:
                 raise make_no_owner_error(plan.app_name)
             payments.append((owner, [units * (candidate == token) for candidate in self.tokens]))
             if owner != self.sender:
-                gets[-1] -= CARRIER
+                self.carrier_sats -= CARRIER
                 closed_coins -= any(payments[-1][1][:-1])
+        gets[-1] += self.carrier_sats
         for owner, holds in payments:
             if owner == self.sender:
                 gets[:] = map(int.__add__, gets, holds)

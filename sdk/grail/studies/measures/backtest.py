@@ -11,10 +11,6 @@ from typing import NamedTuple
 from grail.client.exchanges.declarations import FeeUnits, StatedFee
 from grail.client.exchanges.market import ROUNDING_UNITS, Fill
 from grail.comparison.market import Traders
-from grail.studies.measures import fees
-from grail.studies.measures.dilution import Dilution
-from grail.studies.measures.holdings import describe_other_holdings
-from grail.studies.measures.step_hook import OnStep, StepHook
 from grail.comparison.plots import DEPTH_RANGE
 from grail.comparison.results import MEASURES, Columns
 from grail.errors import InvalidInput
@@ -24,6 +20,10 @@ from grail.market.loop import MarketLoop
 from grail.market.venue import Venue, copy_without_history
 from grail.protocol.charms.app import Contract
 from grail.simulation.engine.world import World
+from grail.studies.measures import fees
+from grail.studies.measures.dilution import Dilution
+from grail.studies.measures.holdings import describe_other_holdings
+from grail.studies.measures.step_hook import OnStep, StepHook
 
 FEE_MEASURES = ("fees", "impermanent loss", "LVR")
 """The measures that need each trade's fee."""

@@ -22,6 +22,12 @@ HINT = (
 )
 
 
+def read_progress(simulations: Sequence[Running]) -> list[tuple[int, ...]]:
+    """Return numbers that each transaction, block and price of these simulations changes."""
+    worlds = [simulation.world for simulation in simulations]
+    return [(world.count, world.height, *map(len, world.prices.values())) for world in worlds]
+
+
 def guard_hook(on_step: OnStep, originals: Sequence[Running]) -> OnStep:
     """Return a hook that raises `InvalidInput` if `on_step` changes one of the user's simulations.
 
@@ -33,14 +39,10 @@ def guard_hook(on_step: OnStep, originals: Sequence[Running]) -> OnStep:
         )
     check_accepts_arguments(on_step, "on_step", "sim", "app", "price")
 
-    def read_progress() -> list[tuple[int, ...]]:
-        worlds = [original.world for original in originals]
-        return [(world.count, world.height, *map(len, world.prices.values())) for world in worlds]
-
     def call_hook(sim: Simulation, app: Any, price: float) -> None:
-        progress = read_progress()
+        progress = read_progress(originals)
         on_step(sim, app, price)
-        if read_progress() != progress:
+        if read_progress(originals) != progress:
             raise InvalidInput(
                 "on_step has changed your own simulation instead of the copy that was passed to it",
                 hint=HINT,
