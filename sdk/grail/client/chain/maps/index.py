@@ -78,9 +78,13 @@ class MapIndex:
         trees = {tree.shape.name: tree for tree in self._trees}
         confirmed = (c for c in reversed(coins) if session.ledger.confirmed_at(c.txid) is not None)
         last_confirmed = next(confirmed, None)
+        start = next(reversed(self._checkpoints))
+        state = None if start is None else self._read_state(session, start)
         for coin in coins:
-            state = self._read_state(session, coin)
-            for shape, row in self._journal.read(state):
+            previous_state, state = state, self._read_state(session, coin)
+            # Another app's read repeats the state with its journal. Applied again, the writes could
+            # move keys to other slots. An action with an equal state has equal roots too.
+            for shape, row in () if state == previous_state else self._journal.read(state):
                 if isinstance(shape, MapShape):
                     key_count = len(shape.keys)
                     trees[shape.name].put(row[:key_count], row[key_count:])
