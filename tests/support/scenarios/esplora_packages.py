@@ -38,7 +38,10 @@ def check_packages(net, http):
     assert not is_accepted(child)
     assert not is_accepted(spend(coin, TxOut(90_000, ANYONE), ANCHOR))  # dust with a fee
     assert not is_accepted(parent, spend(parent.outpoint(0), TxOut(90_000, ANYONE)))  # dust is left
-    submit(parent, parent, child)  # the mempool must stay empty
+    assert not is_accepted(parent, parent, child)
+    paying = spend(coin, TxOut(90_000, ANYONE))
+    assert submit(paying, paying).status_code == 400
+    assert not is_accepted(paying, paying, spend(paying.outpoint(0), TxOut(80_000, ANYONE)))
     assert not is_accepted(parent, child, maxfeerate="0.0001")
     assert submit(parent, burner, maxburnamount="0.0001").status_code == 400
     assert not http.get(f"address/{address}/txs/mempool").json()

@@ -258,6 +258,17 @@ class Calls:
             raise CallError(
                 -25, "Unspendable output exceeds maximum configured by user (maxburnamount)"
             )
+        parent_txids = {txin.outpoint.txid for txin in txs[-1].inputs}
+        if any(tx.txid not in parent_txids for tx in txs[:-1]):
+            raise CallError(-25, "package topology disallowed. not child-with-parents")
+        if len({tx.txid for tx in txs}) < len(txs):
+            verdict = {"error": "package-not-validated"}
+            unchecked = {str(wtxid(tx)): {"txid": str(tx.txid)} | verdict for tx in txs}
+            return {
+                "package_msg": "package-contains-duplicates",
+                "tx-results": unchecked,
+                "replaced-transactions": [],
+            }
         mempool = self._mempool
         spenders = {mempool.spenders.get(txin.outpoint) for tx in txs for txin in tx.inputs}
         conflicts = set(filter(None, spenders)) - {tx.txid for tx in txs}
