@@ -15,6 +15,7 @@ from grail.connection.connection import connect
 from grail.errors import Unavailable
 from grail.storage.network_file import find
 from grail_devnet.aws.kms_keys import KmsKey
+from grail_devnet.cli import lifecycle
 from grail_devnet.devnet import Devnet
 from grail_devnet.image.changed import copied
 from grail_devnet.network.impostor import CHANGED
@@ -91,3 +92,31 @@ def test_an_operator_that_cannot_seal_under_the_next_key_goes_on_as_before() -> 
             net._portal.call(Upgrade(net.file, net.backend, image).move, [operator])
         assert KmsKey.load_operator_keys(net.folder.kms, operator.name) == keys
         assert net._portal.call(net._make_roster_change().newest).keys == (operator.key,)
+
+
+def test_a_devnet_without_zkbtc_is_not_stopped_for_an_upgrade():
+    try:
+        told("devnet", "up", "--name", "bare", "--operators", "1", "--no-deploy")
+        manager = find("bare").manager
+        assert grail("devnet", "upgrade", "--name", "bare").returncode == 2
+        assert (find("bare").manager, find("bare").running) == (manager, True)
+    finally:
+        grail("devnet", "down", "--name", "bare")
+
+
+def test_a_failed_upgrade_starts_a_running_devnet_again(monkeypatch):
+    run_manager = lifecycle.run_manager
+
+    def fail_to_upgrade(name, *options, **display):
+        if "--upgrade" in options:
+            raise Unavailable("the quorum did not accept the build")
+        run_manager(name, *options, **display)
+
+    monkeypatch.setattr(lifecycle, "run_manager", fail_to_upgrade)
+    try:
+        told("devnet", "up", "--name", "kept", "--operators", "1")
+        with pytest.raises(Unavailable):
+            lifecycle.upgrade(name="kept")
+        assert grail("devnet", "mine", "--name", "kept").returncode == 0
+    finally:
+        grail("devnet", "down", "--name", "kept")
