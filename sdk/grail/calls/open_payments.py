@@ -49,6 +49,8 @@ class PaymentScope:
     - `paid_txids`: the txids that the call has published
     - `in_flight`: the transactions that may complete even if the call is stopped. Each txid maps to
       the message that the user then gets.
+    - `open_rests`: by the id of each unfinished call of several transactions, a message that says
+      how much it has paid
     - `can_pay`: whether the call can make payments
     - `cancelled`: the task that awaits the call was cancelled
     - `stop`: cancels the part of the call that runs in the event loop now
@@ -62,6 +64,7 @@ class PaymentScope:
         self.thread = get_ident()
         self.paid_txids: list[str] = []
         self.in_flight: dict[str, str] = {}
+        self.open_rests: dict[bytes, str] = {}
         self.can_pay = False
         self.cancelled = False
         self.stop: Callback = lambda: None
@@ -83,6 +86,8 @@ class PaymentScope:
     @property
     def interrupt_message(self) -> str:
         """The message for a user who stopped the call by Ctrl-C, if the call can pay."""
+        if self.open_rests:
+            return ". ".join(self.open_rests.values())
         paid_message = (
             f"{', '.join(self.paid_txids)} is paid. {SAFE_TO_REPEAT_HINT}"
             if self.paid_txids
@@ -263,6 +268,20 @@ def set_in_flight(messages: dict[str, str]) -> None:
     context = _CURRENT_CALL.get()
     if context is not None:
         context.in_flight = messages
+
+
+def set_open_rest(call_id: bytes, message: str) -> None:
+    """Record that a repeat of the running call would pay more. An empty message undoes that."""
+    context = _CURRENT_CALL.get()
+    if context is not None:
+        rests = {**context.open_rests, call_id: message}
+        context.open_rests = {each: text for each, text in rests.items() if text}
+
+
+def get_open_rest_message() -> str:
+    """Return what `set_open_rest` has recorded for the running call, or for the last one."""
+    context = _CURRENT_CALL.get()
+    return "" if context is None else ". ".join(context.open_rests.values())
 
 
 @contextmanager

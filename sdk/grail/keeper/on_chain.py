@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from hashlib import sha256
 from pathlib import Path
@@ -15,6 +15,7 @@ from grail.calls import open_payments
 from grail.calls.sync_calls import Portal
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.history_reader import iter_actions_at, iter_main_outpoints
+from grail.client.chain.retrying import finish_parts
 from grail.client.deployed_app import DeployedApp
 from grail.client.results.app_history import AppEvent
 from grail.client.wallet import AsyncWallet
@@ -28,6 +29,7 @@ from grail.keeper.backend import (
 from grail.keeper.failures import is_outage
 from grail.keeper.progress import ProgressFile
 from grail.payments import recovery
+from grail.payments.multipart.progress import find_progress
 from grail.payments.operation import get_idempotency_key, make_keyed_intent
 from grail.payments.outbox import KEEPER_OBSERVER, OutboxObserver
 from grail.payments.records import Outgoing
@@ -222,6 +224,13 @@ class OnChain:
         outbox = self._session.outbox
         await session.refresh()
         if (job := outbox.pending.get(txid)) is None:
+            return
+        progress = find_progress(session, txid)
+        if progress is not None and progress.is_resumable:
+            if (account := self._accounts.get(progress.record.account)) is not None:
+                with suppress(CoinsTaken):  # another call is finishing it
+                    wallet = AsyncWallet(session, account, shown=False)
+                    await finish_parts(wallet, progress.record, patience=0)
             return
         status = outbox.status(job, session.ledger)
         if status.dead:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping
 
+from msgspec import UNSET
+
 from grail.client.overview.units import ViewUnits
 from grail.display import Html, tag
 from grail.errors import GrailError
-from grail.page.api.pending import Pending, Remedy, summarize_call, to_api_pending
+from grail.page.api.pending import Pending, Remedy, summarize_pending, to_api_pending
 from grail.page.forms import ResultDisplay, render_form, render_form_output, render_hidden_field
 from grail.payments.pending_calls import UNPAID_STATES, CallState, list_pending_calls
 from grail.payments.session import Session
@@ -38,19 +40,22 @@ def render_pending_section(session: Session, *, in_btc: bool | None) -> Html:
         if in_btc is None:
             in_btc = ViewUnits.for_network(session.labels).in_btc
         reader = Reader(is_visitor=False, labels=session.labels, in_btc=in_btc)
-        summaries = {
-            str(call.txid): summarize_call(session, call.current.job, reader) for call in calls
-        }
+        summaries = {str(call.txid): summarize_pending(session, call, reader) for call in calls}
         for account, *_ in namesakes(session.store, session.network.chain).values():
             for call in idle_calls:
                 if call.is_made_by(account.script):
                     pending = to_api_pending(session, account.script, call, calls, reader)
-                    rows.append(_render_call(account.name, pending, summaries))
+                    has_fee = bool(call.open_attempts)
+                    rows.append(_render_call(account.name, pending, summaries, has_fee=has_fee))
     box = tag("div", tag("h2", "Pending calls"), tag("ul", *rows), class_="card") if rows else ""
     return section("pending", box, render_form_output(id=OUTPUT_ID))
 
 
-def _render_call(wallet: str, call: Pending, summaries: Mapping[str, str]) -> Html:
+def _render_call(
+    wallet: str, call: Pending, summaries: Mapping[str, str], *, has_fee: bool
+) -> Html:
+    """Cancel `has_fee` unless it only gives up parts that have no transaction yet."""
+
     def render_button(
         path: str, label: str, answer: ResultDisplay, note: str = "", remedy: Remedy | None = None
     ) -> Html:
@@ -67,7 +72,7 @@ def _render_call(wallet: str, call: Pending, summaries: Mapping[str, str]) -> Ht
             label,
             render_hidden_field("request", json.dumps(request), data_fields=""),
             tag("small", note),
-            card="asked" if path == "cancel" else "",
+            card="asked" if path == "cancel" and has_fee else "",
             answer=answer,
             output=OUTPUT_ID,
             accessible_name=f"{label}: {call.summary}. {note}".strip(),
@@ -81,7 +86,11 @@ def _render_call(wallet: str, call: Pending, summaries: Mapping[str, str]) -> Ht
         note = f"Finishes this call. {caveat or 'It pays only once.'}"
         buttons.append(render_button("retry", "Retry", "retry", note, call.retry))
     if call.cancel is not None:
-        note = "Cancels this call. You first see its miners' fee."
+        is_partly_paid = call.paid_units not in (UNSET, "0")
+        note = (
+            "Drops the rest; what is paid stays paid." if is_partly_paid else "Cancels this call."
+        )
+        note += " You first see its miners' fee." if has_fee else ""
         buttons.append(render_button("cancel", "Cancel", "cancellation", note, call.cancel))
     if call.state in UNPAID_STATES:
         buttons.append(render_button("dismiss", "Dismiss", "nothing"))

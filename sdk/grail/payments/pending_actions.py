@@ -6,7 +6,7 @@ may affect, and nothing is sent if it would affect any more. Repeating a request
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import replace
 
 from grail.bitcoin.tx import Tx
@@ -15,6 +15,8 @@ from grail.errors import CoinsTaken, GrailError, InvalidInput
 from grail.payments import ancestor_fees, coin_selection, recovery
 from grail.payments.flow import flow_of
 from grail.payments.hints import CANCELLATION
+from grail.payments.multipart.progress import CallProgress, find_progress, mark_given_up
+from grail.payments.multipart.records import MultipartRecord
 from grail.payments.operation import CoinPolicy
 from grail.payments.pending_calls import (
     UNPAID_STATES,
@@ -43,10 +45,15 @@ class AlreadyPaid(GrailError):
 
 
 async def retry_call(
-    session: Session, script: bytes, txid: Txid, affects: Collection[Txid]
+    session: Session,
+    script: bytes,
+    txid: Txid,
+    affects: Collection[Txid],
+    finish_parts: Callable[[MultipartRecord], Awaitable[Receipt]],
 ) -> Receipt:
     """Finish one call. If it has paid in the meantime, return its receipt with `earlier`.
 
+    `finish_parts` finishes a call of several transactions.
     Raises `PendingChanged`, and the same errors as `recovery.finish_pending`.
     """
 
@@ -55,10 +62,17 @@ async def retry_call(
         calls = list_pending_calls(session)
         call = _find_idle_call(calls, script, txid)
         if call is None:
+            if (progress := _find_own_progress(session, script, txid)) is not None:
+                if progress.is_partly_paid:
+                    raise PendingChanged(progress.describe_given_up(), hint=RELOAD_HINT)
+                if not progress.open:
+                    return await finish_parts(progress.record)
             tx = await _find_payment(session, script, txid)
             _, fee = await ancestor_fees.size_and_fees(session.ledger, [tx.txid])
             return Receipt("call", tx.txid, fee, tx.vsize, earlier=True)
         _require_accepted("retried", call, find_affected_by_retry(call, calls), affects)
+        if call.progress is not None:
+            return await finish_parts(call.progress.record)
         receipt = await recovery.finish_pending(session, call.txid)
         return replace(receipt, earlier=call.state is CallState.PAID)
 
@@ -73,11 +87,13 @@ async def cancel_call(
     fee_rate: int | None,
     *,
     check: Callable[[Assembled], None] | None = None,
+    is_dry_run: bool = False,
 ) -> Receipt | None:
     """Cancel one call. Returns the cancellation's receipt, or None if none was needed any more.
 
-    `check` sees the transaction before it is signed. Raises `AlreadyPaid`, `PendingChanged` or
-    `InsufficientFunds`.
+    A call of several transactions is given up, even if none of them needs a cancellation.
+    `check` sees the transaction before it is signed, and raises if the request `is_dry_run`.
+    Raises `AlreadyPaid`, `PendingChanged` or `InsufficientFunds`.
     """
     script = account.script
 
@@ -85,6 +101,9 @@ async def cancel_call(
         await session.refresh()
         calls = list_pending_calls(session)
         call = _find_idle_call(calls, script, txid)
+        progress = _find_own_progress(session, script, txid)
+        if call is None and progress is not None and progress.is_partly_paid:
+            return None  # it was given up before
         if call is None or call.state is CallState.PAID:
             if call is None:
                 payment = (await _find_payment(session, script, txid)).txid
@@ -100,8 +119,14 @@ async def cancel_call(
         targets = [call, *_require_accepted("cancelled", call, affected, affects)]
         others = [other for other in calls if other not in targets]
         rate = max(session.fee_rate(fee_rate), _compute_replacement_rate(targets))
-        receipt = await _double_spend(session, account, targets, others, rate, check=check)
-        _keep_listed(session, targets)
+        multipart_calls = [target.progress for target in targets if target.progress is not None]
+        receipt = None
+        with session.outbox.reserve([each.record.lock for each in multipart_calls]):
+            if any(target.open_attempts for target in targets):
+                receipt = await _double_spend(session, account, targets, others, rate, check=check)
+                _keep_listed(session, targets)
+            if not is_dry_run:
+                await mark_given_up(session, [each.record for each in multipart_calls])
         return receipt
 
     return await retry_while_coins_locked(session, script, attempt_cancel)
@@ -159,11 +184,16 @@ async def _double_spend(
 def _find_idle_call(calls: Sequence[PendingCall], script: bytes, txid: Txid) -> PendingCall | None:
     """Return the wallet's call with this transaction. Raises `CoinsTaken` while it runs."""
     for call in calls:
-        if call.is_made_by(script) and any(attempt.job.txid == txid for attempt in call.attempts):
+        if call.is_made_by(script) and call.has_transaction(txid):
             if call.state is CallState.RUNNING:
                 raise CoinsTaken(f"the call {txid} is still running", hint="wait until it ends")
             return call
     return None
+
+
+def _find_own_progress(session: Session, script: bytes, txid: Txid) -> CallProgress | None:
+    progress = find_progress(session, txid)
+    return progress if progress is not None and progress.record.account == script else None
 
 
 async def _find_payment(session: Session, script: bytes, txid: Txid) -> Tx:

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from grail.payments.hints import CANCELLATION, RECOVERY
+from grail.payments.multipart.progress import CallProgress, list_progress, make_paid_part_record
 from grail.payments.operation import get_idempotency_key
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
@@ -66,9 +67,15 @@ class CallAttempt:
 
 @dataclass(frozen=True, eq=False)
 class PendingCall:
-    """A call that has not ended. At most one of its `attempts` can confirm."""
+    """A call that has not ended. At most one of its `attempts` can confirm.
+
+    A call of several transactions has a `progress`. Its attempts are those of all parts that are
+    not paid, or else the paid ones.
+    """
 
     attempts: tuple[CallAttempt, ...]
+    progress: CallProgress | None = None
+    is_sending_parts: bool = False
 
     @property
     def current(self) -> CallAttempt:
@@ -83,8 +90,28 @@ class PendingCall:
 
     @property
     def state(self) -> CallState:
-        """The state of the current attempt."""
-        return self.current.state
+        """The state of the current attempt. A partly paid call is pending until it is given up."""
+        if self.is_sending_parts:
+            return CallState.RUNNING
+        state = self.current.state
+        if self.progress is None or not self.progress.open:
+            return state
+        if not self.progress.record.is_given_up:
+            return CallState.PENDING
+        return CallState.CANCELLED if state is CallState.PAID else state
+
+    @property
+    def key(self) -> str | None:
+        """The call's idempotency key."""
+        if self.progress is not None:
+            return self.progress.record.key
+        return get_idempotency_key(self.current.job.intent)
+
+    def has_transaction(self, txid: Txid) -> bool:
+        """Whether a transaction is an attempt of the call, or of one of its parts."""
+        if self.progress is not None and txid in self.progress.record.txids:
+            return True
+        return any(attempt.job.txid == txid for attempt in self.attempts)
 
     @property
     def may_still_pay(self) -> bool:
@@ -120,8 +147,30 @@ def list_pending_calls(session: Session) -> list[PendingCall]:
         if is_dropped(session, status) or (status.displaced and not status.dead):
             jobs.setdefault(job.txid, job)
     locked = outbox.locks.locked()
-    attempts = [_inspect_attempt(session, jobs[txid], locked) for txid in sorted(jobs)]
-    return _group_by_call(attempts)
+    attempts = {txid: _inspect_attempt(session, jobs[txid], locked) for txid in sorted(jobs)}
+    multipart_calls = list[PendingCall]()
+    for progress in list_progress(session):
+        if progress.is_resumable or (progress.record.is_given_up and progress.paid_parts):
+            own = [attempts.pop(txid) for txid in sorted(progress.record.txids & attempts.keys())]
+            multipart_calls += filter(None, [_group_parts(session, progress, own, locked)])
+    return [*multipart_calls, *_group_by_call(attempts.values())]
+
+
+def _group_parts(
+    session: Session, progress: CallProgress, attempts: list[CallAttempt], locked: set[OutPoint]
+) -> PendingCall | None:
+    """Return the call of these parts. With an open rest, it is pending even without any."""
+    if not attempts and progress.is_resumable and progress.open:
+        job = make_paid_part_record(session, progress)
+        attempts = [] if job is None else [_inspect_attempt(session, job, locked)]
+    unsettled = [
+        attempt
+        for attempt in attempts
+        if attempt.state is not CallState.PAID and (progress.open or attempt.status.sent)
+    ]
+    if not attempts:
+        return None
+    return PendingCall(tuple(unsettled or attempts), progress, progress.record.lock in locked)
 
 
 def list_reserved_coins(session: Session, script: bytes) -> list[Coin]:

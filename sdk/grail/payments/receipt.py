@@ -37,6 +37,7 @@ class Receipt(Renderable, Immutable):
       begun. The payment was still made only once.
     - `retry_of`: the txids of equal, earlier payments that did not take place. This call had no
       `once` key and counted as their retry, so the payee gets one payment for all of them.
+    - `notice`: what `retry` or `give_up` has to say of a call of several transactions.
     """
 
     what: str
@@ -52,6 +53,7 @@ class Receipt(Renderable, Immutable):
     outlook: LiveStatus | None = field(default=None, compare=False, kw_only=True)
     earlier: bool = field(default=False, compare=False, kw_only=True)
     retry_of: tuple[Txid, ...] = field(default=(), compare=False, kw_only=True)
+    notice: str = field(default="", compare=False, kw_only=True)
 
     @property
     def summary(self) -> str:
@@ -64,7 +66,8 @@ class Receipt(Renderable, Immutable):
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""
-        return {"what": self.what, **self._transaction_as_dict(), "earlier": self.earlier}
+        values = {"what": self.what, **self._transaction_as_dict(), "earlier": self.earlier}
+        return values | {"notice": self.notice} if self.notice else values
 
     def _transaction_as_dict(self) -> dict[str, Any]:
         return {
@@ -146,7 +149,8 @@ class Receipt(Renderable, Immutable):
     def _rows(self) -> Sequence[Sequence[Cell]]:
         rows = self._format_transaction_rows()
         resumed_rows = [("resumed", "from an earlier call; nothing was paid twice")] * self.earlier
-        return [*rows[:1], *resumed_rows, *rows[1:]]
+        notice_rows = [("notice", self.notice)] if self.notice else []
+        return [*rows[:1], *resumed_rows, *notice_rows, *rows[1:]]
 
     def _format_transaction_rows(self) -> list[Sequence[Cell]]:
         rows: list[Sequence[Cell]] = [("txid", Id(self.txid)), *format_retry(self.retry_of)]
@@ -280,8 +284,13 @@ class Receipts(Table, list[Receipt]):
                 receipt.fee,
             )
 
+        def summarize(receipt: Receipt) -> str:
+            title = receipt._title()  # noqa: SLF001 -- a class of this module
+            notice = getattr(receipt, "notice", "")  # a simulation's results may lack it
+            return f"{title}; {notice}" if notice else title
+
         has_txids = self._has_txids
         return [
-            (*(format_tx_cells(receipt) if has_txids else ()), receipt._title())  # noqa: SLF001 -- a class of this module
+            (*(format_tx_cells(receipt) if has_txids else ()), summarize(receipt))
             for receipt in receipts
         ]

@@ -13,6 +13,7 @@ Rows = Sequence[Sequence[Cell]]
 
 WARNING_LABELS = (
     "resumed",
+    "notice",
     "retry of",
     "did not sign",
     "outdated quote",

@@ -112,7 +112,7 @@ async function sendAttempt(attempt, path, body) {
     return receipt;
   } catch (error) {
     // A failed repeat says nothing about the first request. Pending calls have their own list.
-    const isOpen = error === NO_ANSWER || (attempt.unanswered && !["unpaid", "pending"].includes((await fetchOutcome(attempt)).state));
+    const isOpen = error === NO_ANSWER || (attempt.unanswered && !["unpaid", "pending", "partly_paid"].includes((await fetchOutcome(attempt)).state));
     if (isOpen) unansweredAttempts.set(attempt.key, Object.assign(attempt, { unanswered: true }));
     else forgetAttempt(attempt);
     throw error;
@@ -144,6 +144,7 @@ const OUTCOME_TEXTS = {
   running: "is still in progress",
   pending: "may still pay",
   unpaid: "has not paid",
+  partly_paid: "has paid only a part",
   unknown: "may have paid",
 };
 
@@ -163,7 +164,7 @@ async function offerRepeat(form, attempt) {
   if (!attempt.wasSent) return null;
   const { summary, state } = await fetchOutcome(attempt);
   // Another tab or a program may be finishing a pending call, or have finished it.
-  if (!attempt.unanswered && !["pending", "running", "paid"].includes(state)) return null;
+  if (!attempt.unanswered && !["pending", "running", "paid", "partly_paid"].includes(state)) return null;
   return [
     headline("You have already sent this form"),
     element("p", {}, `With the same input, this repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),

@@ -126,6 +126,11 @@ def describe_error(error: GrailError, reader: Reader) -> ErrorText:
         hint = "try again later. If your call then appears under Pending calls, finish it there"
         return ErrorText("Network unavailable", NETWORK_DOWN, hint)
     text = _describe_any(error, reader)
+    if "paid_units" in error.details:  # the other texts say that nothing was paid
+        hint = select_page_hint(
+            error.hint, is_visitor=reader.is_visitor, is_in_process=reader.is_in_process
+        )
+        return ErrorText("Partly done", text.message, abbreviate_hashes(hint), text.rule)
     rejection = error if isinstance(error, Unsatisfied) else error.__cause__  # a quote wraps it
     if isinstance(rejection, Unsatisfied):
         text = _describe_rejection(error, rejection, reader, text)

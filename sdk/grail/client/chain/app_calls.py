@@ -36,7 +36,6 @@ from grail.client.arguments.deploy_arguments import (
 from grail.client.arguments.list_arguments import find_deploy_lists
 from grail.client.async_app import (
     ActionCall,
-    ActionOperation,
     AppAction,
     AppReceipt,
     AsyncDeployedApp,
@@ -52,6 +51,7 @@ from grail.client.chain.maps.owner_scripts import store_owner_scripts
 from grail.client.chain.name_holders import NameGiver, check_name, find_replaced_holder
 from grail.client.chain.orders.chosen_desks import read_desk_orders
 from grail.client.chain.orders.desk_reader import ChainDeskReader
+from grail.client.chain.own_token_deploys import DeployTerms, NewApp, OwnTokenDeploy
 from grail.client.chain.tracing.rule_lines import store_rule_lines
 from grail.client.guards import old_handles
 from grail.client.guards.names import NameKind
@@ -74,16 +74,15 @@ from grail.payments.checks import stored_apps
 from grail.payments.operation import (
     check_has_idempotency_key,
     parse_idempotency_key,
-    require_idempotency_keys,
 )
 from grail.payments.prepared_store import NewContract
 from grail.payments.receipt import Receipt
 from grail.payments.recovery import has_paid
 from grail.payments.send import Payer
 from grail.payments.session import Session
-from grail.protocol.charms.app import App, Contract, identity_of, script_fe
+from grail.protocol.charms.app import App, Contract
 from grail.quorum.app_uploads import AppFiles
-from grail.types import OutPoint, Txid
+from grail.types import Txid
 from grail.user_input.quantities import SLIPPAGE, has_amount_text
 from grail.wallet.account import WatchOnlyAccount
 
@@ -231,24 +230,25 @@ async def deploy(
     handle = AsyncDeployedApp(session, deployment.description, Contract(bytes(32), vk))
     await _store_app(handle, deployment, is_repeat=is_repeat)
 
-    operation = await handle.call(
-        wallet, DEPLOY, deployment.arguments, fee_limit=fee_limit, slippage=0
-    )
-    minters: dict[str, _NewApp] = {}
-    if deployment.minters and not is_repeat:
-        handle.first_shares(deployment.arguments)  # if `start` refuses, nothing is paid
-        check_has_idempotency_key(once)
-        minters, final_operation = await _deploy_own_tokens(
-            wallet, handle, deployment, step_key, fee_limit=fee_limit, fee_rate=fee_rate
+    minters: dict[str, NewApp] = {}
+    if deployment.minters:
+        if not is_repeat:
+            handle.first_shares(deployment.arguments)  # if `start` refuses, nothing is paid
+            check_has_idempotency_key(once)
+        minter = deployment.minters[0]
+        terms = DeployTerms(
+            vk, minter.compiled.vk, (*get_own_tokens(app),), name, once, fee_rate, fee_limit
         )
-        operation = replace(final_operation, identity=operation.identity)  # a repeat has it too
-    token_names = make_token_names(name, [*minters])
-    minter_contracts = (
-        NewContract(minter.contract.vk, token_names[field], minter_receipt.txid)
-        for field, (minter, minter_receipt) in minters.items()
-    )
-    operation = replace(operation, creates=(NewContract(vk, name), *minter_contracts))
-    receipt = await handle.send(wallet, operation, once=once, fee_rate=fee_rate)
+        if ceremony is None:  # Retry could not upload the ceremony's keys
+            terms = terms.with_public_arguments(deployment.description, deployment.arguments)
+        call = OwnTokenDeploy(wallet, handle, minter, deployment.arguments, terms, step_key)
+        minters, receipt = await call.send()
+    else:
+        operation = await handle.call(
+            wallet, DEPLOY, deployment.arguments, fee_limit=fee_limit, slippage=0
+        )
+        operation = replace(operation, creates=(NewContract(vk, name),))
+        receipt = await handle.send(wallet, operation, once=once, fee_rate=fee_rate)
 
     if deployment.arguments.decimals:  # the receipt needs them before the next refresh
         session.decimals_index.add([await session.known(receipt.txid)])
@@ -320,9 +320,6 @@ async def register_submitted(
             files[new.vk] = session.known_apps.list_family_files(bundle, creation.txid)
     if new_files := [*chain(*files.values())]:
         await stored_apps.upload_apps(session, new_files, is_new=True)
-
-
-_NewApp = tuple[AsyncDeployedApp, Receipt]
 
 
 @dataclass(frozen=True)
@@ -445,40 +442,8 @@ async def _store_app(handle: AsyncDeployedApp, deployment: _Deployment, *, is_re
     session.known_apps.save_docstring(vk, cleandoc(vars(app).get("__doc__") or ""))
 
 
-async def _deploy_own_tokens(
-    wallet: Deployer,
-    handle: AsyncDeployedApp,
-    deployment: _Deployment,
-    step_key: str | None,
-    **fees: int | None,
-) -> tuple[dict[str, _NewApp], ActionOperation]:
-    """Deploy the minter of each own token. Returns them, and the deploy that names their tokens."""
-    minters = {}
-    with require_idempotency_keys(required=False):  # these steps pay only fees
-        origin = await own_tokens.create_origin_coin(
-            wallet, deployment.description, once=step_key and f"{step_key} origin", **fees
-        )
-        for field in get_own_tokens(deployment.app):
-            minters[field] = await _deploy_minter(
-                wallet,
-                deployment.minters[0],
-                origin,
-                handle.contract.vk,
-                field,
-                once=step_key and f"{step_key} minter {field}",
-                **fees,
-            )
-    await wallet.session.refresh()
-    ids = {field: minter.contract.token.fe for field, (minter, _) in minters.items()}
-    arguments = own_tokens.with_token_ids(deployment.arguments, ids)
-    operation = await handle.call(
-        wallet, DEPLOY, arguments, fee_limit=fees["fee_limit"], slippage=0
-    )
-    return minters, replace(operation, build=own_tokens.pin_first_input(origin, operation.build))
-
-
 async def _name_own_tokens(
-    wallet: Deployer, app_name: str | None, minters: Mapping[str, _NewApp]
+    wallet: Deployer, app_name: str | None, minters: Mapping[str, NewApp]
 ) -> None:
     for field, name in make_token_names(app_name, [*minters]).items():
         minter, receipt = minters[field]
@@ -487,7 +452,7 @@ async def _name_own_tokens(
 
 
 async def _upload_apps(
-    wallet: Deployer, new_apps: Sequence[_NewApp], family: Sequence[Description], *, has_keys: bool
+    wallet: Deployer, new_apps: Sequence[NewApp], family: Sequence[Description], *, has_keys: bool
 ) -> None:
     """Give the hosts the files of new apps. `family` has the descendants of the first one."""
     session = wallet.session
@@ -531,35 +496,6 @@ async def _register_new_app(
     if holder is not None and holder[1] == previous_holder:
         release_name(wallet.labels, *holder)
     return await wallet.made(receipt, vk, name)
-
-
-async def _deploy_minter(
-    wallet: Deployer,
-    minter: Description,
-    origin: OutPoint,
-    app_vk: bytes,
-    field: str,
-    *,
-    once: str | None,
-    fee_limit: int | None,
-    fee_rate: int | None,
-) -> tuple[AsyncDeployedApp, Receipt]:
-    """Deploy the minter of an own token, for the app whose deploy will begin with `origin`."""
-    from grail.contract.minter import OwnTokenMinter
-
-    session = wallet.session
-    vk = minter.compiled.vk
-    local_trust.record_deploy(session, minter, OwnTokenMinter)
-    owner = session.context().guard(Contract(identity_of(origin), app_vk)).script_pubkey
-    session.ledger.add_owner_script(owner)
-    app = AsyncDeployedApp(session, minter, Contract(bytes(32), vk))
-    arguments = Arguments((), {"owner": script_fe(owner)})
-    operation = await app.call(wallet, DEPLOY, arguments, fee_limit=fee_limit, slippage=0)
-    build = own_tokens.exclude_coin(origin, operation.build)
-    operation = replace(operation, build=build, identity=[*operation.identity, field])
-    receipt = await app.send(wallet, operation, once=once, fee_rate=fee_rate)
-    app.contract = (await wallet.made(receipt, vk, None)).contract
-    return app, receipt
 
 
 async def _upload_proving_keys(wallet: Payer, app: AsyncDeployedApp, receipt: Receipt) -> None:

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
+from itertools import count
 
+from grail import codec
 from grail.draft.assembled import Assembled
 from grail.draft.draft import INPUT_VSIZE, Draft, Payment, Purse, can_fit_in_spell
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.errors import InvalidInput
 from grail.payments import coin_selection
+from grail.payments.multipart.records import MultipartRecord
+from grail.payments.multipart.sending import PartSender, open_parts
 from grail.payments.operation import CoinPolicy, Operation, get_idempotency_key, make_intent
 from grail.payments.receipt import Receipt, Receipts
 from grail.payments.records import Outgoing
@@ -24,6 +29,8 @@ OPERATION_NAME = "merge"
 
 MAX_CHARM_SETS = 32
 """Maximum number of different sets of charms in one transaction. Each set gets an output."""
+
+_SendPart = Callable[[Operation, Callable[[Operation], Awaitable[Receipt]]], Awaitable[Receipt]]
 
 
 def _split_into_batches(coins: Sequence[Coin]) -> Iterator[list[Coin]]:
@@ -61,16 +68,21 @@ class CoinMerger:
     once: str | None = None
     fee_rate: int | None = None
 
-    async def run(self) -> Receipts:
+    async def run(self, retried: MultipartRecord | None = None) -> Receipts:
         """Merge the coins, in as few transactions as possible.
 
         If an earlier call was interrupted, this first finishes its transactions. Raises
         `InvalidInput` if the first new transaction would cost more than half of the sats that it
         merges.
         """
-        await self.wallet.session.refresh()
+        intent = make_intent(OPERATION_NAME, [str(self.token)], self.once)
+        async with open_parts(self.wallet, intent, retried=retried) as parts:
+            return await self._merge(parts)
+
+    async def _merge(self, parts: PartSender) -> Receipts:
         receipts = await self._resume_interrupted()
-        if receipts and self.once is not None:
+        has_rest = parts.record is not None and parts.progress.open > 0
+        if not has_rest and (parts.record is not None or (receipts and self.once is not None)):
             return receipts
         funding = coin_selection.select_funding(
             self.wallet.session,
@@ -82,17 +94,35 @@ class CoinMerger:
         fee_coins = Shortlist()
         if self.token is not None:
             fee_coins.fill(funding.coins)
+        paid_indexes = {*parts.progress.paid_parts} if has_rest else set()
+        batches = self._list_batches(coins, funding, is_begun=bool(receipts or paid_indexes))
+        arguments = codec.encode([self.token and str(self.token), self.fee_limit, self.fee_rate])
+        if has_rest:
+            parts.update(arguments=arguments, total=len(paid_indexes) + len(batches))
+        elif len(batches) > 1:
+            parts.begin(OPERATION_NAME, OPERATION_NAME, arguments, len(batches))
+        indexes = (index for index in count() if index not in paid_indexes)
+        for batch, index in zip(batches, indexes, strict=False):
+            send_part = partial(parts.send, index)
+            receipts.append(await self._send_batch(batch, len(receipts), fee_coins, send_part))
+        return receipts
+
+    def _list_batches(
+        self, coins: Sequence[Coin], funding: Purse, *, is_begun: bool
+    ) -> list[list[Coin]]:
+        """Return the inputs of the transactions that are worth their fees."""
+        batches = list[list[Coin]]()
         for batch in _split_into_batches(coins):
             if len(batch) == 1 and not batch[0].old and len(batch[0].charms) <= 1:
                 continue
             try:
                 self._check_batch_worth_fee(batch, funding)
             except InvalidInput:  # largest coins come first, so later batches would fail too
-                if not receipts:
+                if not batches and not is_begun:
                     raise
                 break
-            receipts.append(await self._send_batch(batch, len(receipts), fee_coins))
-        return receipts
+            batches.append(batch)
+        return batches
 
     async def _resume_interrupted(self) -> Receipts:
         """Finish an interrupted call. With `once`, finish only the transactions under this key."""
@@ -160,7 +190,7 @@ class CoinMerger:
         return draft
 
     async def _send_batch(
-        self, batch: Sequence[Coin], number: int, fee_coins: Shortlist
+        self, batch: Sequence[Coin], number: int, fee_coins: Shortlist, send_part: _SendPart
     ) -> Receipt:
         total = sum(coin.sats for coin in batch)
 
@@ -184,9 +214,17 @@ class CoinMerger:
             coins=CoinPolicy.PRESELECTED if self.token is None else token_coin_policy,
         )
         wallet = with_shortlist(self.wallet, fee_coins)
-        receipt = await send(
-            wallet, operation, once=self._make_idempotency_key(number), fee_rate=self.fee_rate
+        key = self._make_idempotency_key(number)
+        receipt = await send_part(
+            operation, partial(send, wallet, once=key, fee_rate=self.fee_rate)
         )
         if not receipt.earlier:
             self.wallet.session.outbox.locks.shrink(batch[0].outpoint)
         return receipt
+
+
+async def finish_merge(wallet: Payer, record: MultipartRecord) -> Receipts:
+    """Merge the coins that an interrupted merge of several transactions has left."""
+    token_id, fee_limit, fee_rate = codec.decode(record.arguments)
+    token = None if token_id is None else wallet.labels.token(token_id)
+    return await CoinMerger(wallet, token, fee_limit, record.key, fee_rate).run(record)

@@ -47,12 +47,16 @@ class PegOutPreview(Renderable):
 
 @dataclass(frozen=True, repr=False)
 class PegOutReceipt(Receipt):
-    """A peg-out in several transactions, its `parts`. `txid` is the last, and `fee` their sum."""
+    """A peg-out in several transactions, its `parts`. `txid` is the last, and `fee` their sum.
+
+    `units` is the zkBTC that they burn. It is 0 in a receipt that 0.15.0 has pickled.
+    """
 
     parts: Receipts = field(kw_only=True)
+    units: int = field(default=0, kw_only=True)
 
     @classmethod
-    def from_parts(cls, parts: Sequence[Receipt]) -> Self:
+    def from_parts(cls, parts: Sequence[Receipt], units: int) -> Self:
         """Sum the receipts of a peg-out's transactions."""
         last = parts[-1]
         return cls(
@@ -67,16 +71,19 @@ class PegOutReceipt(Receipt):
             last.absent,
             earlier=all(part.earlier for part in parts),
             parts=Receipts(parts),
+            units=units,
         )
 
     @property
     def summary(self) -> str:
-        """The number of transactions."""
-        return f"{len(self.parts):,} transactions"
+        """The amount, and the number of transactions."""
+        count = f"{len(self.parts):,} transactions"
+        return f"{amount(self.units, 'zkBTC')} in {count}" if self.units else count
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""
-        return {**super().as_dict(), "parts": [part.as_dict() for part in self.parts]}
+        parts = [part.as_dict() for part in self.parts]
+        return {**super().as_dict(), "units": self.units, "parts": parts}
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [*super()._rows(), *(("earlier part", Id(part.txid)) for part in self.parts[:-1])]

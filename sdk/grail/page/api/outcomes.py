@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import Literal
 
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 
 from grail.page.api.balance_rows import make_reader
-from grail.page.api.pending import summarize_call
-from grail.page.api.values import Input, WalletName, open_local_wallet
+from grail.page.api.pending import summarize_call, summarize_progress
+from grail.page.api.values import Amount, Input, WalletName, open_local_wallet
+from grail.payments.multipart.progress import CallProgress, list_progress
 from grail.payments.operation import get_idempotency_key, make_keyed_intent, parse_idempotency_key
 from grail.payments.outbox import make_key_lock
 from grail.payments.pending_calls import CallState, is_dropped, list_pending_calls
@@ -17,7 +18,7 @@ from grail.payments.session import Session
 from grail.payments.status import CONFLICTED, LOST
 from grail.web.api import ApiCall
 
-OutcomeState = Literal["running", "paid", "pending", "unpaid"]
+OutcomeState = Literal["running", "paid", "pending", "unpaid", "partly_paid"]
 
 
 class OutcomeQuery(Input):
@@ -32,12 +33,17 @@ class Outcome(Struct):
 
     A `pending` call may still pay. An `unpaid` one has failed, or has not reached this server.
     It is `overtaken` if another transaction has spent a coin of its newest PSBT.
+
+    A call of several transactions has `paid_units` and `unsent_units`, as in the list of pending
+    calls. It is `pending` until all are paid, and `partly_paid` if it was given up in between.
     """
 
     state: OutcomeState
     txid: str | None = None
     summary: str = ""
     overtaken: bool = False
+    paid_units: Amount | UnsetType = UNSET
+    unsent_units: Amount | UnsetType = UNSET
 
 
 async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
@@ -50,6 +56,9 @@ async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
     if is_locked or query.key in call.running_keys:
         return Outcome("running")
     await session.refresh()
+    for progress in list_progress(session, payer.script):
+        if progress.record.key == key and (progress.paid_parts or progress.is_resumable):
+            return _describe_parts(call, progress)
     for pending in list_pending_calls(session):
         job = pending.current.job
         if pending.is_made_by(payer.script) and get_idempotency_key(job.intent) == key:
@@ -74,13 +83,13 @@ async def is_interrupted(call: ApiCall, body: object = None) -> bool:
         return False
     key = parse_idempotency_key(call.once)
     script = open_local_wallet(session, wallet).script
-    if all(get_idempotency_key(job.intent) != key for job in session.outbox.find_pending(script)):
+    keys = {get_idempotency_key(job.intent) for job in session.outbox.find_pending(script)}
+    keys |= {record.key for record in session.outbox.multipart.read_all()}
+    if key not in keys:
         return False
     await session.refresh()
     return any(
-        pending.state is CallState.PENDING
-        and pending.is_made_by(script)
-        and get_idempotency_key(pending.current.job.intent) == key
+        pending.state is CallState.PENDING and pending.is_made_by(script) and pending.key == key
         for pending in list_pending_calls(session)
     )
 
@@ -90,6 +99,24 @@ def _is_overtaken(session: Session, script: bytes, key: str) -> bool:
         if get_idempotency_key(unsigned.job.intent) == key:
             return session.outbox.status(unsigned.job, session.ledger).state in (CONFLICTED, LOST)
     return False
+
+
+def _describe_parts(call: ApiCall, progress: CallProgress) -> Outcome:
+    session, record = call.session, progress.record
+    paid_parts = [*progress.paid_parts.values()]
+    may_still_pay = any(is_dropped(session, part.status) for part in paid_parts) or not all(
+        status.dead for status in progress.unpaid_attempts
+    )
+    state: OutcomeState = "partly_paid" if progress.open else "paid"
+    if record.lock in session.outbox.locks.locked():
+        state = "running"
+    elif may_still_pay or (progress.open and progress.is_resumable):
+        state = "pending"
+    txid = paid_parts[-1].txid if paid_parts else record.attempts[-1].txid
+    summary = summarize_progress(session, progress, make_reader(call, in_btc=call.in_btc))
+    return Outcome(
+        state, str(txid), summary, paid_units=str(progress.paid), unsent_units=str(progress.open)
+    )
 
 
 def _describe_outcome(call: ApiCall, state: OutcomeState, job: Outgoing) -> Outcome:

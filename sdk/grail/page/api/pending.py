@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Annotated
 
-from msgspec import Meta, Struct
+from msgspec import UNSET, Meta, Struct, UnsetType
 
+from grail.client.chain.retrying import finish_parts
 from grail.client.wallet import AsyncWallet
 from grail.draft.assembled import Assembled
 from grail.errors import LimitMissed, NodeError, Refused
 from grail.page.api.balance_rows import make_reader
 from grail.page.api.values import (
+    Amount,
     Input,
     Paying,
     Receipt,
@@ -24,7 +26,8 @@ from grail.payments import pending_actions
 from grail.payments.balance_change import BalanceChange, Drafted
 from grail.payments.flow import NOBODY, flow_of
 from grail.payments.hints import CANCELLATION, PEG_IN
-from grail.payments.operation import get_idempotency_key
+from grail.payments.multipart.progress import CallProgress, find_progress
+from grail.payments.multipart.records import MultipartRecord
 from grail.payments.pending_calls import (
     CallState,
     PendingCall,
@@ -36,7 +39,7 @@ from grail.payments.receipt import Receipt as SdkReceipt
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
 from grail.payments.signing import OUTDATED
-from grail.types import OutPoint
+from grail.types import OutPoint, Txid
 from grail.user_input import pasted_text
 from grail.web.api import ApiCall
 from grail.web.error_texts import Reader
@@ -68,6 +71,12 @@ PEG_IN_STATUS_TEXTS = STATUS_TEXTS | dict.fromkeys(
     "wallet's balance before you deposit again.",
 )
 
+PARTLY_PAID_STATUS_TEXTS = {
+    CallState.PENDING: "Interrupted, and partly done. The rest is still to be sent.",
+    CallState.CANCELLED: "Given up. What was paid stays paid, and the rest never will be.",
+    CallState.FAILED: "Given up. What was paid stays paid, and the rest never will be.",
+}
+
 RETRY_LATER_HINT = (
     "the call may still pay from your wallet. Check its state under Pending calls; then retry it "
     "when enough operators can sign, or cancel it"
@@ -98,7 +107,8 @@ class Remedy(Struct):
 class Pending(Struct):
     """A call that has not ended. `key` is its idempotency key, and `status` explains its `state`.
 
-    `retry` and `cancel` are null if they are not possible now.
+    `retry` and `cancel` are null if they are not possible now. A call of several transactions has
+    `paid_units` and `unsent_units`: sats of zkBTC for a peg-out, and otherwise transactions.
     """
 
     txid: str
@@ -109,6 +119,8 @@ class Pending(Struct):
     may_still_pay: bool
     retry: Remedy | None
     cancel: Remedy | None
+    paid_units: Amount | UnsetType = UNSET
+    unsent_units: Amount | UnsetType = UNSET
 
 
 class DismissRequest(Input):
@@ -139,10 +151,14 @@ class GiveUpRequest(Paying):
 
 
 class Cancellation(Struct):
-    """The cancelling transaction (null if none was needed), and the wallet's calls after it."""
+    """The cancelling transaction (null if none was needed), and the wallet's calls after it.
+
+    `already_paid` says what each partly paid call had paid before it was given up.
+    """
 
     receipt: Receipt | None
     pending: list[Pending]
+    already_paid: list[str] | UnsetType = UNSET
 
 
 class ProgressQuery(Input):
@@ -189,6 +205,21 @@ def summarize_call(session: Session, job: Outgoing, reader: Reader) -> str:
     return f"{title} ({text})" if text else title
 
 
+def summarize_progress(session: Session, progress: CallProgress, reader: Reader) -> str:
+    """Say whose call of several transactions this is, and how much of it is paid."""
+    record = progress.record
+    owner = session.labels.owners.get(record.account)
+    title = f"{owner}'s {record.what}" if owner else record.what
+    return f"{title} ({progress.describe(reader.format_amount)})"
+
+
+def summarize_pending(session: Session, call: PendingCall, reader: Reader) -> str:
+    """Return the summary of a call of one or several transactions."""
+    if call.progress is None:
+        return summarize_call(session, call.current.job, reader)
+    return summarize_progress(session, call.progress, reader)
+
+
 def to_api_pending(
     session: Session, script: bytes, call: PendingCall, calls: Sequence[PendingCall], reader: Reader
 ) -> Pending:
@@ -202,15 +233,20 @@ def to_api_pending(
     attempt = call.current
     depth = f"{attempt.status.rival_depth} of {attempt.status.needed} confirmations"
     texts = PEG_IN_STATUS_TEXTS if attempt.job.what == PEG_IN else STATUS_TEXTS
+    progress = call.progress
+    if progress is not None and progress.is_partly_paid:
+        texts = texts | PARTLY_PAID_STATUS_TEXTS
     return Pending(
         txid=str(call.txid),
-        summary=summarize_call(session, attempt.job, reader),
-        key=get_idempotency_key(attempt.job.intent),
+        summary=summarize_pending(session, call, reader),
+        key=call.key,
         state=call.state,
         status=texts[call.state].format(depth=depth),
         may_still_pay=call.may_still_pay,
         retry=to_remedy(find_affected_by_retry(call, calls)),
         cancel=to_remedy(find_affected_by_cancel(call, calls, script)),
+        paid_units=UNSET if progress is None else str(progress.paid),
+        unsent_units=UNSET if progress is None else str(progress.open),
     )
 
 
@@ -242,13 +278,22 @@ async def list_pending(call: ApiCall) -> list[Pending]:
 
 
 async def retry(call: ApiCall, body: RetryRequest) -> Receipt:
-    """Finish a pending call. It builds no new transaction, so a repeat pays nothing more."""
+    """Finish a pending call. Only a call of several transactions builds new ones: its rest."""
     wallet = open_local_wallet(call.session, body.wallet)
     txid = pasted_text.txid(body.txid)
     affects = set(map(pasted_text.txid, body.affects))
+
+    async def finish(record: MultipartRecord) -> SdkReceipt:
+        # As for POST peg-out, the client repeats its request after a block.
+        return (await finish_parts(wallet, record, patience=0))[-1]
+
     try:
-        receipt = await pending_actions.retry_call(call.session, wallet.script, txid, affects)
+        receipt = await pending_actions.retry_call(
+            call.session, wallet.script, txid, affects, finish
+        )
     except (Refused, NodeError) as exc:
+        if "paid_units" in exc.details:
+            raise
         # The SDK advises to repeat the original call, but the client may have lost its key.
         is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
         is_outdated |= isinstance(exc, LimitMissed)
@@ -277,34 +322,45 @@ async def cancel(call: ApiCall, body: CancelRequest) -> Cancellation:
             raise Drafted(draft)
 
     receipt = await pending_actions.cancel_call(
-        session, wallet.account, txid, affects, body.fee_rate, check=check
+        session,
+        wallet.account,
+        txid,
+        affects,
+        body.fee_rate,
+        check=check,
+        is_dry_run=wallet.is_dry_run,
     )
     if wallet.is_dry_run:
         raise pending_actions.PendingChanged(
             "the call needs no further cancellation", hint=pending_actions.RELOAD_HINT
         )
-    return await _describe_cancellation(call, wallet, receipt)
+    return await _describe_cancellation(call, wallet, receipt, [txid, *affects])
 
 
 async def give_up(call: ApiCall, body: GiveUpRequest) -> Cancellation:
     """Cancel all pending calls, and revoke a watch-only wallet's PSBTs, by one transaction."""
     wallet = open_local_wallet(call.session, body.wallet)
     receipts = await wallet.give_up(fee_rate=body.fee_rate)
-    return await _describe_cancellation(
-        call, wallet, next((r for r in receipts if not r.earlier), None)
-    )
+    cancellation = next((receipt for receipt in receipts if not receipt.earlier), None)
+    paid_txids = [receipt.txid for receipt in receipts if receipt.earlier]
+    return await _describe_cancellation(call, wallet, cancellation, paid_txids)
 
 
 async def _describe_cancellation(
-    call: ApiCall, wallet: AsyncWallet, receipt: SdkReceipt | None
+    call: ApiCall, wallet: AsyncWallet, receipt: SdkReceipt | None, txids: Sequence[Txid]
 ) -> Cancellation:
+    """`txids` has a transaction of each call that may have been partly paid."""
     await wallet.session.refresh()
     pending = _list_wallet_calls(call, wallet.script)
+    reader = make_reader(call, in_btc=call.in_btc)
+    calls = filter(None, (find_progress(wallet.session, txid) for txid in txids))
+    texts = (each.describe_given_up(reader.format_amount) for each in calls if each.is_partly_paid)
+    already_paid = [*dict.fromkeys(texts)] or UNSET
     if receipt is None:
-        return Cancellation(None, pending)
+        return Cancellation(None, pending, already_paid)
     # The cancellation itself counts as running until the client has this answer.
     pending = [other for other in pending if other.txid != str(receipt.txid)]
-    return Cancellation(await to_api_receipt(wallet, receipt), pending)
+    return Cancellation(await to_api_receipt(wallet, receipt), pending, already_paid)
 
 
 async def dismiss(call: ApiCall, body: DismissRequest) -> list[Pending]:

@@ -21,7 +21,7 @@ from grail.draft.fee_limit import FeeLimit
 from grail.errors import ChainFull, InvalidInput, Unavailable
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.operation import CoinPolicy, Operation
-from grail.payments.send import Payer, send
+from grail.payments.send import Payer
 from grail.types import OutPoint
 
 TxBuilder = Callable[[Purse], Assembled]
@@ -32,15 +32,8 @@ def with_token_ids(arguments: Arguments, ids: Mapping[str, int]) -> Arguments:
     return replace(arguments, private={**arguments.private, **ids})
 
 
-async def create_origin_coin(
-    wallet: Payer,
-    app: Description,
-    *,
-    once: str | None = None,
-    fee_limit: int | None,
-    fee_rate: int | None,
-) -> OutPoint:
-    """Make the coin from which an app will get its id."""
+def plan_origin_coin(wallet: Payer, app: Description, fee_limit: int | None) -> Operation:
+    """Return the operation whose first output is the coin from which an app will get its id."""
 
     def build(funding: Purse) -> Assembled:
         draft = Draft(wallet.session.context())
@@ -50,8 +43,7 @@ async def create_origin_coin(
 
     label = f"{app.name} preparation"
     max_fee = FeeLimit(fee_limit)
-    operation = Operation(label, [app.compiled.vk], build, max_fee, coins=CoinPolicy.UNCONFIRMED)
-    return OutPoint((await send(wallet, operation, once=once, fee_rate=fee_rate)).txid, 0)
+    return Operation(label, [app.compiled.vk], build, max_fee, coins=CoinPolicy.UNCONFIRMED)
 
 
 def exclude_coin(origin: OutPoint, build: TxBuilder) -> TxBuilder:
