@@ -221,7 +221,8 @@ def test_a_merge_writes_the_claim_of_each_coin_once(
     monkeypatch.setattr(MemoryStore, "write", counted)
     assert len(alice.merge()) == 6
     assert local.session.outbox.locks.locked() == set()
-    assert 600 <= sum(written) < 700  # and one coin of each earlier transaction
+    # Each write also has one coin of each earlier transaction, and the lock of the whole call.
+    assert 600 <= sum(written) < 720
 
 
 def calls_of(owner: Any, name: str, call: Callable[[], object]) -> int:
