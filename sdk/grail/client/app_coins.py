@@ -46,6 +46,7 @@ from grail.errors import InvalidInput, escaped
 from grail.markup import is_enum_member
 from grail.markup.long_tables import select_ends
 from grail.payments.session import Session
+from grail.pickling.enum_holders import EnumHolder
 from grail.protocol.charms.app import TOKEN, App, script_fe
 from grail.types import OutPoint, TxOut
 from grail.wallet.amount_formatter import (
@@ -93,7 +94,7 @@ class CoinSource(Protocol):
 
 
 @dataclass(frozen=True, repr=False)
-class CoinView(Renderable):
+class CoinView(EnumHolder, Renderable):
     """A guarded coin of an app, such as its main UTXO or a loan; or an open escrow.
 
     Each field is also an attribute, such as `loan.debt`. A field with the name of another

@@ -5,14 +5,15 @@ A pickle stores such a class with its helpers and constants. Their cells may hav
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from contextlib import suppress
 from enum import Enum
-from types import FunctionType, ModuleType
+from types import BuiltinFunctionType, FunctionType, MethodType, SimpleNamespace
 from typing import Any
 
 from grail.contract.datatypes.declarations.metrics import MetricMethod
 from grail.contract.execution.plain.constants import COLLECTIONS, SCALARS
+from grail.contract.execution.plain.deep_copy import DeepClassCopier
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.pickling.pickler import Bindings
@@ -21,18 +22,18 @@ from grail.pickling.pickler import Bindings
 class DeployedBindings:
     """The globals, closure variables and attributes of the values that a deploy has copied."""
 
-    def __init__(self, originals: Iterable[object]) -> None:
-        self._originals = list(originals)  # keeps each `id` unique
-        self._containers: dict[int, object] = {}
+    def __init__(self, copiers: Sequence[DeepClassCopier]) -> None:
+        self._copiers = copiers  # they keep the originals, and so each `id` unique
+        self._copies = {key: each for copier in copiers for key, each in copier.snapshots.items()}
         self._values: dict[int, dict[str, object]] = {}
-        for original in self._originals:
+        for original in (each for copier in copiers for each in copier.originals):
             if isinstance(original, FunctionType):
                 self._add_function(original)
             elif isinstance(original, type):
                 # Like a handle, a pickle has the metrics that the class has now.
                 members = {n: v for n, v in vars(original).items() if type(v) is not MetricMethod}
                 self._add(original, {n: v for n, v in members.items() if not n.startswith("__")})
-            elif not isinstance(original, (*COLLECTIONS, dict, ModuleType, Enum)):
+            elif _is_user_object(original):
                 self._add(original, source.get_instance_attributes(original))
 
     @property
@@ -55,17 +56,22 @@ class DeployedBindings:
             self._values.setdefault(id(owner), {})[name] = self._copy_containers(value)
 
     def _copy_containers(self, value: Any) -> object:
-        """Copy lists, sets and dicts, which may change in place, but not the objects in them."""
+        """Copy lists, sets and dicts, which may change in place, but not the author's objects."""
         kind = type(value)
-        if kind not in (list, tuple, set, dict):
-            return value
-        if id(value) not in self._containers:
-            self._originals.append(value)
-            self._containers[id(value)] = value  # for a container that contains itself
+        if kind in (BuiltinFunctionType, MethodType):  # such as `FEES.get`
+            owner = self._copy_containers(value.__self__)
+            return value if owner is value.__self__ else getattr(owner, value.__name__)
+        if id(value) not in self._copies and kind in (list, tuple, set, dict):
+            self._copies[id(value)] = value  # for a container that contains itself
             items = value.values() if kind is dict else value
             if not set(map(type, items)) <= set(SCALARS):
                 items = map(self._copy_containers, items)
-            self._containers[id(value)] = kind(
-                zip(value, items, strict=True) if kind is dict else items
-            )
-        return self._containers[id(value)]
+            contents = zip(value, items, strict=True) if kind is dict else items
+            self._copies[id(value)] = kind(contents)
+        return self._copies.get(id(value), value)
+
+
+def _is_user_object(value: object) -> bool:
+    if isinstance(value, (*COLLECTIONS, dict, Enum)):
+        return False
+    return type(value) is SimpleNamespace or source.is_user_module(type(value).__module__)

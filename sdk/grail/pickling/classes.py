@@ -22,10 +22,10 @@ from cloudpickle import cloudpickle
 from grail.contract.datatypes.abi.author_classes import is_same_member
 from grail.contract.datatypes.composites.enums import is_user_method
 from grail.contract.datatypes.list_fields import Several
-from grail.contract.execution.plain.frozen import is_reserved
 from grail.contract.execution.plain.summary import ClassSummary, summarize_class
 from grail.contract.reflection.source import unwrap_function
 from grail.contract.reflection.source_text import SOURCE_ATTRIBUTE
+from grail.contract.reflection.value_parts import is_reserved
 
 _IS_UNFILLED = "__grail_unfilled__"
 

@@ -21,17 +21,16 @@ import cloudpickle
 from grail.contract.app_class.utxo_classes import Held
 from grail.contract.datatypes.composites.packed import is_record
 from grail.contract.datatypes.list_fields import get_own_annotations
-from grail.contract.execution.plain.frozen import is_reserved
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_text import unwrap_code
+from grail.contract.reflection.value_parts import CACHED_FUNCTION, is_reserved
 from grail.pickling import classes, functions
 from grail.pickling.unpickler import load_pickle
 
 Bindings = Mapping[int, Mapping[str, object]]
 """Earlier values by their names, for the `id` of a module's globals, of a cell or of an object."""
 
-_CACHED_FUNCTION = type(lru_cache(int))
 _MODULE_ATTRIBUTES = "__name__", "__package__"
 _FUNCTION_ATTRIBUTES = (
     *("__name__", "__qualname__", "__module__", "__doc__"),
@@ -96,6 +95,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return self._reduce_class(value) if has_members else reduced
         if kind is Isolated and not value.bindings:
             return _unwrap, (value.value,)
+        if hasattr(kind, "_reduce_in_place"):  # an `EnumHolder`
+            return value._reduce_in_place()  # noqa: SLF001 -- a result's public names are the app's
         if kind is CellType:  # the function's state has its value
             return functions.make_cell, ()
         if id(value) in self._bindings and kind is not ModuleType:
@@ -195,7 +196,7 @@ def _reduce_library_value(value: Any) -> Any:
         return classes.StoredField, (), {**options, "metadata": dict(value.metadata)}
     if type(value).__name__ == "_DataclassParams":
         return SimpleNamespace, (), {n: getattr(value, n) for n in classes.DATACLASS_OPTIONS}
-    if type(value) is _CACHED_FUNCTION and not is_importable(value):
+    if type(value) is CACHED_FUNCTION and not is_importable(value):
         return make_cached_function, (value.__wrapped__, value.cache_parameters())
     if type(value) is cached_property:
         return cached_property, (value.func,), {"attrname": value.attrname}

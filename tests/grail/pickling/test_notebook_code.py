@@ -35,6 +35,8 @@ class Shop(grail.PooledApp):
         assert self.phase is Phase.OPEN
         self.visits[self.phase] += 1
         tx.pay_in(grail.SATS, 10_000 + get_fee())
+        tx.emit("Bought", phase=self.phase)
+        return self.phase
 
     @grail.metric
     def is_open(self) -> int:
@@ -109,11 +111,11 @@ def test_a_load_changes_no_class_of_the_program(notebook, round_trip):
     assert measure_fee(*loaded[:2]) == 30
 
 
-def test_a_result_changes_no_method_of_an_enum(notebook):
+def test_a_result_changes_no_method_of_an_enum(notebook, round_trip):
     notebook.run(PHASE + "    def fee(self):\n        return FEE", SHOP)
     alice, shop = notebook.deploy_shop()
     receipt = alice.use(shop.buy())
-    _, state, _ = notebook.dump((receipt, shop.state, shop.history())) or notebook.load()
+    state, *_ = round_trip((shop.state, shop.state.visits, receipt, shop.history(), shop.events()))
     notebook.main.FEE = 5
     assert notebook.main.Phase.OPEN.fee() == 5
     assert state.phase is notebook.main.Phase.OPEN
@@ -280,4 +282,23 @@ def test_an_edited_imported_helper_of_a_notebooks_class_warns(notebook, tmp_path
     notebook.dump(notebook.deploy_shop())
     import_helper(500)
     with warnings.catch_warnings(action="always"), pytest.warns(RulesWarning, match="Shop"):
+        notebook.load()
+
+
+def test_an_app_without_source_takes_its_cells_and_checks_their_hash(notebook, monkeypatch):
+    alice, shop = notebook.deploy_shop()
+    alice.use(shop.buy())
+    with monkeypatch.context() as patch:
+        patch.setattr(functions, "find_source", lambda *_: None)
+        patch.setattr(functions, "PYTHON_VERSION", (3, 11))
+        notebook.dump((alice, shop))
+    notebook.restart()
+    alice, shop = notebook.load()
+    assert shop.state.visits["OPEN"] == 1
+    with pytest.raises(InvalidInput, match=r"Shop\.buy"):
+        alice.use(shop.buy())
+    notebook.run("FEE = 500", PHASE, HELPER, SHOP)
+    assert measure_fee(*notebook.load()) == 30
+    notebook.run(HELPER + " + 1")
+    with pytest.warns(RulesWarning, match="Shop"):
         notebook.load()

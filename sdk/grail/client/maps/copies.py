@@ -14,6 +14,7 @@ from typing import Any
 from grail.display import Renderable
 from grail.display.plain_data import register_yaml_representer
 from grail.markup import is_enum_member
+from grail.pickling.enum_holders import EnumHolder
 from grail.wallet.named_values import OwnerName, TokenName, extract_owner_number, extract_token
 
 _Position = tuple[int, ...]
@@ -62,7 +63,7 @@ def needs_key_index(keys: Iterable[Any], levels: Sequence[int]) -> bool:
     return len(levels) > 1 or any(any(_iter_aliases(key, ())) for key in keys)
 
 
-class _Copy:
+class _Copy(EnumHolder):
     """What both copies share. `levels` is `MapShape.levels`."""
 
     def __init__(self, keys: Iterable[Any], levels: Sequence[int]) -> None:

@@ -12,14 +12,11 @@ import marshal
 import sys
 from abc import ABCMeta
 from collections.abc import Collection, Iterable, Iterator
-from enum import Enum
 from functools import partial, partialmethod
 from types import (
     BuiltinFunctionType,
     CodeType,
     FunctionType,
-    MappingProxyType,
-    MethodType,
     ModuleType,
 )
 from typing import Any, NamedTuple
@@ -31,7 +28,8 @@ from grail.contract.reflection.instructions import (
     summarize_bytecode,
 )
 from grail.contract.reflection.source_text import unwrap_code
-from grail.runtime.code_origin import LANGUAGE, SDK, Origin, find_module_origin, is_sdk_with_io
+from grail.contract.reflection.value_parts import CACHED_FUNCTION, ValueKind, classify_value
+from grail.runtime.code_origin import SDK, Origin, find_module_origin, is_sdk_with_io
 
 MAX_REFERENCES = 8_000
 """To hash more containers and objects for each method would take longer than the cache saves."""
@@ -229,35 +227,18 @@ class _DependencyWalk:
         return names, type(class_), class_.__bases__, *members
 
     def _describe_state(self, value: Any) -> object:
-        kind = type(value)
-        if value is NotImplemented:
-            return None
-        if kind is property:
-            return value.fget, value.fset, value.fdel
-        if kind in (staticmethod, classmethod):
-            return value.__func__
-        if kind is MethodType:
-            return value.__func__, value.__self__
-        if kind in (dict, MappingProxyType):
-            return tuple(value.items())
-        if kind in (set, frozenset):
-            # The order of strings differs between processes, and `set_order.py` checks it.
-            return tuple(sorted(value) if {*map(type, value)} == {str} else value)
-        if isinstance(value, Enum):
-            return tuple(item for item in vars(value).items() if item[0] != "_inverted_")
-        attributes = tuple(source.get_instance_attributes(value).items())
-        if find_module_origin(kind.__module__) in LANGUAGE and not isinstance(value, Collection):
-            return attributes
-        for base in kind.__mro__:
-            if self._is_authors(base.__module__) and vars(base).keys() & {
-                "__reduce__",
-                "__reduce_ex__",
-            }:
-                raise UnknownDependency(kind.__qualname__)
-        # Pickle's protocol also shows the state that a built-in type keeps outside of attributes.
-        if isinstance(value, Iterator) or isinstance(reduced := value.__reduce_ex__(4), str):
-            raise UnknownDependency(kind.__qualname__)
-        return attributes, reduced[1:3], *(tuple(items or ()) for items in reduced[3:5])
+        # The compiler also reads what a summary omits, such as the private attributes of a `Map`.
+        attributes = source.get_instance_attributes(value)
+        attributes.pop("_inverted_", None)  # a flag's cache
+        kind, parts = classify_value(
+            value, partial(source.is_user_module, app_modules=self._modules)
+        )
+        is_stateful = type(value) is CACHED_FUNCTION or isinstance(value, Iterator)
+        if kind is ValueKind.UNKNOWN or is_stateful:
+            raise UnknownDependency(type(value).__qualname__)
+        if isinstance(value, set | frozenset) and {*map(type, value)} != {str}:
+            parts = [*value]  # the order of strings differs between processes: see `set_order.py`
+        return tuple(parts), tuple(attributes.items())
 
 
 def _iter_sdk_members(function: FunctionType, paths: Iterable[AttributePath]) -> Iterator[object]:

@@ -203,7 +203,7 @@ class Deployed(Immutable):
         self._bindings: DeployedBindings | None = None
         """Only for a class that a pickle stores by value."""
         if not is_importable(self.plain.rules.app):
-            self._bindings = DeployedBindings(self.plain.list_originals())
+            self._bindings = DeployedBindings(self.plain.list_copiers())
         self.kept_calls = KeptCalls()
         self.author_classes = self.plain.author_classes
         """Those of the class that `deploy` or `sim.app` got last. All handles share one log."""

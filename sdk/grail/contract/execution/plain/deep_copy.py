@@ -1,68 +1,73 @@
-"""Copies an app's class in full, if what `ClassCopier` leaves out would change a result.
+"""Copies an app's class in full, so that nothing that the program does later changes the app.
 
-`ClassCopier` shares `NamedTuple`s, plain enums, classes with slots and cached functions with the
-author's program. That is wrong if such a value leads to:
-
-- the original of a copied class, because `Fee.LOW is Fee.LOW` would then be false;
-- an `IntEnum`, because `Fee.LOW * amount` would be a bare `int`;
-- a global constant or an author's module, because a later edit would change a deployed app.
-
-`ClassCopier` runs first all the same: pickles hold its digest, and its names of the constants.
+`ClassCopier` alone shares `NamedTuple`s, plain enums, classes with slots, cached functions and
+libraries' objects with the program. It runs first all the same: pickles hold its digest, and its
+names of the constants.
 """
 
 from __future__ import annotations
 
+import builtins
 import copy
+import io
+import os
+import sys
 from abc import ABC, ABCMeta
-from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections import ChainMap, deque
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import is_dataclass
 from enum import Enum, EnumType, Flag, IntEnum
 from functools import cached_property, lru_cache, partial, partialmethod
+from importlib.util import resolve_name
 from numbers import Number
 from types import (
+    BuiltinFunctionType,
     DynamicClassAttribute,
     FunctionType,
     MappingProxyType,
-    MethodType,
+    MethodWrapperType,
     ModuleType,
     SimpleNamespace,
 )
-from typing import Any, Generic, cast
+from typing import Any, Generic
 
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import Held
 from grail.contract.datatypes import values
 from grail.contract.datatypes.composites.packed import Packed, is_record
 from grail.contract.datatypes.composites.runs import ORIGINAL_CLASS_ATTRIBUTE, member_in
-from grail.contract.execution.debug.printing import find_print_guard
-from grail.contract.execution.plain.constants import COLLECTIONS, SCALARS, is_plain_data, is_table
+from grail.contract.execution.plain.constants import SCALARS, Environment, is_plain_data
 from grail.contract.execution.plain.frozen import (
     ClassCopier,
     Code,
     Constants,
     is_python_class,
-    is_reserved,
 )
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.value_parts import (
+    CACHED_FUNCTION,
+    ValueKind,
+    classify_value,
+    is_definition,
+    is_reserved,
+    is_table,
+)
+from grail.runtime.code_origin import SDK, find_origin
 
-_CACHED_FUNCTION = type(lru_cache(int))
 _NEUTRAL_BASES = (object, tuple, ABC, Generic)
 
 
 def copy_app_classes(
     layout: Layout, bases: Mapping[type, type], constants: Constants | None, classes: Iterable[Any]
-) -> tuple[ClassCopier, ClassCopier]:
+) -> tuple[ClassCopier, DeepClassCopier]:
     """Copy an app and further classes. Returns the copy for a pickle's digest, and that to run."""
     roots = layout.app, *list_record_and_enum_classes(layout), *classes
     shallow = _copy_roots(ClassCopier(bases, constants), layout, roots)
-    reachable = _walk_reachable(shallow.shared, shallow.is_user_module)
-    if not any(_needs_deep_copy(shallow, value) for value, _ in reachable):
-        return shallow, shallow
     bytecodes = (summarize_bytecode(function.__code__) for function in layout.code.reachable)
     names = sorted({name for bytecode in bytecodes for name in bytecode.attributes})
-    deep = _DeepClassCopier(bases, constants, names)
+    deep = DeepClassCopier(bases, constants, names)
     deep.owner_names = shallow.owner_names
     deep.of(roots)
     return shallow, deep
@@ -98,32 +103,6 @@ def find_duplicated_classes(copier: ClassCopier) -> dict[type, FunctionType | No
         for value, function in _walk_reachable(copier.shared, copier.is_user_module)
         if _is_duplicated(copier, value) and (issubclass(value, Enum) or is_dataclass(value))
     }
-
-
-def _needs_deep_copy(shallow: ClassCopier, shared: object) -> bool:
-    if isinstance(shared, ModuleType):
-        return shallow.is_user_module(shared.__name__)
-    is_int_enum = isinstance(shared, type) and issubclass(shared, IntEnum)
-    if is_int_enum and not any(shared is value for value in shallow.shared):
-        return cast(type, shared).__module__ != "enum"
-    if _has_class_constants(shallow, shared):
-        return True
-    guard = find_print_guard(shared.__code__) if isinstance(shared, FunctionType) else None
-    if guard and guard.effects.kept:
-        return True  # another app may install a guard without these checks in the original
-    return _is_duplicated(shallow, shared) or _reads_data(shared)
-
-
-def _has_class_constants(copier: ClassCopier, value: object) -> bool:
-    """Recognize `config = Config()`, whose settings are all attributes of its class."""
-    if isinstance(value, type | Enum | tuple | Held):
-        return False
-    return any(
-        not is_reserved(name) and _is_constant(member)
-        for base in type(value).__mro__
-        if is_python_class(base) and copier.is_user_module(base.__module__)
-        for name, member in vars(base).items()
-    )
 
 
 def _is_duplicated(copier: ClassCopier, value: object) -> bool:
@@ -173,30 +152,19 @@ def _iter_referents(value: Any, is_user_module: Callable[[str], bool]) -> Iterat
             for name, member in vars(value).items():
                 if not is_reserved(name) or source.unwrap_function(member):
                     yield member
-    else:
-        yield from list_wrapped_values(value)
-        if isinstance(value, dict | MappingProxyType):
-            yield from (*value.items(), getattr(value, "default_factory", None))
-        elif isinstance(value, (*COLLECTIONS, deque)):
-            yield from value
-        if isinstance(value, Enum | SimpleNamespace) or is_user_module(type(value).__module__):
+    elif not is_table(value) or not is_plain_data(value):  # a long table of numbers leads nowhere
+        if isinstance(value, Enum) or is_user_module(type(value).__module__):
             yield from (type(value), *source.get_instance_attributes(value).values())
+        if find_origin(type(value).__module__) not in SDK:
+            yield from classify_value(value, is_user_module).parts
 
 
-def list_wrapped_values(value: Any) -> tuple[object, ...]:
-    """Return what one of Python's wrappers of functions holds. Other values give nothing."""
-    if isinstance(value, staticmethod | classmethod | MethodType):
-        return value.__func__, getattr(value, "__self__", None)
-    if isinstance(value, property | DynamicClassAttribute):
-        return value.fget, value.fset
-    if isinstance(value, cached_property):
-        return (value.func,)
-    if isinstance(value, partial | partialmethod):
-        return value.func, value.args, value.keywords
-    return (value.__wrapped__,) if type(value) is _CACHED_FUNCTION else ()
+def _is_setting(value: object) -> bool:
+    is_container = type(value) in (list, dict, set) and is_plain_data(value)
+    return is_container or value is os.environ
 
 
-class _DeepClassCopier(ClassCopier):
+class DeepClassCopier(ClassCopier):
     """Also copies what `ClassCopier` shares."""
 
     def __init__(
@@ -206,6 +174,46 @@ class _DeepClassCopier(ClassCopier):
         super().__init__(bases, constants)
         self._names = names
         self._copied_modules: set[tuple[ModuleType, tuple[str, ...]]] = set()
+        self._library_modules: dict[ModuleType, ModuleType] = {}
+        self._imports: dict[tuple[str | None, str, bool], ModuleType] = {}
+        self.snapshots: dict[int, object] = {}
+        """The copies of libraries' objects, by the `id` of their originals."""
+        self.uncopyable: list[object] = []
+        """The objects of libraries that can change, but have no copy."""
+
+    def _prepare_imports(self, old: FunctionType, new_globals: dict[str, Any]) -> None:
+        if summarize_bytecode(old.__code__).imports:  # a function keeps its first built-ins
+            new_globals["__builtins__"] = {**vars(builtins), "__import__": self._import_copy}
+
+    def _copy_imports(self, old: FunctionType) -> None:
+        code = summarize_bytecode(old.__code__)
+        list(source.iter_imported_values(old, self._modules))  # imports the author's modules
+        package = old.__globals__.get("__package__")
+        for module, names in code.imports:
+            with suppress(ImportError, KeyError):  # the statement then imports when it runs
+                name = resolve_name(module, package)
+                imported = sys.modules[name if names else name.partition(".")[0]]
+                key = package, module, bool(names)
+                self._imports[key] = self._copy_submodule(imported, code.names)
+
+    def _import_copy(
+        self, name: str, scope: Any = None, local: Any = None, names: Any = (), level: int = 0
+    ) -> ModuleType:
+        """Replace `__import__` in the copy of a function."""
+        module = __import__(name, scope, local, names, level)
+        key = (scope or {}).get("__package__"), "." * level + name, bool(names)
+        return self._imports.get(key, module)
+
+    def _copy_library_module(self, module: ModuleType, names: Sequence[str]) -> ModuleType:
+        """Copy the settings in a library's module, such as `os.environ` and `sys.argv`."""
+        members = {name: vars(module)[name] for name in names if name in vars(module)}
+        settings = {name: value for name, value in members.items() if _is_setting(value)}
+        if not settings or find_origin(module.__name__) in SDK:
+            return self._library_modules.get(module) or super()._copy_library_module(module, names)
+        module_copy = self._library_modules.setdefault(module, ModuleType(module.__name__))
+        vars(module_copy)["__getattr__"] = partial(getattr, module)
+        vars(module_copy).update({name: self.of(value) for name, value in settings.items()})
+        return module_copy
 
     def _copy_submodule(self, module: ModuleType, names: Sequence[str]) -> Any:
         key = module, tuple(names)
@@ -279,7 +287,7 @@ class _DeepClassCopier(ClassCopier):
             return member_in(self.of(kind), value)
         if self._is_ordinary_user_class(kind):
             return self._copy_object(value)
-        if kind is _CACHED_FUNCTION:
+        if kind is CACHED_FUNCTION and self._leads_to_user_function(value):
             function = self.of(value.__wrapped__)
             return self._register_copy(value, lru_cache(**value.cache_parameters())(function))
         if kind is cached_property:
@@ -294,7 +302,39 @@ class _DeepClassCopier(ClassCopier):
             return kind(self.of(dict(value)))
         if isinstance(value, dict) and is_table(value) and not is_plain_data(value):
             return self._copy_mapping(value)
+        if kind in (BuiltinFunctionType, MethodWrapperType) and not is_definition(value):
+            return getattr(self.of(value.__self__), value.__name__)  # such as `FEES.get`
+        if self._is_changeable_library_object(value):
+            return self._copy_library_object(value)
         return super()._copy_instance(value)
+
+    def _leads_to_user_function(self, value: object) -> bool:
+        return any(function for _, function in _walk_reachable([value], self.is_user_module))
+
+    def _is_changeable_library_object(self, value: object) -> bool:
+        module = type(value).__module__
+        if self.is_user_module(module) or find_origin(module) in SDK:
+            return False
+        # An iterator gives each call another value, which the compiler's checks must still see.
+        if isinstance(value, SimpleNamespace | Iterator | io.IOBase) or is_definition(value):
+            return False
+        if is_table(value):
+            return isinstance(value, ChainMap)  # its shallow copy would share all but one dict
+        if not isinstance(value, Hashable):
+            return True
+        has_fixed_value = type(value).__eq__ is not object.__eq__  # since its hash must not change
+        kind = classify_value(value, self.is_user_module).kind
+        return kind is ValueKind.UNKNOWN and not has_fixed_value
+
+    def _copy_library_object(self, old: Any) -> Any:
+        if old is os.environ:  # its copy would still write to the process's environment
+            return self._register_copy(old, Environment(old))
+        try:
+            self.snapshots[id(old)] = self._register_copy(old, copy.deepcopy(old))
+        except Exception:  # noqa: BLE001 -- copying may run any code of the object's class
+            self.uncopyable.append(old)
+            return self._mark_shared(old)
+        return self.snapshots[id(old)]
 
     def _copy_mapping(self, old: Any) -> Any:
         new = self._register_copy(old, self._track_if_mutable(copy.copy(old)))

@@ -28,11 +28,12 @@ from grail.contract.datatypes.composites.packed import is_record
 from grail.contract.datatypes.composites.runs import ORIGINAL_CLASS_ATTRIBUTE
 from grail.contract.execution.debug import printing
 from grail.contract.execution.functions.text_length import length
-from grail.contract.execution.plain.constants import COLLECTIONS, SCALARS, is_plain_data, is_table
+from grail.contract.execution.plain.constants import COLLECTIONS, SCALARS, is_plain_data
 from grail.contract.execution.plain.numbers import Member, defer_arithmetic
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_text import text_of
+from grail.contract.reflection.value_parts import is_reserved, is_table
 
 _NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__", "_abc_impl"})
 
@@ -326,6 +327,7 @@ class ClassCopier:
         for cell in uncopied_cells:
             self._register_copy(cell, CellType())
         closure = tuple(self._copies[id(cell)] for cell in cells)
+        self._prepare_imports(old, new_globals)
         new: FunctionType = self._register_copy(
             old, FunctionType(old.__code__, new_globals, None, None, closure)
         )
@@ -351,11 +353,7 @@ class ClassCopier:
                 new_globals[name] = self._copy_variable(
                     old.__module__, name, source.read_global(old_globals, name), names
                 )
-        imports = source.iter_imported_values(
-            old, self._modules, follows_packages=self._follows_packages
-        )
-        for imported in imports:
-            self.shared += expand_module_attributes(imported, names)
+        self._copy_imports(old)
         for name in code_summary.stored_globals:
             self._track_if_mutable(new_globals, name)
         if "len" in names:
@@ -370,6 +368,16 @@ class ClassCopier:
                 }
         return new
 
+    def _prepare_imports(self, old: FunctionType, new_globals: dict[str, Any]) -> None:
+        """A hook for `deep_copy`, which runs before a function's copy is created."""
+
+    def _copy_imports(self, old: FunctionType) -> None:
+        """A hook for `deep_copy`, for what the `import` statements in a function give."""
+
+    def _copy_library_module(self, module: ModuleType, names: Sequence[str]) -> ModuleType:
+        self.shared += expand_module_attributes(module, names)
+        return module
+
     def _copy_variable(
         self, owner_name: str, name: str, value: object, names: Sequence[str]
     ) -> Any:
@@ -377,8 +385,7 @@ class ClassCopier:
         if not isinstance(value, ModuleType):
             return self._copy_named_value(owner_name, name, value)
         if not self.is_user_module(value.__name__):
-            self.shared += expand_module_attributes(value, names)
-            return value
+            return self._copy_library_module(value, names)
         if id(value) not in self._copies:
             vars(self._register_copy(value, ModuleType(value.__name__))).update(vars(value))
         module_copy = self._copies[id(value)]
@@ -408,11 +415,6 @@ def expand_module_attributes(value: object, names: Sequence[str]) -> list[object
 def is_python_class(kind: type) -> bool:
     """Return whether a class was created at run time, unlike `int` or `dict`."""
     return bool(kind.__flags__ & _HEAP_TYPE)
-
-
-def is_reserved(name: str) -> bool:
-    """Return whether Python or its `enum` module keeps its own data under such a name."""
-    return name.startswith("_") and name.endswith("_")
 
 
 def is_enum_attribute(enum: type[Enum], name: str) -> bool:

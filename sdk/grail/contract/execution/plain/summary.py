@@ -19,11 +19,12 @@ from grail.contract.datatypes.declarations.methods import is_action, is_invarian
 from grail.contract.datatypes.declarations.metrics import MetricMethod
 from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.execution.debug import printing
-from grail.contract.execution.plain.frozen import is_python_class, is_reserved
-from grail.contract.execution.plain.value_hash import ValueHash, hash_parts, is_definition
+from grail.contract.execution.plain.frozen import is_python_class
+from grail.contract.execution.plain.value_hash import ValueHash, hash_parts
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import normalize, summarize_bytecode
 from grail.contract.reflection.source_text import unwrap_code
+from grail.contract.reflection.value_parts import is_definition, is_reserved
 from grail.runtime.code_origin import SDK, Origin, find_module_origin, find_origin
 
 Variable = tuple[str, object]

@@ -3,42 +3,25 @@
 from __future__ import annotations
 
 import copy
-import copyreg
-import dataclasses
 import hashlib
-import inspect
-import logging
 import marshal
-import typing
-from collections.abc import Collection, Mapping
-from decimal import Decimal
-from enum import Enum
-from functools import cached_property
-from numbers import Number
-from types import BuiltinFunctionType, FunctionType, MappingProxyType, ModuleType, SimpleNamespace
+from collections.abc import Collection
+from functools import partial
 from typing import Any
 
 from grail.contract.datatypes import values
-from grail.contract.execution.plain.constants import SCALARS, is_table
-from grail.contract.execution.plain.deep_copy import list_wrapped_values
+from grail.contract.execution.plain.constants import SCALARS, Environment
 from grail.contract.execution.plain.field_types import FieldType
-from grail.contract.execution.plain.frozen import is_reserved
 from grail.contract.language.known_values import to_python
 from grail.contract.reflection import source
-from grail.runtime.code_origin import LANGUAGE, SDK, find_origin
+from grail.contract.reflection.value_parts import ValueKind, classify_value, is_definition
+from grail.runtime.code_origin import SDK, find_origin
 
 
 def hash_parts(parts: object) -> bytes:
     """Hash nested lists and tuples of numbers and strings."""
     # Up to version 2, equal data has equal bytes, whatever else refers to its parts.
     return hashlib.sha256(marshal.dumps(parts, 2)).digest()  # type: ignore[arg-type]
-
-
-def is_definition(value: object) -> bool:
-    """Return whether a value is a class, a function or a module."""
-    if isinstance(value, BuiltinFunctionType):
-        return isinstance(value.__self__, ModuleType | type | None)  # unlike `FEES.get`
-    return isinstance(value, type | FunctionType | ModuleType)
 
 
 class ValueHash:
@@ -51,7 +34,7 @@ class ValueHash:
     def __init__(self, value: object, app_modules: Collection[str | None]) -> None:
         self.definitions: dict[object, int] = {}
         self.unknown: list[object] = []
-        self._app_modules = app_modules
+        self._is_user_module = partial(source.is_user_module, app_modules=app_modules)
         self._digests: dict[int, object] = {}
         self._values = [value]  # keeps each `id` unique
         try:
@@ -84,109 +67,14 @@ class ValueHash:
         return hash_parts((type_number, list(map(self._encode, parts))))
 
     def _list_parts(self, value: Any) -> list[object]:
-        kind = type(value)
-        if kind in (list, tuple):
-            return list(value)
-        if kind is FieldType:
+        if type(value) is FieldType:
             return []  # calls fill its reader's cache; a summary has the type's name instead
-        if wrapped := list_wrapped_values(value):
-            return list(wrapped)
-        parts = _list_contents(value)
-        is_authors = "__module__" in vars(kind) and source.is_user_module(
-            kind.__module__, self._app_modules
-        )
-        if is_authors or kind is SimpleNamespace:
-            return [parts, *_list_attributes(value)]
-        if parts is None:
-            is_sdk = find_origin(kind.__module__) in SDK
-            parts = _list_sdk_state(value) if is_sdk else _list_foreign_state(value)
-        if parts is None:
+        if find_origin(type(value).__module__) in SDK and not isinstance(value, int | str | bytes):
+            if isinstance(value, values.Number):
+                value = copy.copy(value)  # reading a quotient would decide how it is rounded
+            if (known := to_python(value)) is not value:
+                return [known]
+        kind, parts = classify_value(value, self._is_user_module)
+        if kind is ValueKind.UNKNOWN or type(value) is Environment:
             self.unknown.append(value)
-        return parts or []
-
-
-def _list_contents(value: Any) -> list[object] | None:
-    """Return the contents of a container, an enum's member or a subclass of a scalar, or None."""
-    if isinstance(value, Enum):
-        return [value._name_, value._value_]
-    if isinstance(value, dict | MappingProxyType) or (
-        is_table(value) and isinstance(value, Mapping)
-    ):
-        return [list(value), list(value.values()), getattr(value, "default_factory", None)]
-    if isinstance(value, set | frozenset):
-        return sorted(value, key=repr)
-    if isinstance(value, list | tuple):
-        return list(value)
-    if is_table(value):
-        return _list_table(value)
-    if isinstance(value, Decimal):
-        return [Decimal.__str__(value)]
-    for base in (int, float, str, bytes):
-        if base in type(value).__mro__:
-            return [base(value)]
-    return None
-
-
-def _list_table(table: Any) -> list[object]:
-    if hasattr(table, "to_numpy"):
-        return [*getattr(table, "axes", ()), table.to_numpy()]
-    if not hasattr(table, "dtype"):
-        return list(table)
-    items = table.tolist() if table.dtype.hasobject else table.tobytes()
-    return [table.shape, str(table.dtype), items]
-
-
-def _list_attributes(value: object) -> list[tuple[str, object]]:
-    return [
-        (name, attribute)
-        for name, attribute in sorted(source.get_instance_attributes(value).items())
-        if not is_reserved(name)
-        and not isinstance(source.get_static_attribute(type(value), name), cached_property)
-    ]
-
-
-def _list_sdk_state(value: Any) -> list[object] | None:
-    """Return the state of a constant or a declaration. None for wallets, networks and the like."""
-    if isinstance(value, values.Number):
-        value = copy.copy(value)  # reading a quotient would decide how it is rounded
-    if (known := to_python(value)) is not value:
-        return [known]
-    if dataclasses.is_dataclass(type(value)) and value.__dataclass_params__.frozen:
-        return [getattr(value, field.name) for field in dataclasses.fields(value) if field.compare]
-    if find_origin(type(value).__module__) not in LANGUAGE:
-        return None
-    # The compiler keeps its caches and callbacks in the other attributes.
-    return [
-        (name, attribute)
-        for name, attribute in _list_attributes(value)
-        if not name.startswith("_") and not callable(attribute)
-    ]
-
-
-def _list_foreign_state(value: Any) -> list[object] | None:
-    """Return the state of a value of Python or a library. None if it may change by itself."""
-    kind: Any = type(value)
-    if isinstance(value, Number):
-        return [str(value)]
-    if origin := typing.get_origin(value):
-        return [origin, *typing.get_args(value)]
-    if isinstance(value, typing.NewType):
-        return [value.__supertype__]
-    if kind.__name__ == "TypeAliasType":  # the statement `type` of Python 3.12
-        return [value.__value__]
-    if kind.__module__ == "typing" or isinstance(value, typing.ForwardRef):
-        return [repr(value)]
-    is_marker = (
-        kind in (object, type(...), type(NotImplemented)) or kind.__module__ == "dataclasses"
-    )
-    if is_marker or inspect.isdatadescriptor(value) or isinstance(value, logging.Logger):
-        return []
-    has_value = kind.__eq__ is not object.__eq__ and not isinstance(value, Mapping)
-    if not has_value and not callable(value):
-        return None
-    # Pickle's protocol shows the state of dates, patterns, `itemgetter`s and the like.
-    reduce = copyreg.dispatch_table.get(kind)
-    reduced = reduce(value) if reduce else value.__reduce_ex__(4)
-    if isinstance(reduced, str):
-        return [reduced, getattr(value, "__wrapped__", None)]
-    return [*reduced[1:3], *(list(items or ()) for items in reduced[3:5])]
+        return parts
