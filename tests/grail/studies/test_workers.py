@@ -48,18 +48,18 @@ pool = deploy()
 assert uses_workers(pool)
 assert not uses_workers(pool, threading.Lock())
 FEE = Fraction(1, 100)
-assert not uses_workers(pool)
+assert uses_workers(pool)
 
 pool = deploy()
 assert uses_workers(pool)
 settings.DISCOUNT = Fraction(1, 2)  # the file has another value
-assert not uses_workers(pool)
+assert uses_workers(pool)
 assert uses_workers(deploy())
 
 def charge(amount):
     return amount // 20
 
-assert not uses_workers(pool)
+assert uses_workers(pool)
 """
 
 EDITS = """
