@@ -6,7 +6,10 @@
 Each side runs in a process of its own. The sides take turns, and a figure is the median of their
 rounds. The parts are:
 
-- month: 4,320 steps over Uniswap v2, v3 and the built-in pool, and the share of the apps' own runs.
+- month: a market on Uniswap v2, v3 and the built-in pool, and on two other sets of exchanges; with
+  the runs of app code for each trade, and whether the earlier release makes the same trades.
+- oracle: a market with only an oracle, beside a plain loop that does the same.
+- workers: the wall time of `grail.study` on two workers and on one. It needs two idle cores.
 - compare: `grail.compare` on each kind of pool, with the largest change of a final figure.
 - recorded: a recorded swap on v3, beside one of demeter's minute bars.
 - growth: time and memory at ten times the steps.
@@ -17,6 +20,7 @@ rounds. The parts are:
 from __future__ import annotations
 
 import argparse
+import hashlib
 import json
 import logging
 import math
@@ -36,6 +40,7 @@ MONTH, DAY_OF_MINUTES, ROUNDS = 4_320, 1_440, 3
 SATS, DOLLARS, PRICE = 10 * 10**8, 950_000 * 10**6, 95_000
 
 COMPARED = ("v3", "v2", "Pool", "StableSwap", "v3 with 30 ranges", "weighted", "RangePool")
+MARKETS = (("v2", "v3", "Pool"), ("v3 with 30 ranges", "v2"), ("StableSwap", "weighted"))
 FIGURES = ("volume", "arbitrage", "fees", "impermanent loss", "result", "LVR", "depth")
 
 
@@ -93,35 +98,87 @@ def time_call(function: Callable[[], Any]) -> tuple[float, Any]:
     return time.process_time() - began, result
 
 
-def make_month(steps: int) -> Any:
-    """Return a market of three pools at 0.2 % a block."""
+def run_month(steps: int, kinds: list[str]) -> dict[str, Any]:
+    """Time a market at 0.2 % a block with its final results, and count the runs of app code."""
     import grail
-
-    return grail.Market(
-        deploy_pools("v2", "v3", "Pool"), grail.random_walk(steps, volatility=0.002)
-    )
-
-
-def run_month(steps: int) -> dict[str, float]:
-    """Time a market, and the runs of the apps' own code within it."""
     from grail.contract.execution.plain.app import PlainApp
 
-    market = make_month(steps)
+    fee_rate = 0 if "StableSwap" in kinds else 2  # its tokens have no price in bitcoin
+    walk = grail.random_walk(steps, volatility=0.002)
+    market = grail.Market(deploy_pools(*kinds), walk, fee_rate=fee_rate)
     run = PlainApp.run
-    app_seconds = 0.0
+    app_runs = 0
 
-    def timed_run(*arguments: Any, **options: Any) -> Any:
-        nonlocal app_seconds
-        began = time.process_time()
-        try:
-            return run(*arguments, **options)
-        finally:
-            app_seconds += time.process_time() - began
+    def count_run(*arguments: Any, **options: Any) -> Any:
+        nonlocal app_runs
+        app_runs += 1
+        return run(*arguments, **options)
 
-    PlainApp.run = timed_run  # type: ignore[method-assign]
-    seconds, _ = time_call(partial(market.run, progress=False))
+    PlainApp.run = count_run  # type: ignore[method-assign]
+    seconds, _ = time_call(lambda: market.run(progress=False).wallets)
     trades = sum(not trade.problem for trade in market.trades)
-    return {"seconds": seconds, "apps": app_seconds, "trades": trades}
+    digest = hashlib.sha256(repr([*market.trades]).encode()).hexdigest()
+    return {"seconds": seconds, "runs": app_runs / trades, "trades": digest}
+
+
+def deploy_stablecoin(sim: Any) -> None:
+    """Deploy the gallery's stablecoin, with one loan."""
+    from grail.examples.apps.stablecoin import Stable
+
+    bob, olga = sim.wallet("bob"), sim.wallet("olga")
+    dai = bob.deploy(Stable(btc=sim.zkbtc, oracle=olga, least=1), name="DAI", decimals=6)
+    olga.set_price(dai, f"{PRICE} DAI per BTC")
+    sim.mint(sim.zkbtc, "1 BTC", to=bob)
+    bob.use(dai.adjust(bob.use(dai.open()).returned, "1 BTC", "10_000 DAI"))
+
+
+def play_stablecoin(sim: Any, prices: list[float], _rng: object = None) -> dict[str, float]:
+    """Let a market set each price, while the borrower tops up in every tenth block."""
+    import grail
+
+    bob, dai = sim.wallet("bob"), sim.app("DAI")
+    sim.mint(sim.zkbtc, len(prices), to=bob)
+    start = f"{PRICE} DAI per BTC"
+    market = grail.Market(sim, prices, start=start, oracle=sim.wallet("olga"), fee_rate=0)
+    market.on_step(lambda step: step.number % 10 or bob.use(dai.top_up(1, 1)))
+    return {"result": market.run(progress=False).wallets["bob"]["result"]}
+
+
+def run_oracle(steps: int, is_plain_loop: bool) -> dict[str, float]:
+    """Time `play_stablecoin`, or the loop that a user would write instead."""
+    import grail
+
+    sim = grail.simulate(automine=False)
+    deploy_stablecoin(sim)
+    prices = grail.random_walk(steps, volatility=0.002)
+    play_stablecoin(sim.copy(), prices[:2])  # loads the modules
+
+    def loop() -> None:
+        bob, olga, dai = sim.wallet("bob"), sim.wallet("olga"), sim.app("DAI")
+        sim.mint(sim.zkbtc, len(prices), to=bob)
+        for step, price in enumerate(prices[1:], 1):
+            sim.mine()
+            olga.set_price(dai, f"{PRICE * price:.6f} DAI per BTC")
+            if step % 10 == 0:
+                bob.use(dai.top_up(1, 1))
+
+    seconds, _ = time_call(loop if is_plain_loop else partial(play_stablecoin, sim, prices))
+    return {"seconds": seconds}
+
+
+def run_study(runs: int, workers: int) -> dict[str, float]:
+    """Return the wall time of a study of months, with the start of its workers."""
+    import joblib
+
+    import grail
+
+    sim = grail.simulate()
+    deploy_stablecoin(sim)
+    prices = grail.random_walk(MONTH, volatility=0.002)
+    began = time.perf_counter()
+    with joblib.parallel_config(n_jobs=workers):
+        grail.study(play_stablecoin, prices, runs=runs, sim=sim, progress=False)
+    return {"seconds": time.perf_counter() - began}
 
 
 def run_growth(steps: int) -> dict[str, float]:
@@ -200,8 +257,10 @@ def run_demeter(steps: int) -> dict[str, float]:
     return {"seconds": time_call(partial(actuator.run, print_result=False))[0]}
 
 
-SIDES: dict[str, Callable[..., dict[str, float]]] = {
+SIDES: dict[str, Callable[..., dict[str, Any]]] = {
     "month": run_month,
+    "oracle": run_oracle,
+    "study": run_study,
     "growth": run_growth,
     "compare": run_compare,
     "recorded": run_recorded,
@@ -230,6 +289,9 @@ def print_ratio(
         line += f"; the other takes {ratio:5.2f} times as long"
         own, theirs = pairs[0]
         changes = {name: abs(own[name] / theirs[name] - 1) for name in FIGURES if theirs.get(name)}
+        if "trades" in own:
+            line += f"; {own['runs']:.1f} and {theirs['runs']:.1f} runs for each trade"
+            line += "; equal trades" if own["trades"] == theirs["trades"] else "; OTHER TRADES"
         if changes:
             name = max(changes, key=changes.__getitem__)
             line += f"; {name} differs by {changes[name]:.2%}"
@@ -241,8 +303,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     for name in ("--earlier", "--demeter", "--side"):
         parser.add_argument(name)
-    parser.add_argument("--only", choices=["month", "compare", "recorded", "growth"])
+    parser.add_argument(
+        "--only", choices=["month", "oracle", "workers", "compare", "recorded", "growth"]
+    )
     parser.add_argument("--steps", type=int, default=MONTH // 10, help="of a comparison")
+    parser.add_argument("--runs", type=int, default=200, help="of the study")
     parser.add_argument("--rounds", type=int, default=ROUNDS)
     options = parser.parse_args()
     if options.side:
@@ -251,15 +316,17 @@ def main() -> None:
         print(json.dumps(SIDES[side](*arguments)))
         return
     now = partial(measure, sys.executable)
-    if options.only in (None, "month"):
-        runs = sorted(
-            (now("month", MONTH) for _ in range(options.rounds)), key=lambda r: r["seconds"]
-        )
-        month = runs[len(runs) // 2]
-        print(
-            f"a month of {month['trades']:,} trades: {month['seconds']:.1f} s, of which the apps' "
-            f"own code takes {month['apps'] / month['seconds']:.0%}"
-        )
+    for kinds in MARKETS if options.only in (None, "month") else ():
+        steps = MONTH if kinds == MARKETS[0] else options.steps
+        earlier = options.earlier and partial(measure, options.earlier, "month", steps, kinds)
+        month = partial(now, "month", steps, kinds)
+        print_ratio(", ".join(kinds), options.rounds, steps, month, earlier)
+    if options.only in (None, "oracle"):
+        market, loop = (partial(now, "oracle", MONTH, is_loop) for is_loop in (False, True))
+        print_ratio("an oracle, beside a loop", options.rounds, MONTH, market, loop)
+    if options.only in (None, "workers"):
+        one, two = (now("study", options.runs, workers)["seconds"] for workers in (1, 2))
+        print(f"a study takes {one:.1f} s on one worker, and {two / one:.2f} of that on two")
     for kind in COMPARED if options.only in (None, "compare") else ():
         arguments = "compare", options.steps, kind
         earlier = options.earlier and partial(measure, options.earlier, *arguments)

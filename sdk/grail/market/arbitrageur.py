@@ -81,6 +81,7 @@ class Arbitrageur:
         self._depth_size_factors = [0.25, 0.25]  # the same for trades to a distant price
         self._curve: Curve | None = None
         self._is_curve_confirmed = False
+        self._probed_curves = dict[int, Curve]()  # by side; a trade replaces the curve
         self._curve_uses = 0
         self._fit_delay = 0
         self._blocks_until_fit = 0
@@ -95,10 +96,15 @@ class Arbitrageur:
 
     # ---- the curve
 
-    def start_block(self, price: float) -> None:
-        """Move the market. A new block may change the quotes, so a run must confirm the curve."""
+    def start_block(self, price: float, *, has_same_quotes: bool = False) -> None:
+        """Move the market. A new block may change the quotes, so a run must confirm the curve.
+
+        With `has_same_quotes`, each run since the last block would give the same result again.
+        """
         self.price = price
         self._is_curve_confirmed = False
+        if not has_same_quotes:
+            self._probed_curves = {}
         if self._curve is not None:
             return
         self._blocks_until_fit -= 1
@@ -140,6 +146,19 @@ class Arbitrageur:
         self.forget_curve()
         return None
 
+    def _probe_curve(self, curve: Curve, side: int) -> bool:
+        """Confirm the curve by a small trade, unless this very trade has confirmed it before.
+
+        Nothing weaker may replace the run: an app can change its fee with its state or the height.
+        """
+        if self._probed_curves.get(side) is not curve:
+            units, _ = self._choose_probe_size(side, curve.price)
+            if self._confirm_curve(side, units) is None:
+                return False
+            self._probed_curves[side] = curve
+        self._is_curve_confirmed = True
+        return True
+
     @property
     def predicted_price(self) -> float | None:
         """The exchange's price by its curve, if a run has confirmed one in this block."""
@@ -155,9 +174,7 @@ class Arbitrageur:
         min_profit = max(min_profit if side else min_profit / self.price, unit_value, 1)
         amount, profit = curve.find_best_trade(side, unit_value * (1 + curve.price_error))
         if profit <= min_profit:
-            return self._is_curve_confirmed or bool(
-                self._confirm_curve(side, self._choose_probe_size(side)[0])
-            )
+            return self._is_curve_confirmed or self._probe_curve(curve, side)
         if curve.compute_rate(side) * unit_value - 1 < MIN_MARGIN_TO_ERROR * curve.price_error:
             if (trial := self._confirm_curve(side, amount)) is None:
                 return False
@@ -174,10 +191,11 @@ class Arbitrageur:
 
     # ---- rates
 
-    def compute_reserves_value(self, side: int) -> float:
-        """The value of both reserves, in units of one token."""
+    def compute_reserves_value(self, side: int, price: float | None = None) -> float:
+        """The value of both reserves in units of one token, by default at the market's price."""
         a, b = self.venue.market.reserves
-        return a * self.price + b if side else a + b / self.price
+        price = price or self.price
+        return a * price + b if side else a + b / price
 
     def check_probes(self) -> None:
         """Use small trades only while they agree with a full measurement. A flat fee ends that."""
@@ -222,10 +240,10 @@ class Arbitrageur:
         # The last units of a reserve give rates that contradict each other.
         return None if (market.fee or 0) < -0.01 else market.estimated_price
 
-    def _choose_probe_size(self, side: int) -> tuple[int, float]:
+    def _choose_probe_size(self, side: int, price: float | None = None) -> tuple[int, float]:
         """An offer whose rounding and price impact are both small, and the coarser token's size."""
-        size = self.compute_reserves_value(side)
-        coarse_size = min(size, self.compute_reserves_value(1 - side))
+        size = self.compute_reserves_value(side, price)
+        coarse_size = min(size, self.compute_reserves_value(1 - side, price))
         return max(int(2 * size / math.sqrt(coarse_size + 1)), 1), coarse_size
 
     def _measure_rate(self, side: int) -> MarginalRate:

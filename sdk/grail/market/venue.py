@@ -169,6 +169,11 @@ class Venue:
             self._functions = self._build_cached_functions()
         self._rebuild_market()
 
+    @property
+    def may_change_with_height(self) -> bool:
+        """Whether a quote of `market` has read the height, a signed price or another app."""
+        return self._reads_height or bool(self.state.waiting)
+
     def mine(self, *, keep_history: bool = False) -> None:
         """Let a block pass. Quotes that have not read the height stay valid."""
         self.world.height += 1

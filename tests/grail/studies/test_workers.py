@@ -53,7 +53,7 @@ assert uses_workers(pool)
 pool = deploy()
 assert uses_workers(pool)
 settings.DISCOUNT = Fraction(1, 2)  # the file has another value
-assert uses_workers(pool)
+assert not uses_workers(pool)
 assert uses_workers(deploy())
 
 def charge(amount):

@@ -71,10 +71,12 @@ class Plan:
     - `coins`: the guarded coins that the call leaves, by kind and serial number.
     - `taken`: the keys of the guarded coins that it takes.
     - `called`: a plan for each app that it calls, at any depth.
+    - `vbytes`: the size of a transaction with only this call, once a market has estimated it.
     """
 
     carrier = 0
     carrier_sats = 0
+    vbytes = 0
     others: Sequence[Payment] = ()
     orders: Mapping[OutPoint, Order] = {}
     coins: Mapping[tuple[int, int], Position] = {}
