@@ -114,7 +114,7 @@ def fetch_pyodide(folder: Path) -> None:
         packed.unlink()
         sys.exit(f"lite: {packed.name} has the SHA-256 {got}, expected {PYODIDE_SHA256}")
     with tarfile.open(packed) as archive:
-        for name in (*RUNTIME, packages.LOCK):  # Debian 12's Python has no safe `extractall`
+        for name in (*RUNTIME, packages.LOCK):
             member = cast("IO[bytes]", archive.extractfile(f"package/{name}"))
             (folder / name).write_bytes(member.read())
 

@@ -44,7 +44,7 @@ EXTRAS = ("pandas", "matplotlib")
 def own_wheel(root: Path, native: Path, folder: Path) -> Path:
     """Pack Grail Pro with the crate for WebAssembly."""
     version = tomllib.loads((root / "pyproject.toml").read_text())["project"]["version"]
-    tag, info = f"cp311-abi3-{PLATFORM}", f"grail_pro-{version}.dist-info"
+    tag, info = f"cp313-abi3-{PLATFORM}", f"grail_pro-{version}.dist-info"
     files = {
         path.relative_to((root / package).parent).as_posix(): path.read_bytes()
         for package in OURS

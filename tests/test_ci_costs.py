@@ -27,7 +27,7 @@ def run_ci(tmp_path):
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     shutil.copy(ROOT / "Makefile", tmp_path)
     fakes = ".venv/bin/python .venv/bin/ruff .venv/bin/mypy .tools/bin/uv bin/rustc bin/cc bin/c++"
-    fakes += " .ci/oldest"
+    fakes += " .ci/other-python"
     sources = "sdk/native/src/lib.rs sdk/native/Cargo.lock uv.lock setup.py tests/test_other.py"
     for name in f"{fakes} {sources}".split():
         write_script(tmp_path / name, "")

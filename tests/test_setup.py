@@ -16,7 +16,7 @@ PYTHON = f"""
 case "$*" in
     .ci/private_uv.py*) exec {sys.executable} -IS "$@" ;;
     --version) echo "Python $version.0" ;;
-    *"version_info < "*) [ "${{version#3.}}" -ge 11 ] ;;
+    *"version_info < "*) [ "${{version#3.}}" -ge 13 ] ;;
     *cache_tag*) echo "$version" ;;
     *ensurepip*) [ -z "$NO_ENSUREPIP" ] ;;
     *-venv*) echo "python$version-venv" ;;
@@ -60,7 +60,7 @@ class Machine:
         shutil.copy(ROOT / ".python-version", folder)
         self.write_script("uv", UV)
         self.write_script(".ci/crate-cache", "exit 1")
-        self.install(DEBIAN | {"python3": python("3.11")})
+        self.install(DEBIAN | {"python3": python("3.13")})
         for tool in PLAIN_TOOLS.split():
             (folder / "bin" / tool).symlink_to(shutil.which(tool))
 
@@ -121,13 +121,13 @@ def machine(tmp_path):
         ({"cargo": None}, ["1.100", "rustup.rs"]),
         ({"cargo": "exit 1", "rustup": ""}, ["rustup default stable"]),
         ({"cargo": "echo cargo 1.75.0", "../.cargo/bin/rustup": ""}, ["export PATH="]),
-        ({"python3": python("3.10")}, ["3.11", "3.10", "pyenv"]),
-        ({"python3": python("3.10"), "apt-cache": "echo Version: 3.11.0~rc1-1"}, ["pyenv"]),
-        ({"python3": None, "apt-cache": '[ $2 = python3.12-venv ] && echo "Version: 3.12.3-1"'}, ["install -y python3.12-venv"]),
+        ({"python3": python("3.12")}, ["3.13", "3.12", "uv python install"]),
+        ({"python3": python("3.10"), "apt-cache": "echo Version: 3.13.0~rc1-1"}, ["pyenv"]),
+        ({"python3": None, "apt-cache": '[ $2 = python3.13-venv ] && echo "Version: 3.13.5-2"'}, ["install -y python3.13-venv"]),
         ({**WITHOUT_APT, "python3": python("3.9"), "dnf": ""}, ["dnf install python3.14"]),
         ({**WITHOUT_APT, "c++": None, "dnf": ""}, ["dnf install gcc-c++"]),
         ({**WITHOUT_APT, "c++": "exit 1", "uname": "echo Darwin"}, ["xcode-select"]),
-        ({**WITHOUT_APT, "c++": None, "cargo": None, "python3": None}, ["3.11", "1.100", "C++"]),
+        ({**WITHOUT_APT, "c++": None, "cargo": None, "python3": None}, ["3.13", "1.100", "C++"]),
     ],
 )  # fmt: skip
 def test_a_missing_or_old_tool_stops_the_setup_before_any_download(machine, tools, facts):
@@ -138,18 +138,18 @@ def test_a_missing_or_old_tool_stops_the_setup_before_any_download(machine, tool
 
 
 def test_a_python_without_ensurepip_names_its_own_package(machine):
-    machine.install({"python3.12": python("3.12")})
-    messages = machine.run(".ci/setup demo", fails=True, NO_ENSUREPIP="1", UV_PYTHON="3.12")
-    assert "python3.12-venv" in messages
+    machine.install({"python3.14": python("3.14")})
+    messages = machine.run(".ci/setup demo", fails=True, NO_ENSUREPIP="1", UV_PYTHON="3.14")
+    assert "python3.14-venv" in messages
     assert machine.log == ""
 
 
 def test_the_python_of_the_version_file_goes_before_newer_and_older_ones(machine):
-    machine.write(".python-version", "3.13\n")
-    machine.install({f"python{version}": python(version) for version in ("3.11", "3.13", "3.15")})
+    machine.write(".python-version", "3.14\n")
+    machine.install({f"python{version}": python(version) for version in ("3.13", "3.14", "3.15")})
     machine.run(".ci/setup quick", UV_PYTHON="")
     [call] = machine.calls("uv venv")
-    assert "bin/python3.13" in call
+    assert "bin/python3.14" in call
 
 
 def test_apt_may_be_busy_and_have_a_broken_source(machine):

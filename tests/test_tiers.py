@@ -59,7 +59,6 @@ def test_each_list_names_only_what_exists():
         return found.exists() and (not name or f"def {name}(" in found.read_text())
 
     lines = *tiers.LISTED, *tiers.MEDIUM, *tiers.QUICK, *tiers.ROTATED, *tiers.FIXED_SIZE
-    lines += tiers.read_list("oldest.txt")
     assert [line for line in lines if not exists(line)] == []
 
 

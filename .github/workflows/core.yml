@@ -33,7 +33,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends python3 make
+          apt-get install -y --no-install-recommends make
       # Without a seed, an unchanged commit would remove the same guards each night.
       - run: make core SEED=${{ github.run_id }}
         env:

@@ -39,7 +39,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends python3 make curl iproute2
+          apt-get install -y --no-install-recommends make curl iproute2
       # The seed also chooses each function's case, so consecutive nights run different ones.
       - run: make smoke SEED=${{ github.run_number }}
         env:

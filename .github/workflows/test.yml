@@ -40,7 +40,7 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install -y --no-install-recommends python3 make
+          apt-get install -y --no-install-recommends make curl
           rustup component add clippy rustfmt
           make setup
       # The external vectors are not part of a clone, so their tests skip.
@@ -51,7 +51,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.15"]
+        python: ["3.13", "3.15"]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     env:

@@ -12,7 +12,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: rust:1.100.1-bookworm
+      image: rust:1.100.1-trixie
       options: --privileged --init  # the build's sandbox makes namespaces
     steps:
       - uses: actions/checkout@v7

@@ -1,4 +1,4 @@
-# Wheels that need no Rust. Each fits Python 3.11 and newer, and is tried on the oldest and the newest.
+# Wheels that need no Rust. Each fits Python 3.13 and newer, and is tried on the oldest and the newest.
 name: wheels
 on:
   push:
@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 60
     env:
       RUSTUP_TOOLCHAIN: 1.100.1
-      CIBW_BUILD: cp311-* cp315-*
+      CIBW_BUILD: cp313-* cp315-*
       CIBW_SKIP: "*-musllinux_* *-win32"
       CIBW_BEFORE_ALL_LINUX: curl --proto '=https' -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain 1.100.1
       CIBW_ENVIRONMENT_LINUX: PATH=$HOME/.cargo/bin:$PATH

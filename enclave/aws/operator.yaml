@@ -204,7 +204,7 @@ Resources:
           Fn::Base64: !Sub |
             #!/bin/bash
             set -euo pipefail
-            until dnf install -y aws-nitro-enclaves-cli python3.11; do sleep 10; done
+            until dnf install -y aws-nitro-enclaves-cli python3.13; do sleep 10; done
             printf -- '---\nmemory_mib: 512\ncpu_count: 2\n' > /etc/nitro_enclaves/allocator.yaml
             systemctl enable --now nitro-enclaves-allocator.service
             mkdir -p /etc/grail /opt/grail/files

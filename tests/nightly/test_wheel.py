@@ -41,7 +41,7 @@ def test_the_notebooks_run_where_the_wheel_alone_is_installed(tmp_path: Path, st
     build = [ROOT / ".tools/bin/uv", "build", "--quiet", "--no-build-isolation"]
     subprocess.run([*build, "--python", sys.executable, "--out-dir", tmp_path, ROOT], check=True)
     (wheel,) = tmp_path.glob("*.whl")
-    assert "-cp311-abi3-" in wheel.name, "one wheel for Python 3.11 and all later ones"
+    assert "-cp313-abi3-" in wheel.name, "one wheel for Python 3.13 and all later ones"
     home = tmp_path / "empty"
     venv.create(home, with_pip=True)
     python = home / "bin" / "python"

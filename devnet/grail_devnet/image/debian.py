@@ -13,7 +13,6 @@ from __future__ import annotations
 import hashlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterable
@@ -21,13 +20,21 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from grail.errors import DecodeError, Unavailable
+from grail_devnet.image.apt import DebianArchive
 from grail_devnet.image.commands import run_command
 from grail_devnet.image.snapshot import DEBIAN_SNAPSHOTS, SnapshotService
 
 Progress = Callable[[str], None]
 
-LINKS = {"usr/bin/awk": "mawk", "usr/bin/cc": "gcc", "usr/bin/c++": "g++", "bin/sh": "dash"}
-"""Links that the packages' install scripts would make. These scripts are not run."""
+LINKS = {
+    "bin": "usr/bin",
+    "lib": "usr/lib",
+    "lib64": "usr/lib64",
+    "usr/bin/awk": "mawk",
+    "usr/bin/cc": "gcc",
+    "usr/bin/c++": "g++",
+}
+"""Links that Debian's installer and the packages' scripts would make. These are not run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +102,8 @@ def _download_package(
     package: Package, folder: Path, progress: Progress, snapshots: SnapshotService | None
 ) -> bytes:
     """Return the first download that has the locked hash."""
-    sources: dict[str, Callable[[], bytes]] = {"apt": lambda: _download_with_apt(package, folder)}
+    archive = DebianArchive(folder.with_name("apt"))
+    sources = {"apt": lambda: archive.download(package.name, package.version)}
     if snapshots is not None:
         sources[snapshots.url] = lambda: snapshots.download(
             package.name, package.version, package.architecture, progress
@@ -116,24 +124,6 @@ def _download_package(
         hint=f"try again later, or put {package.file_name} from "
         f"{DEBIAN_SNAPSHOTS.url}/binary/{package.name}/ into {folder}",
     )
-
-
-def _download_with_apt(package: Package, folder: Path) -> bytes:
-    # Debian's container images turn apt's cache off, and each call would parse all indexes again.
-    cache_option = f"Dir::Cache::pkgcache={folder.resolve() / 'pkgcache.bin'}"
-    command = [
-        "apt-get",
-        "download",
-        "-qq",
-        "-o",
-        cache_option,
-        f"{package.name}={package.version}",
-    ]
-    with tempfile.TemporaryDirectory() as download_dir:
-        run_command(command, "no download", "", Path(download_dir))
-        for download in Path(download_dir).iterdir():
-            return download.read_bytes()
-    raise Unavailable("download failed: apt-get wrote no file")
 
 
 def unpack_packages(
@@ -172,12 +162,12 @@ def extract_package(file: Path, folder: Path) -> None:
     run_command(command, f"unpacking {file.name}", "install dpkg")
 
 
-def update_locked_versions(text: str) -> str:
-    """Return the lock file with the newest versions that apt knows. Raises `Unavailable`."""
+def update_locked_versions(text: str, archive: DebianArchive) -> str:
+    """Return the lock file with the archive's newest versions. Raises `Unavailable`."""
     lines = [line.partition("#")[0].split()[:1] or [line] for line in text.splitlines()]
     names = [name for (name,) in lines if name and not name.startswith("#")]
-    command = ["apt-cache", "show", "--no-all-versions", *names]
-    output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+    archive.update_index()
+    output = archive.describe_newest(names)
     latest_lines = {}
     for entry in output.split("\n\n"):
         fields = dict(
@@ -187,10 +177,13 @@ def update_locked_versions(text: str) -> str:
             order = ("Package", "Version", "SHA256", "Filename")
             latest_lines[fields["Package"]] = " ".join(fields[field] for field in order)
     if unknown_names := [name for name in names if name not in latest_lines]:
-        raise Unavailable(f"apt cannot find the package {unknown_names[0]}", hint="apt-get update")
+        raise Unavailable(
+            f"Debian has no package {unknown_names[0]}", hint="correct its name in the lock file"
+        )
     return "".join(f"{latest_lines.get(line, line)}\n" for (line,) in lines)
 
 
 if __name__ == "__main__":
     lock = Path(sys.argv[1])
-    lock.write_text(update_locked_versions(lock.read_text()))
+    with tempfile.TemporaryDirectory() as index:
+        lock.write_text(update_locked_versions(lock.read_text(), DebianArchive(Path(index))))

@@ -38,8 +38,8 @@ the lock files nor the Rust crate's source."""
 COMMAND_LINE = "reboot=k panic=30 console=ttyS0 random.trust_cpu=on"
 """The kernel options that AWS's tools use, without options for drivers that this kernel lacks."""
 
-PYTHON = "3.11"
-"""The Python version of Debian 12."""
+PYTHON = "3.13"
+"""The Python version of Debian 13."""
 
 CARGO_ENV = {
     "CARGO_HOME": "/tmp/cargo",  # noqa: S108 -- the sandbox has its own /tmp

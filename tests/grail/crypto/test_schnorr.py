@@ -6,7 +6,10 @@ import copy
 import hashlib
 import pickle
 
+import sys
+
 import pytest
+from harness.skips import import_peer
 from harness.sample_size import sample_size
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
@@ -129,7 +132,9 @@ def test_a_tweak_that_leaves_no_key_is_refused(secret):
 @settings(max_examples=sample_size(50))
 @given(SECRETS, SECRETS, st.binary(min_size=32, max_size=32))
 def test_another_binding_finds_the_same_keys_and_signatures(secret, tweak, digest):
-    coincurve = pytest.importorskip("coincurve")
+    if sys.version_info >= (3, 14):
+        pytest.skip("coincurve has no build for this Python; make test-pythons runs it")
+    coincurve = import_peer("coincurve")
     assume(int.from_bytes(tweak, "big") not in sums_of_zero(secret))
     pair, theirs = KeyPair(secret), coincurve.PrivateKey(secret)
     key = coincurve.PublicKeyXOnly(pair.public)

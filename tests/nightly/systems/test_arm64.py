@@ -29,7 +29,7 @@ pytestmark = [
 ]
 
 TARGET = "aarch64-unknown-linux-gnu"
-RUST, PYTHON = "1.94.0", "3.12"
+RUST, PYTHON = "1.94.0", "3.13"
 QEMU = "qemu-aarch64", "-L", "/usr/aarch64-linux-gnu"
 FOR_VECTORS = "fido2", "noiseprotocol", "py-bitcoinkernel", "pytest"
 

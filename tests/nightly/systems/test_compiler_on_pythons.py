@@ -1,4 +1,4 @@
-"""The compiler's tests on the newest release of each later Python, with the locked packages.
+"""The compiler's tests on the newest release of each supported Python, with the locked packages.
 
 The compiler runs Python's standard library on placeholders, so even a patch release can change a
 circuit. COMPILER_TESTS replaces the arguments of pytest, as in COMPILER_TESTS="tests/grail/zk -x".
@@ -63,7 +63,7 @@ def create_environment(version, checkout):
     return home / "bin/python"
 
 
-@pytest.mark.parametrize("version", ["3.12", "3.13", "3.14", "3.15"])
+@pytest.mark.parametrize("version", ["3.13", "3.14", "3.15"])
 def test_the_compiler_passes_its_tests(version, tmp_path, capsys):
     copy_checkout(tmp_path)
     python = create_environment(version, tmp_path)

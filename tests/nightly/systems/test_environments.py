@@ -43,9 +43,7 @@ class Row(NamedTuple):
 
 
 ROWS = {
-    "lowest": Row("3.11", ("--resolution", "lowest-direct")),
-    "3.11": Row("3.11"),
-    "3.12": Row("3.12"),
+    "lowest": Row("3.13", ("--resolution", "lowest-direct")),
     "3.13": Row("3.13"),
     "3.14": Row("3.14", ("marimo",)),
     "3.15": Row("3.15"),

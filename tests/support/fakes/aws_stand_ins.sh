@@ -97,7 +97,7 @@ stand_curl() {
 }
 
 # The environment that it makes has the package under test.
-stand_python3.11() {
+stand_python3.13() {
     [[ "$1 $2 $3" = "-m venv --clear" ]] || fail "unknown: $*"
     mkdir -p "$4/bin"
     ln -sf /usr/local/sbin/pip "$4/bin/pip"
