@@ -114,15 +114,6 @@ def test_ctrl_c_is_said(capsys) -> None:
     assert "the same command again pays it once" in hint
 
 
-def test_ctrl_c_while_a_class_is_read_is_said_too(capsys) -> None:
-    with pytest.raises(SystemExit) as caught, errors_in_one_line():
-        raise RuntimeError("Error calling __set_name__") from KeyboardInterrupt()
-    assert caught.value.code == 130
-    assert capsys.readouterr().err.startswith("grail: stopped\n")
-    with pytest.raises(RuntimeError, match="a fault"), errors_in_one_line():
-        raise RuntimeError("a fault")
-
-
 def test_a_warning_is_one_line_without_code(capsys) -> None:
     with errors_in_one_line():
         warnings.simplefilter("always")

@@ -83,8 +83,6 @@ def renamed(source: str) -> tuple[str, int]:
                 case ast.alias(name=name, asname=known):
                     names.discard(known or name)
         uses = [use for node in nodes for use in ends(node, text, starts)]
-        # Python 3.11 gives a wrong place for some names in f-strings.
-        names -= {name for name, end in uses if not text.endswith(name.encode(), 0, end)}
         cuts |= {end for name, end in uses if name in names}
         count += len(names)
     parts = (text[a:b] for a, b in pairwise([0, *sorted(cuts), len(text)]))

@@ -77,8 +77,6 @@ def import_user_module(location: str) -> ModuleType:
     except GrailError:
         raise
     except Exception as exc:
-        if isinstance(exc.__cause__, KeyboardInterrupt):
-            raise  # Python 3.11 turns Ctrl-C into a RuntimeError while it creates a class
         raise InvalidInput(f"{location}: {_format_import_error(exc)}") from exc
 
 

@@ -211,12 +211,7 @@ def errors_in_one_line(*, may_pay: bool = True, as_json: bool = False) -> Iterat
         if as_json and exc.error_code:
             print_note(_format_error_json(exc))
         sys.exit(get_exit_code(exc))
-    except (KeyboardInterrupt, RuntimeError) as exc:
-        # If Ctrl-C comes while Python 3.11 creates a class, it becomes a RuntimeError.
-        if not isinstance(exc, KeyboardInterrupt) and not isinstance(
-            exc.__cause__, KeyboardInterrupt
-        ):
-            raise
+    except KeyboardInterrupt:
         print_note("grail: stopped")
         if hint := open_payments.get_interrupt_message():
             print_note(f"  hint: {hint}")

@@ -5,12 +5,11 @@ from __future__ import annotations
 import copy
 import hashlib
 import pickle
-
 import sys
 
 import pytest
-from harness.skips import import_peer
 from harness.sample_size import sample_size
+from harness.skips import import_peer
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 

@@ -4,11 +4,13 @@ A dependency that has been dropped since comes from the release's lock file.
 """
 
 import fcntl
+import io
 import os
 import shlex
 import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -29,9 +31,8 @@ def _unpack(commit: str, folder: Path, *files: str) -> None:
     packed = subprocess.run(["git", "archive", commit, *files], cwd=ROOT, stdout=-1, check=False)
     assert not packed.returncode, f"this clone lacks {commit}: run `git fetch --unshallow`"
     folder.mkdir(parents=True, exist_ok=True)
-    # Debian 12 has Python 3.11.2, whose tarfile lacks extraction filters.
-    extract = ["tar", "x", "--no-same-owner", "--no-same-permissions"]
-    subprocess.run(extract, input=packed.stdout, cwd=folder, check=True)
+    with tarfile.open(fileobj=io.BytesIO(packed.stdout)) as archive:
+        archive.extractall(folder, filter="data")
 
 
 def install_dropped(folder: Path) -> Path:

@@ -37,7 +37,7 @@ from grail import Map, PooledApp, action
 
 Tone = Enum("Tone", "RED GREEN BLUE")
 Size = IntEnum("Size", dict(S=1, M=2, L=5))
-Role = Flag("Role", dict(A=1, B=2, C=8), boundary=STRICT)  # not the default in Python 3.11.2
+Role = Flag("Role", dict(A=1, B=2, C=8))
 
 @dataclass(frozen=True, order=True)
 class Bid:

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 def count_calls(*, builtins=False):
     """Yield a counter of the functions that the block calls in this thread, by name.
 
-    Since Python 3.12, cProfile also counts other threads, which earlier tests may leave running.
+    cProfile also counts other threads, which earlier tests may leave running.
     The garbage collector pauses, because it would run the finalizers of those tests' objects.
     """
     counts = Counter()

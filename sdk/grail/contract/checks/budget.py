@@ -70,7 +70,7 @@ def limit_work(app: type[MainUtxo], budget: int, *, counts_steps: bool = True) -
     def trace_frame(frame: FrameType, *_: object) -> Any:
         if frame.f_code.co_filename not in files_with_loops:
             return None
-        frame.f_trace_opcodes = True  # in Python 3.11, `while True: pass` begins no new line
+        frame.f_trace_opcodes = True  # the budget counts instructions, and not lines
         return count_step
 
     files_with_loops = {

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -58,15 +57,9 @@ class _OperatorHook:
         self.__matmul__ = function
 
 
-_ATTRIBUTE_LOADS = frozenset({"LOAD_ATTR", "LOAD_METHOD"})
 _COMPARISONS = frozenset({"COMPARE_OP", "IS_OP", "CONTAINS_OP"})
 _CALLS = frozenset({"CALL", "CALL_KW", "CALL_FUNCTION_EX"})
-_CALL_PREFIXES = frozenset({"KW_NAMES", "PRECALL"})
 _SET_OPERATORS = frozenset({"AND", "OR", "XOR", "SUBTRACT"})
-_IS_NULL_BELOW_CALLEE = sys.version_info < (3, 13)
-_TRUTH_TEST = re.compile(
-    "UNARY_NOT|.*JUMP.*_IF_(TRUE|FALSE).*" if sys.version_info < (3, 13) else "TO_BOOL"
-)
 
 
 def insert_hooks(code: CodeType, make_hook: HookFactory, *, observes: bool) -> CodeType:
@@ -138,11 +131,11 @@ class _InstructionRewriter:
             yield from self._emit_observer(operation, 2)
         if name in _COMPARISONS and self.next_name == "POP_TOP":
             yield from self._emit_observer(Operation.UNUSED_COMPARISON, 0)
-        if _TRUTH_TEST.fullmatch(name) and self.previous.name not in _COMPARISONS:
-            is_attribute = self.previous.name in _ATTRIBUTE_LOADS
+        if name == "TO_BOOL" and self.previous.name not in _COMPARISONS:
+            is_attribute = self.previous.name == "LOAD_ATTR"
             attribute = _get_loaded_name(self.previous) if is_attribute else ""
             yield from self._emit_observer(Operation.TRUTH, 1, attribute)
-        if name in _ATTRIBUTE_LOADS and self._is_compared_with_none():
+        if name == "LOAD_ATTR" and self._is_compared_with_none():
             attribute = _get_loaded_name(self.instruction)
             yield from self._emit_observer(Operation.NONE_TEST, 1, attribute)
         elif operation is Operation.SUBSCRIPT and self._is_compared_with_none():
@@ -164,10 +157,7 @@ class _InstructionRewriter:
             yield self._build("UNPACK_SEQUENCE", count)
 
     def _emit_call_hooks(self, count: int) -> Iterator[Instr]:
-        callee_depth = count + (1 if _IS_NULL_BELOW_CALLEE else 2)
-        if callee_depth == 1:
-            yield from self._emit_hook(Operation.CALLEE)
-            return
+        callee_depth = count + 2  # a null pointer or `self` is between the callee and its arguments
         yield self._build("COPY", callee_depth)
         yield from self._emit_hook(Operation.CALLEE)
         yield self._build("SWAP", callee_depth + 1)
@@ -180,11 +170,9 @@ class _InstructionRewriter:
 
     def _count_arguments(self) -> int | None:
         """Return the number of stack items for arguments, if a call begins here."""
-        if self.previous.name in _CALL_PREFIXES:  # nothing may run between these and their call
-            return None
-        call: Any = self.following[0] if self.instruction.name == "KW_NAMES" else self.instruction
+        call: Any = self.instruction
         match call.name:
-            case "PRECALL" | "CALL":
+            case "CALL":
                 return int(call.arg)
             case "CALL_KW":  # the keywords' names are on the stack too
                 return int(call.arg) + 1
@@ -222,13 +210,13 @@ class _InstructionRewriter:
             yield self.instruction
             yield self._build("POP_TOP")
             yield self._build("LOAD_CONST", False)
-        elif name == "LOAD_GLOBAL" or name in _ATTRIBUTE_LOADS:
+        elif name in {"LOAD_GLOBAL", "LOAD_ATTR"}:
             yield from self._emit_named_load()
         elif name == "LOAD_SUPER_ATTR":  # binds the method, so that `self` is not taken for it
             prepares_call, *rest = cast(Any, self.instruction.arg)
             yield self._build(name, (False, *rest))
             if prepares_call:
-                yield from self._emit_null()
+                yield self._build("PUSH_NULL")
         else:
             yield self.instruction
             is_subscript = self._find_binary_operation() is Operation.SUBSCRIPT
@@ -246,10 +234,8 @@ class _InstructionRewriter:
 
     def _emit_named_load(self) -> Iterator[Instr]:
         instruction = self.instruction
-        name = _get_loaded_name(instruction)
         # Such a load also pushes a null pointer for a call, which must not reach a hook.
-        has_null_flag = isinstance(instruction.arg, tuple) and instruction.arg[0]
-        prepares_call = has_null_flag or instruction.name == "LOAD_METHOD"
+        prepares_call, name = cast(tuple[bool, str], instruction.arg)
         if instruction.name == "LOAD_GLOBAL":
             yield self._build("LOAD_GLOBAL", (False, name))
             if not prepares_call and name != "NotImplemented":  # no operator can return that
@@ -257,12 +243,7 @@ class _InstructionRewriter:
         else:
             yield from self._emit_hook(Operation.ATTRIBUTE, name)
         if prepares_call:
-            yield from self._emit_null()
-
-    def _emit_null(self) -> Iterator[Instr]:
-        yield self._build("PUSH_NULL")
-        if _IS_NULL_BELOW_CALLEE:
-            yield self._build("SWAP", 2)
+            yield self._build("PUSH_NULL")
 
     def _find_binary_operation(self) -> Operation | None:
         argument = cast(Any, self.instruction.arg)

@@ -30,10 +30,9 @@ def suspend_breakpoints() -> Iterator[None]:
     is_debugger = any(
         class_.__module__ == "bdb" or "pydev" in class_.__module__ for class_ in classes
     )
-    monitoring = getattr(sys, "monitoring", None)  # debuggers use it from Python 3.12 on
-    events = monitoring and monitoring.get_events(monitoring.DEBUGGER_ID)
-    if monitoring and events:
-        monitoring.set_events(monitoring.DEBUGGER_ID, 0)
+    events = sys.monitoring.get_events(sys.monitoring.DEBUGGER_ID)
+    if events:
+        sys.monitoring.set_events(sys.monitoring.DEBUGGER_ID, 0)
     try:
         if is_debugger:
             with use_trace_function(None):
@@ -41,5 +40,5 @@ def suspend_breakpoints() -> Iterator[None]:
         else:
             yield
     finally:
-        if monitoring and events:
-            monitoring.set_events(monitoring.DEBUGGER_ID, events)
+        if events:
+            sys.monitoring.set_events(sys.monitoring.DEBUGGER_ID, events)

@@ -23,7 +23,6 @@ It begins with "" if its first value is computed, or is a variable of an inner f
 _GLOBAL_LOADS = ("LOAD_GLOBAL", "LOAD_NAME")
 _VARIABLE_LOADS = ("LOAD_FAST", "LOAD_DEREF", "STORE_FAST_LOAD_FAST", *_GLOBAL_LOADS)
 _WITHOUT_EFFECT = ("NOP", "EXTENDED_ARG")
-_ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_METHOD")
 _COMMON_LITERALS = ("None", "True", "False", "''", "-1")
 """Python 3.15 loads these with `LOAD_COMMON_CONSTANT`, and omits them from `co_consts`."""
 
@@ -136,7 +135,7 @@ def find_first_strings(code: CodeType, method: str) -> Iterator[str]:
         if instruction.opname != "EXTENDED_ARG"
     ]
     for load, argument in pairwise(instructions):
-        is_method = load.opname in _ATTRIBUTE_LOADS and load.argval == method
+        is_method = load.opname == "LOAD_ATTR" and load.argval == method
         if is_method and _loads_constant(argument) and isinstance(argument.argval, str):
             yield argument.argval
 
@@ -186,7 +185,7 @@ def list_operations(code: CodeType, *, positions: bool = True) -> list[object]:
             operand = type(constant), repr(value) if isinstance(value, float) else value  # a NaN
         elif step.opcode in dis.hasjrel:
             operand = bisect_left(offsets, operand)
-        name = step.opname.replace("LOAD_METHOD", "LOAD_ATTR").replace("_BORROW", "")
+        name = step.opname.replace("_BORROW", "")
         end = step.positions.end_lineno, step.positions.end_col_offset
         # The positions of a global and of keywords' names also depend on the import.
         has_position = positions and name != "LOAD_GLOBAL" and type(constant) is not tuple
@@ -206,7 +205,7 @@ def _iter_attribute_paths(instructions: Sequence[dis.Instruction]) -> Iterator[A
     for instruction in instructions:
         name = instruction.opname
         operand = instruction.argval
-        if name in _ATTRIBUTE_LOADS:
+        if name == "LOAD_ATTR":
             path += (operand,)
         elif (name, operand) != ("COPY", 1):  # `self.n += 1` copies `self`
             yield (*path, operand) if name == "STORE_ATTR" else path

@@ -150,15 +150,8 @@ def find_definition(module: ast.Module, code: CodeType) -> FunctionNode | None:
     nodes = list_functions_at(module, code.co_firstlineno)
     nodes = [node for node in nodes if getattr(node, "name", "<lambda>") == code.co_name]
     if len(nodes) > 1:  # lambdas on one line
-        around = [node for node in nodes if _has_instruction_in(code, node.body)]
-        # Python 3.12 gives the instructions of `lambda: 1` no columns.
-        nodes = around or [node for node in nodes if _is_lambda_source(code, node)]
+        nodes = [node for node in nodes if _has_instruction_in(code, node.body)]
     return nodes[-1] if nodes else None
-
-
-def _is_lambda_source(code: CodeType, node: Any) -> bool:
-    _, compiled, *_ = iter_code_objects(compile(ast.Expression(node), "", "eval"))
-    return _has_same_behavior(compiled, code)
 
 
 def _has_instruction_in(code: CodeType, node: Any) -> bool:

@@ -71,7 +71,7 @@ def _is_constant(annotated: Any, name: str, hint: object) -> bool:
 def _unwrap_aliases(hint: Any) -> Any:
     if isinstance(hint, typing.NewType):
         return _unwrap_aliases(hint.__supertype__)
-    if type(hint).__name__ == "TypeAliasType":  # the statement `type` of Python 3.12
+    if isinstance(hint, typing.TypeAliasType):
         return _unwrap_aliases(hint.__value__)
     origin = typing.get_origin(hint)
     parts = typing.get_args(hint)

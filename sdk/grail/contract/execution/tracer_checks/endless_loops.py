@@ -211,14 +211,12 @@ def enforce_loop_timeouts(loops: Loops) -> AbstractContextManager[None]:
 
     def trace_call(frame: FrameType, _event: str, _value: object) -> Any:
         function_loops = loops.get((frame.f_code.co_filename, frame.f_code.co_name))
-        return function_loops and _make_line_tracer(function_loops, frame)
+        return function_loops and _make_line_tracer(function_loops)
 
     return debuggers.use_trace_function(trace_call)
 
 
-def _make_line_tracer(loops: list[UnboundedLoop], frame: FrameType) -> Any:
-    # In Python 3.11, `while True: pass` begins no new line.
-    frame.f_trace_opcodes = any(len(loop.lines) == 1 for loop in loops)
+def _make_line_tracer(loops: list[UnboundedLoop]) -> Any:
     tickers: dict[int, Iterator[None]] = {}
 
     def trace_line(frame: FrameType, *_: object) -> Any:

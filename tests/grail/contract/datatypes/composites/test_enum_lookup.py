@@ -12,7 +12,7 @@ from grail.errors import Unsatisfied
 
 @pytest.mark.parametrize("base", [Enum, IntEnum, Flag])
 def test_the_circuit_accepts_the_values_of_members_and_no_others(base):
-    class Stage(base, boundary=STRICT):  # not the default of a Flag in Python 3.11.2
+    class Stage(base, boundary=STRICT):
         NEW = 1
         OPEN = 2
 
