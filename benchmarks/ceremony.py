@@ -13,7 +13,6 @@ import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 import reference
 
@@ -21,10 +20,8 @@ from grail.apps.shipped import network_apps
 from grail.contract.circuits.ceremony.layout import list_circuits
 from grail.zk import phase2
 
-T = TypeVar("T")
 
-
-def timed(work: Callable[..., T], *arguments: object) -> tuple[T, float]:
+def timed[T](work: Callable[..., T], *arguments: object) -> tuple[T, float]:
     """The result, and the CPU seconds of all threads."""
     start = time.process_time()
     return work(*arguments), time.process_time() - start

@@ -30,7 +30,7 @@ import select
 import socket
 import sys
 from collections.abc import Callable
-from typing import Final, TypeAlias
+from typing import Final
 
 from grail_enclave import __main__ as enclave
 from grail_enclave.system import own_sandbox
@@ -41,7 +41,7 @@ CONFINED: Final = b"confined"
 
 MAX_MESSAGE: Final = 65_536
 
-Program: TypeAlias = Callable[[list[str]], int]
+type Program = Callable[[list[str]], int]
 """Takes the command line that would start an enclave by itself, and returns the exit code."""
 
 

@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Coroutine
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, TypeVar
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from grail_operator.folder import OperatorFolder
     from grail_operator.status import OperatorStatus
 
-T = TypeVar("T")
 
 HELP_SECTIONS = {
     "Create a network, or join one": "init found run publish status",
@@ -80,7 +79,7 @@ Builds = Annotated[
 ]
 
 
-def _run_coroutine(coroutine: Coroutine[None, None, T]) -> T:
+def _run_coroutine[T](coroutine: Coroutine[None, None, T]) -> T:
     import asyncio  # imported only now, so that `--help` starts quickly
 
     return asyncio.run(coroutine)

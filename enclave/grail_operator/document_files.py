@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TypeVar
 
 from grail.commands.input_files import prefix_errors_with_path, read_file
 from grail.errors import GrailError
 from grail.protocol.founding.text import MAX_TEXT, Document, kind_of
 from grail.user_input.text_files import decode_text
-
-D = TypeVar("D", bound=Document)
 
 
 def read_document_text(source: Path | str) -> str:
@@ -20,7 +17,7 @@ def read_document_text(source: Path | str) -> str:
     return decode_text(read_file(Path(source), 2 * MAX_TEXT), str(source))
 
 
-def read_document(kind: type[D], source: Path | str, text: str | None = None) -> D:
+def read_document[D: Document](kind: type[D], source: Path | str, text: str | None = None) -> D:
     """Read a document. `text` is its text, if it was read before. Errors name the file."""
     text = read_document_text(source) if text is None else text
     if kind_of(str(source)) is not None:

@@ -27,7 +27,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 import msgspec
 
@@ -50,9 +50,6 @@ from grail_operator import document_files
 
 FORMAT: Final = 1
 LOCK_SECONDS: Final = 1.0
-
-D = TypeVar("D", bound=Document)
-S = TypeVar("S", bound=msgspec.Struct)
 
 
 class Choices(msgspec.Struct, frozen=True):
@@ -171,7 +168,7 @@ class OperatorFolder:
         """Return the last proposal that the operator has agreed to."""
         return self._read_document(Proposal)
 
-    def _read_document(self, kind: type[D]) -> D | None:
+    def _read_document[D: Document](self, kind: type[D]) -> D | None:
         path = self / kind.KIND
         return document_files.read_document(kind, path) if path.exists() else None
 
@@ -256,7 +253,7 @@ def _try_lock_file(handle: int, mode: int) -> bool:
     return True
 
 
-def _read_json(path: Path, kind: type[S]) -> S | None:
+def _read_json[S: msgspec.Struct](path: Path, kind: type[S]) -> S | None:
     raw = read_private(path)
     try:
         return None if raw is None else msgspec.json.decode(raw, type=kind)

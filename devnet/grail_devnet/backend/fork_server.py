@@ -28,7 +28,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from grail.errors import Unavailable
 from grail_devnet.backend.kernel_calls import pidfd_open
@@ -68,7 +68,7 @@ class Child(ABC):
         return code
 
 
-ChildProcess: TypeAlias = Child | subprocess.Popen[bytes]
+type ChildProcess = Child | subprocess.Popen[bytes]
 
 
 @dataclass(frozen=True, slots=True)

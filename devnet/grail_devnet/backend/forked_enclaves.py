@@ -18,7 +18,6 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import TypeAlias
 
 from grail_devnet.backend.fork_server import START_SECONDS, Child, open_log
 from grail_devnet.backend.kernel_calls import kill_on_pipe_close
@@ -32,7 +31,7 @@ number of mounts."""
 CAPABILITIES = ("--cap-add", "CAP_SYS_ADMIN", "--cap-add", "CAP_SETPCAP")
 """These apply only inside the sandbox. Each process drops them before it handles any request."""
 
-Spawn: TypeAlias = Callable[[list[str], Sequence[int], int], subprocess.Popen[bytes]]
+type Spawn = Callable[[list[str], Sequence[int], int], subprocess.Popen[bytes]]
 
 _CREDENTIALS = struct.Struct("3i")
 _MAX_MESSAGE_BYTES = 64

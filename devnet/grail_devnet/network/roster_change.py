@@ -14,7 +14,6 @@ from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import anyio
 
@@ -86,7 +85,6 @@ entries of the keystore."""
 
 POLL_SECONDS = 0.2
 
-Read = TypeVar("Read")
 
 COIN = 250_000
 """Sats of the coin that pays the fee of a roster change. This is far above any fee."""
@@ -342,7 +340,7 @@ class RosterChange:
                 )
             await anyio.sleep(POLL_SECONDS)
 
-    async def _gather_from_operators(
+    async def _gather_from_operators[Read](
         self, operators: Sequence[Operator], task: Callable[[Operator], Awaitable[Read]]
     ) -> dict[XOnlyKey, Read]:
         """Run `task` for these operators concurrently. Returns the successful results by key."""

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeVar
 
 from grail.errors import Refused
 from grail.protocol.requests.evidence import SigningRequest
 from grail.protocol.rounds.certificates import Proposal
 from grail.protocol.rounds.messages import Blocker, Scope, Vote
 from grail_enclave.state.trusted_chain import TrustedState
-
-T = TypeVar("T")
 
 
 class RequestCase:
@@ -45,7 +42,7 @@ class RequestCase:
             raise TypeError("a rule returned nothing: it has checked nothing")
         self._results[type(proof)] = proof
 
-    def got(self, kind: type[T]) -> T:
+    def got[T](self, kind: type[T]) -> T:
         """Return the result that has this type. Raises `Refused` if no rule has produced it."""
         result = self._results.get(kind)
         if not isinstance(result, kind):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence, Sized
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 import anyio
 
@@ -30,7 +30,6 @@ from grail.quorum.transport import Transport
 ConfirmedDealing = tuple[bytes, dict[int, bytes]]
 """The public data of a dealing, and the signatures of the members who hold a share, by seat."""
 
-Read = TypeVar("Read")
 
 GRACE_SECONDS = 2.0
 """Once a quorum has answered, after t seconds, wait t + `GRACE_SECONDS` more for the others."""
@@ -65,7 +64,7 @@ class Members:
         selected_seats = tuple(seats or range(1, len(roster.keys) + 1))
         return cls(terms, transport, selected_seats, status.network, status.seats[-1].epoch)
 
-    async def ask(self, frame: Frame, parse_reply: Callable[[Any], Read]) -> dict[int, Read]:
+    async def ask[Read](self, frame: Frame, parse_reply: Callable[[Any], Read]) -> dict[int, Read]:
         """Send a request to all members. Returns the answers by seat, without rejections."""
         answers: dict[int, Read] = {}
         started_at = anyio.current_time()

@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
 
 import msgspec
 from starlette.requests import ClientDisconnect, Request
@@ -67,8 +66,6 @@ SCARCE_FRAME_LIMIT = 60
 ENCLAVE_DOWN = "the host's enclave does not respond"
 NODE_DOWN = "the host's Bitcoin node does not respond"
 """What strangers are told in place of an error that names the operator's sockets and URLs."""
-
-S = TypeVar("S", bound=msgspec.Struct)
 
 
 class HostStatus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -344,7 +341,7 @@ class Api:
         )
         return replace(self.service, enclave=enclave)
 
-    async def _read_json_body(self, request: Request, kind: type[S]) -> S:
+    async def _read_json_body[S: msgspec.Struct](self, request: Request, kind: type[S]) -> S:
         try:
             raw = await self._read_body(request, JSON, MAX_JSON_BYTES)
             return msgspec.json.decode(raw, type=kind)

@@ -12,7 +12,7 @@ import hmac
 import socket
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 import uvicorn
@@ -50,8 +50,6 @@ MAX_CONNECTIONS: Final = 16
 
 REJECTION_PREFIX: Final = b"\x82\x67refused"
 """The first bytes of an enclave's refusal, in CBOR. Other replies need not be parsed."""
-
-T = TypeVar("T")
 
 
 class Metrics:
@@ -257,7 +255,7 @@ def _parse_rejection_rule(status: int, body: bytes) -> str:
     return OTHER if rejection is None else rejection.rule
 
 
-async def _await_or_none(request: Awaitable[T]) -> T | None:
+async def _await_or_none[T](request: Awaitable[T]) -> T | None:
     """The answer, or None if it is an error or comes late."""
     try:
         async with asyncio.timeout(ANSWER_SECONDS):

@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from grail.errors import GrailError, StoreTaken, Unavailable
 from grail_host.storage.record_store import RecordStore, open_store
@@ -40,8 +40,6 @@ BOOT_ID_PATH: Final = Path("/proc/sys/kernel/random/boot_id")
 """A random id that Linux creates at each boot. Copies of one machine have different ids."""
 
 log = logging.getLogger("grail_host")
-
-T = TypeVar("T")
 
 
 class ZoneLease:
@@ -184,7 +182,7 @@ class ZoneLease:
         if lease.holder != self._machine:
             raise StoreTaken(f"store: failover: {lease.holder} works in place of {self._machine}")
 
-    async def _run_store_operation(self, operation: Callable[[RecordStore], T]) -> T:
+    async def _run_store_operation[T](self, operation: Callable[[RecordStore], T]) -> T:
         def run_operation() -> T:
             self._store = self._store or open_store(self._store_location, durable=False)
             return operation(self._store)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from grail import native
 from grail.bitcoin.script import p2tr
@@ -29,7 +28,7 @@ class TapScript:
     version: int = LEAF_VERSION
 
 
-Tree: TypeAlias = "TapScript | tuple[Tree, Tree]"
+type Tree = TapScript | tuple[Tree, Tree]
 """A script, or a branch with two subtrees."""
 
 

@@ -9,10 +9,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
-from typing import ParamSpec, TypeVar
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 _deferred_callbacks: ContextVar[list[Callable[[], None]] | None] = ContextVar(
     "left for later", default=None
@@ -39,7 +35,7 @@ def discard_deferred_callbacks() -> Iterator[None]:
         callbacks.clear()  # timers keep copies of the context
 
 
-def runs_deferred_callbacks(call: Callable[P, T]) -> Callable[P, T]:
+def runs_deferred_callbacks[**P, T](call: Callable[P, T]) -> Callable[P, T]:
     """Decorate a blocking call, so that it runs the deferred callbacks after it succeeds."""
 
     @wraps(call)

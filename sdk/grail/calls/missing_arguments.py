@@ -12,12 +12,9 @@ from functools import wraps
 from inspect import signature
 from itertools import combinations, islice
 from numbers import Number
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from grail.errors import GrailError, InsufficientFunds, InvalidInput
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 MAX_PLACEMENTS = 1_000
 """Maximum number of ways to place a call's values. An app's action may have many parameters."""
@@ -126,7 +123,7 @@ def add_missing_hint(
         error.hint = f"{hint}; {error.hint}".removesuffix("; ")
 
 
-def explain_missing_arguments(method: Callable[P, T]) -> Callable[P, T]:
+def explain_missing_arguments[**P, T](method: Callable[P, T]) -> Callable[P, T]:
     """Decorate a method, so that its errors get the hint of `add_missing_hint`."""
 
     @wraps(method)

@@ -5,10 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from contextlib import contextmanager
 from functools import wraps
-from typing import Any, ParamSpec, TypeVar
-
-P = ParamSpec("P")
-T = TypeVar("T")
+from typing import Any
 
 _KEYWORD_HINTS = {
     ("swap", "timeout"): "use patience=SECONDS; it limits the wait for a block, not the whole call",
@@ -34,7 +31,7 @@ def find_keyword_hint(call: str, keywords: Iterable[str]) -> str:
     return ""
 
 
-def explain_keywords(
+def explain_keywords[**P, T](
     method: Callable[P, Coroutine[Any, Any, T]],
 ) -> Callable[P, Coroutine[Any, Any, T]]:
     """Decorate a coroutine function, to add a hint to Python's error for an unknown keyword."""

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from inspect import Parameter, Signature, getdoc, isfunction, signature
-from typing import Any, TypeVar
-
-Class = TypeVar("Class", bound=type)
+from typing import Any
 
 
-def inherit_help_from(original: type, heading: str) -> Callable[[Class], Class]:
+def inherit_help_from[Class: type](original: type, heading: str) -> Callable[[Class], Class]:
     """Copy docstrings and signatures from `original` to the public methods of the same names.
 
     That text replaces the first paragraph of a method's own docstring. Further paragraphs say what

@@ -15,7 +15,7 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import anyio
 
@@ -45,8 +45,6 @@ from grail.quorum.keystore import DecryptionRequest, fetch_newest_entry, store_e
 from grail.storage.store import Store
 from grail.types import XOnlyKey
 from grail.user_input.short_repr import as_given
-
-T = TypeVar("T")
 
 FILE: Final = "kept.json"
 """File with the name and the id of each value (entry) that the user has stored."""
@@ -347,7 +345,7 @@ async def _present_credentials(
     return assertion, document
 
 
-async def _wait_for_user(authenticator: Authenticator, call: Callable[..., T], *args: Any) -> T:
+async def _wait_for_user[T](authenticator: Authenticator, call: Callable[..., T], *args: Any) -> T:
     """Run a call that waits for the user. If it is cancelled, close the page in the browser."""
     try:
         return await anyio.to_thread.run_sync(call, *args, abandon_on_cancel=True)

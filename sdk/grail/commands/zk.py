@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -27,7 +27,6 @@ MAX_FILE = 4 << 30
 
 CHECK_HINT = "to find the constraint that fails, run: grail zk check --r1cs R --wtns W"
 
-T = TypeVar("T")
 
 verbs = typer.Typer(
     name="zk", help="Work with circom and snarkjs circuits, keys and proofs.", no_args_is_help=True
@@ -251,7 +250,7 @@ def _format_input_count(count: int) -> str:
     return f"{count} public input{'' if count == 1 else 's'}"
 
 
-def _read_and_parse_file(path: Path, max_bytes: int, parse: Callable[[bytes], T]) -> T:
+def _read_and_parse_file[T](path: Path, max_bytes: int, parse: Callable[[bytes], T]) -> T:
     raw = read_file(path, max_bytes)
     with prefix_errors_with_path(path, GrailError):
         return parse(raw)

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Protocol, Self, TypeVar, cast
+from typing import Any, Protocol, Self, cast
 
 from grail.contract.app_class.other_apps import rules
 from grail.contract.app_class.other_apps.links import Request, Use
@@ -42,10 +42,7 @@ class AppLike(Protocol):
     def _build_facts(self, coins: Sequence[Coin], sender: bytes) -> dict[FactKey, int]: ...
 
 
-AppT = TypeVar("AppT", bound=AppLike)
-
-
-def follow_route(app: AppT, route: Sequence[int]) -> AppT:
+def follow_route[AppT: AppLike](app: AppT, route: Sequence[int]) -> AppT:
     """Return the app to which these app fields lead. Raises `Unavailable` if it is not known."""
     for field_index in route:
         if field_index not in app.peers:

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
-from typing import Any, Literal, Self, TypeVar
+from typing import Any, Literal, Self
 
 from grail.calls import block_hooks
 from grail.calls.sync_calls import StaysHere
@@ -29,8 +29,6 @@ from grail.keeper.handlers import (
 from grail.payments.operation import require_idempotency_keys
 from grail.user_input.quantities import limit, whole
 from grail.user_input.short_repr import as_given
-
-F = TypeVar("F", bound=Callable[..., object])
 
 HandlerOutcome = Literal["done", "failed", "outage", "chain full"]
 
@@ -83,7 +81,7 @@ class Keeper(StaysHere, Renderable):
 
     # ---- handlers
 
-    def on_block(self, function: F) -> F:
+    def on_block[F: Callable[..., object]](self, function: F) -> F:
         """Call `function()` in each round. It should look at the state, and do what is due.
 
         Example:
@@ -96,7 +94,7 @@ class Keeper(StaysHere, Renderable):
         self._add_handler(Handler(get_function_name(function), function))
         return function
 
-    def on_event(
+    def on_event[F: Callable[..., object]](
         self,
         app: object,
         event: str,

@@ -5,13 +5,11 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.errors import DecodeError, TooNew
 
 FORMAT = 1
-
-T = TypeVar("T")
 
 
 @dataclass
@@ -91,7 +89,7 @@ def _require_strings(values: object) -> list[str]:
     return [_require_type(value, str) for value in _require_type(values, list)]
 
 
-def _require_type(value: object, kind: type[T]) -> T:
+def _require_type[T](value: object, kind: type[T]) -> T:
     if not isinstance(value, kind):
         raise TypeError(kind.__name__)
     return value

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
 
 MAX_ROWS = 20
 """A longer table shows only its first and its last rows."""
@@ -14,7 +11,7 @@ FIRST_ROWS = 3
 LAST_ROWS = 5
 
 
-def select_ends(items: Sequence[T]) -> tuple[list[T], int]:
+def select_ends[T](items: Sequence[T]) -> tuple[list[T], int]:
     """Return the items to show, and the number of items that are omitted after `FIRST_ROWS`.
 
     It reads only the items that it returns, so call it before you format them.

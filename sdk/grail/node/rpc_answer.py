@@ -9,13 +9,10 @@ from __future__ import annotations
 import builtins
 from collections.abc import Sequence
 from decimal import Decimal, InvalidOperation
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.errors import DecodeError, InvalidInput
 from grail.types import MAX_MONEY, BlockHash, Fixed, Sats, Txid
-
-F = TypeVar("F", bound=Fixed)
-T = TypeVar("T")
 
 
 def parse_sats(value: object) -> Sats:
@@ -51,7 +48,7 @@ def read_bytes(what: str, value: object) -> builtins.bytes:
         raise DecodeError(f"{what}: got {value[:40]!r}, expected a hexadecimal string") from exc
 
 
-def _read_reversed_hash(label: str, value: object, kind: type[F]) -> F:
+def _read_reversed_hash[F: Fixed](label: str, value: object, kind: type[F]) -> F:
     try:
         return kind(read_bytes(label, value)[::-1])
     except DecodeError:
@@ -96,7 +93,7 @@ class Fields:
             raise DecodeError(f"{self._label}: the field {key!r} is missing")
         return self._value[key]
 
-    def _get_typed_field(self, key: str, kind: type[T]) -> T:
+    def _get_typed_field[T](self, key: str, kind: type[T]) -> T:
         value = self.get(key)
         if not isinstance(value, kind):
             name = type(value).__name__

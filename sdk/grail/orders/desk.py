@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.apps.orders.rules import make_desk_class
 from grail.calls.open_payments import acknowledged_on_return
@@ -30,8 +30,6 @@ from grail.simulation.network import Simulation
 from grail.user_input.amount_parser import read_sats
 from grail.user_input.short_repr import as_given
 from grail.wallet.names import Pool, Token
-
-T = TypeVar("T")
 
 
 class OrderDesk(Renderable):
@@ -236,7 +234,7 @@ class OrderDesk(Renderable):
         handlers.register()
         return keeper
 
-    def _read(self, function: Callable[[], T]) -> T:
+    def _read[T](self, function: Callable[[], T]) -> T:
         """Call a function that uses the reader, on the network's present state."""
         if self._inner is None:
             return function()
@@ -248,7 +246,7 @@ class OrderDesk(Renderable):
 
         return self.portal.call(refresh_and_call)
 
-    def _read_orders(self, function: Callable[[DeskOrders], T]) -> T:
+    def _read_orders[T](self, function: Callable[[DeskOrders], T]) -> T:
         """As `_read`, with the orders of this desk and of the earlier ones."""
         if (inner := self._inner) is None:
             assert isinstance(self._reader, SimulatedDeskReader)

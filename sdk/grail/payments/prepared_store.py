@@ -14,7 +14,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from hashlib import sha256
-from typing import TypeVar
 
 from grail import codec
 from grail.bitcoin.psbt import Psbt
@@ -85,9 +84,6 @@ class FirstLimits(Serializable):
 
     quote: bytes | None
     deadline: int | None
-
-
-Record = TypeVar("Record", Unsigned, FirstLimits)
 
 
 class PreparedStore:
@@ -168,7 +164,9 @@ class PreparedStore:
         raw = self._store.read(name)
         return None if raw is None else self._parse(FirstLimits, name, raw)
 
-    def _parse(self, kind: type[Record], name: str, raw: bytes) -> Record:
+    def _parse[Record: (Unsigned, FirstLimits)](
+        self, kind: type[Record], name: str, raw: bytes
+    ) -> Record:
         path = self._store.shown(name)
         try:
             version, body = read(tuple[int, bytes], codec.decode(raw, max_bytes=len(raw)), "file")

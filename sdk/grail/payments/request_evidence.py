@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
-from typing import TypeVar
 
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.spv import Inclusion
@@ -23,8 +22,6 @@ from grail.protocol.requests.evidence import (
 from grail.protocol.requests.full_history import ancestors, fitted
 from grail.types import Txid
 from grail.wallet.ledger import Ledger
-
-V = TypeVar("V")
 
 
 async def request_for(
@@ -101,7 +98,7 @@ async def _load_known_chain(psbt: Psbt, ledger: Ledger, *, of_change: bool) -> K
     return chain
 
 
-class _LazyTxidMap(Mapping[Txid, V]):
+class _LazyTxidMap[V](Mapping[Txid, V]):
     """A lazy mapping by txid, which remembers each value that its function has found."""
 
     def __init__(self, look_up: Callable[[Txid], V | None]) -> None:

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from copy import copy
-from typing import Self, TypeVar
-
-T = TypeVar("T")
+from typing import Self
 
 
 class Immutable:
@@ -21,7 +19,7 @@ class Immutable:
         return self
 
 
-def copied(thing: T, **own: object) -> T:
+def copied[T](thing: T, **own: object) -> T:
     """A shallow copy in which the attributes in `own` have new values."""
     made = copy(thing)
     for name, value in own.items():

@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import Generic, TypeVar
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 
-class Bounded(Generic[K, V]):
+class Bounded[K, V]:
     """An LRU cache. The sizes of its entries add up to `max_size` at most.
 
     An entry has size 1, unless `put` is given another size. `get`, `put` and `setdefault` count as

@@ -11,13 +11,11 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 from grail.errors import InvalidInput
 
 assert sys.platform != "win32"  # mypy then skips this module for Windows
-
-T = TypeVar("T")
 
 
 def check_name(_path: Path) -> None:
@@ -48,7 +46,7 @@ def check_secret_file(path: Path, info: os.stat_result) -> None:
         )
 
 
-def retry_while_busy(operation: Callable[[], T]) -> T:
+def retry_while_busy[T](operation: Callable[[], T]) -> T:
     """Run a file operation once: an open file blocks nothing here."""
     return operation()
 

@@ -18,11 +18,9 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 from grail.errors import InvalidInput
-
-T = TypeVar("T")
 
 RETRY_SECONDS = 0.01
 MAX_RETRIES = 500
@@ -63,7 +61,7 @@ def check_secret_file(path: Path, _info: os.stat_result) -> None:
     check_secret_location(path)
 
 
-def retry_while_busy(operation: Callable[[], T]) -> T:
+def retry_while_busy[T](operation: Callable[[], T]) -> T:
     """Repeat a file operation while another program uses the file.
 
     Windows reports that as `PermissionError`, so a missing permission is raised only at the end.

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from fractions import Fraction
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from grail.display.amounts import (
     BTC,
@@ -29,8 +29,6 @@ from grail.user_input.quantities import (
 )
 from grail.user_input.short_repr import as_given
 from grail.wallet.names import Labels
-
-T = TypeVar("T")
 
 Asset = App | None
 """A token, or None for plain bitcoin."""
@@ -115,7 +113,7 @@ def _check_asset(labels: Labels, text: AmountText, token: App, expected: Collect
     )
 
 
-def convert_amount(labels: Labels, value: T, asset: Asset) -> T | int:
+def convert_amount[T](labels: Labels, value: T, asset: Asset) -> T | int:
     """Convert a string such as "1.5 USD" to units of `asset`. Other values are returned unchanged.
 
     Raises `InvalidInput` for an amount of another asset.

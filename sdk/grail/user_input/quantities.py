@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from decimal import Decimal, InvalidOperation
 from fractions import Fraction
 from numbers import Number, Rational
-from typing import SupportsIndex, TypeVar
+from typing import SupportsIndex
 
 from grail.display.amounts import AmountText, PriceText
 from grail.errors import InvalidInput, WrongArguments
@@ -28,8 +28,6 @@ from grail.user_input.pasted_text import (
     split_payment_link,
 )
 from grail.user_input.short_repr import MAX_PRINTED_BITS, SHOWN, as_given
-
-T = TypeVar("T")
 
 COIN = 100_000_000
 """The number of sats in a bitcoin."""
@@ -93,10 +91,7 @@ def split_amount(value: object) -> AmountText | None:
     return value if isinstance(value, AmountText) else None
 
 
-_Units = TypeVar("_Units", bound=int | None)
-
-
-def keep_unit(text: object, units: _Units) -> _Units | str:
+def keep_unit[Units: int | None](text: object, units: Units) -> Units | str:
     """Return the `units` that were parsed from `text`, as "5 units" if that had a unit.
 
     A wallet takes a low limit without a unit for a mistake, so it must see the difference.
@@ -276,7 +271,7 @@ def is_max_word(value: object) -> bool:
     return isinstance(value, str) and value.strip().lower() == MAX
 
 
-def parse_payment(sats: object, to: T | str | None) -> tuple[int, T | str]:
+def parse_payment[T](sats: object, to: T | str | None) -> tuple[int, T | str]:
     """Read the amount and the payee of a payment. A `bitcoin:` link may give both.
 
     Raises `InvalidInput` if the amount differs from the link's, and `WrongArguments` if the amount

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import reprlib
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from grail.contract.app_class.utxo_classes import Sats
 from grail.contract.datatypes.values import NOBODY
@@ -15,8 +15,6 @@ from grail.display.amounts import NO_DECIMALS, DenominatedDict
 from grail.display.plain_data import PlainScalar, register_yaml_representer
 from grail.protocol.charms.app import App, script_fe
 from grail.wallet.names import Labels
-
-V = TypeVar("V")
 
 
 class _Name(str, PlainScalar):
@@ -74,7 +72,7 @@ class OwnerName(_Name):
         return None if number is None else number == self.number
 
 
-def label_owner(value: V) -> V | str:
+def label_owner[V](value: V) -> V | str:
     """Return a classmate's name for a display, such as `@ann`, and any other value unchanged.
 
     Programs and JSON get the classmate's address, since students can change their names.
@@ -120,7 +118,7 @@ def extract_token(value: object) -> App | None:
     return token if isinstance(token, App) else None
 
 
-class _ByName(dict[str, V]):
+class _ByName[V](dict[str, V]):
     """A dict with names as keys, in which the named things find their entries too."""
 
     def _resolve_key(self, raw_key: object) -> object:
@@ -216,7 +214,7 @@ class Gets(_ByName[int]):
         return id_ if belongs_to_another_token else name
 
 
-class ByOwner(_ByName[V]):
+class ByOwner[V](_ByName[V]):
     """Values by the names of owners. A wallet or its address works as a key too."""
 
     def __init__(self, values: Mapping[Any, V] | Iterable[tuple[str, V]] = ()) -> None:
@@ -229,7 +227,7 @@ class ByOwner(_ByName[V]):
         return next((str(name) for name in self._owners if name == raw_key), raw_key)
 
 
-def iter_labelled_owners(values: Mapping[str, V]) -> Iterator[tuple[str, V]]:
+def iter_labelled_owners[V](values: Mapping[str, V]) -> Iterator[tuple[str, V]]:
     """Yield the items of a `ByOwner` for a display: see `label_owner`."""
     labels = {str(owner): label_owner(owner) for owner in getattr(values, "_owners", ())}
     return ((labels.get(name, name), value) for name, value in values.items())

@@ -13,7 +13,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from types import SimpleNamespace
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from grail.calls.sync_calls import Portal
 from grail.display import notebook, tag
@@ -29,8 +29,6 @@ from grail.protocol.keystore.passkey import (
 from grail.types import XOnlyKey
 from grail.web.server import Page
 from grail.web.site import Action, PageRequest, PageResponse, View, section
-
-T = TypeVar("T", Created, Answered)
 
 TIMEOUT_SECONDS: Final = 300.0
 """Number of seconds that a call waits for a passkey."""
@@ -99,7 +97,7 @@ class PasskeyPage:
             f"Use the passkey for {name}", challenge, {}, parse_assertion
         )
 
-    def _prompt_for_passkey(
+    def _prompt_for_passkey[T: (Created, Answered)](
         self,
         title: str,
         challenge: bytes,

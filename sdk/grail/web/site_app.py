@@ -11,7 +11,7 @@ from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache, partial
 from importlib.resources import files
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import parse_qsl
 
 import anyio
@@ -29,8 +29,6 @@ from grail.web.api import MOST_SENT, PREFIX, Endpoint, JsonApi, Stream, make_err
 from grail.web.error_texts import NETWORK_DOWN
 from grail.web.openapi import build_openapi_document
 from grail.web.site import Action, Network, PageRequest, PageResponse, View, content, failed, framed
-
-T = TypeVar("T")
 
 STYLE_SHEETS = ("page.css", "forms.css", "views.css", "metrics.css", "liquidity.css")
 """The files that are served together as `page.css`."""
@@ -156,7 +154,7 @@ class SiteApp:
                 return 503, failed(Unavailable(NETWORK_DOWN, hint="This page keeps trying."))
             return 503, failed(exc)
 
-    def _call_handler(
+    def _call_handler[T](
         self,
         handler: Callable[[PageRequest], Awaitable[T]],
         request: Request,

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from simulation.schedule import (
     BLOCK,
@@ -35,8 +34,6 @@ from simulation.schedule import (
 from simulation.shrink import shrunk
 from simulation.stage import Outcome, play
 from simulation.unsafe import Unsafe
-
-T = TypeVar("T")
 
 SAVED = Path(__file__).resolve().parent / "saved"
 """Schedules that failed once. Those that are committed are played by every `make test`."""
@@ -127,7 +124,7 @@ def why(schedule: Schedule, play: Callable[[Schedule], object] = play) -> str:
     return ""
 
 
-def judged(schedule: Schedule, play: Callable[[Schedule], T], folder: Path) -> T:
+def judged[T](schedule: Schedule, play: Callable[[Schedule], T], folder: Path) -> T:
     """Play a schedule; a failing one is shrunk and saved. Raises `AssertionError` naming the file."""
     try:
         return play(schedule)

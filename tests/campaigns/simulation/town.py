@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import copy
 from dataclasses import replace
-from typing import TypeVar
 
 from scenarios.peers_world import Towns, attesting
 
@@ -19,8 +18,6 @@ from simulation.quiet import links, papers_of
 
 FRESH = 28
 """Seconds for which a sign of life is good: what is said comes round to all, and back, in twenty."""
-
-T = TypeVar("T")
 
 
 @per_crew
@@ -55,7 +52,7 @@ def settled(peers: AttestedPeers, operator: int, began: float) -> None:
     peers._texts, peers._liveness = _apart(like._texts), pulse
 
 
-def _apart(thing: T) -> T:
+def _apart[T](thing: T) -> T:
     """A copy that shares nothing that changes."""
     made = copy.copy(thing)
     for name, value in vars(made).items():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -22,7 +22,6 @@ from grail_devnet.devnet import Devnet
 
 pytestmark = pytest.mark.devnet
 
-T = TypeVar("T")
 
 BY_NATURE = {
     r"bcrt1\w+": "address",
@@ -47,7 +46,7 @@ class Story:
         self.net = net
         self.told: list[tuple[str, object]] = []
 
-    def step(self, what: str, call: Callable[..., T], *args: Any, **options: Any) -> T:
+    def step[T](self, what: str, call: Callable[..., T], *args: Any, **options: Any) -> T:
         """Do something that goes well."""
         result = call(*args, **options)
         self.told.append((what, said(result)))

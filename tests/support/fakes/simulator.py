@@ -10,7 +10,7 @@ import asyncio
 import hashlib
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 from unittest.mock import patch
 
 import anyio.to_thread
@@ -31,8 +31,6 @@ from grail.protocol.rounds.messages import (
 )
 from grail.protocol.rounds.voting import Acceptor
 from grail.types import BlockHash, OutPoint, Txid
-
-T = TypeVar("T")
 
 NETWORK = hashlib.sha256(b"simulated network").digest()
 CONFIGURATION = hashlib.sha256(b"simulated configuration").digest()
@@ -174,14 +172,14 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         return self._now
 
 
-def simulated(main: Callable[[], Coroutine[Any, Any, T]]) -> T:
+def simulated[T](main: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Run a coroutine function in virtual time, in which no computation takes any."""
     inline = patch.object(anyio.to_thread, "run_sync", _at_once)
     with inline, asyncio.Runner(loop_factory=VirtualLoop) as runner:
         return runner.run(main())
 
 
-async def _at_once(work: Callable[..., T], *args: Any, **_how: Any) -> T:
+async def _at_once[T](work: Callable[..., T], *args: Any, **_how: Any) -> T:
     """What would run in a thread beside the loop."""
     await asyncio.sleep(0)
     return work(*args)

@@ -8,12 +8,11 @@ equal, and there is one IC point more than there are public inputs.
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import TypeAlias
 
 P = 21888242871839275222246405745257275088696311157297823662689037894645226208583
 R = 21888242871839275222246405745257275088548364400416034343698204186575808495617
 
-Fq2: TypeAlias = tuple[int, int]
+type Fq2 = tuple[int, int]
 G2_X = (
     10857046999023057135944570762232829481370756359578518086990519993285655852781,
     11559732032986387107991004021392285783925812861821192530917403151452391805634,
@@ -120,7 +119,7 @@ def g2(raw: bytes) -> tuple[Fq2, Fq2]:
     return point
 
 
-Point: TypeAlias = tuple[Fq2, Fq2] | None
+type Point = tuple[Fq2, Fq2] | None
 
 
 def _plus(a: Point, b: Point) -> Point:

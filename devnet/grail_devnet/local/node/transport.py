@@ -11,7 +11,6 @@ import threading
 import time
 from collections.abc import Callable
 from itertools import takewhile
-from typing import TypeVar
 
 import anyio
 
@@ -22,8 +21,6 @@ from grail.types import BlockHash
 from grail_devnet.local.node.bitcoin import Bitcoin
 from grail_devnet.local.node.blocks import Block, idle_coinbase
 from grail_devnet.local.node.calls import Calls, answer
-
-T = TypeVar("T")
 
 PATIENCE = 30.0
 """Default timeout of an answer in seconds. It is the same as over HTTP."""
@@ -76,7 +73,7 @@ class MemoryNodeTransport:
         with self._lock:
             self._set_running(wanted)
 
-    def use(self, work: Callable[[Bitcoin], T]) -> T:
+    def use[T](self, work: Callable[[Bitcoin], T]) -> T:
         """Call `work` with the node's state, for changes that no RPC call can make.
 
         The state is locked during the call. `work` must not keep a reference to it.

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 import anyio
 
@@ -12,8 +11,6 @@ from grail.calls.sync_calls import Portal, read_only
 from grail.client.results.freshness import Freshness
 from grail.errors import GrailError, Unavailable
 from grail.payments.session import Session
-
-T = TypeVar("T")
 
 TIMEOUT = 1.0
 """Seconds that one display may spend on all of its I/O."""
@@ -23,7 +20,7 @@ RETRY_DELAY = 1.0
 and for HTML, and a list asks each of its items."""
 
 
-def read_chain(
+def read_chain[T](
     session: Session,
     portal: Portal,
     read_memory: Callable[[Freshness], T],

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import TypeVar, cast
+from typing import cast
 
 import anyio.lowlevel
 
-T = TypeVar("T")
-
-Steps = Generator[None, None, T]
+type Steps[T] = Generator[None, None, T]
 """A computation that yields at each pause, and returns its result."""
 
 
-def run_now(steps: Steps[T]) -> T:
+def run_now[T](steps: Steps[T]) -> T:
     """Return the result without pausing."""
     while True:
         try:
@@ -22,7 +20,7 @@ def run_now(steps: Steps[T]) -> T:
             return cast(T, end.value)
 
 
-async def run_yielding(steps: Steps[T]) -> T:
+async def run_yielding[T](steps: Steps[T]) -> T:
     """Return the result, and let the event loop's other tasks run at each pause."""
     while True:
         try:

@@ -8,14 +8,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 import anyio
 
 from grail.client.max_amount.trials import Effects, Trial
 from grail.errors import InvalidInput, Unsatisfied
-
-T = TypeVar("T")
 
 TURN_SECONDS = 0.05
 """Time after which a search starts no further trial before it has paused."""
@@ -28,7 +25,7 @@ class _TurnEnded(Exception):
     """Interrupts a search."""
 
 
-async def search_in_turns(search: Callable[[Trial], T], run_trial: Trial) -> T:
+async def search_in_turns[T](search: Callable[[Trial], T], run_trial: Trial) -> T:
     """Return `search(run_trial)`. It must choose its trials from their results alone.
 
     After a pause, the search starts again, and gets the results of its earlier trials from a cache.

@@ -5,12 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.client.metrics.values import MetricValue
 from grail.errors import GrailError
-
-ResultT = TypeVar("ResultT")
 
 ATTRIBUTE = "_metric_changes"
 """Where a receipt or a preview keeps its changes. As a field, they would be in frames and JSON."""
@@ -78,7 +76,7 @@ class LazyChanges:
         return tuple, (self._changes,)
 
 
-def attach_metric_changes(result: ResultT, changes: LazyChanges | None) -> ResultT:
+def attach_metric_changes[ResultT](result: ResultT, changes: LazyChanges | None) -> ResultT:
     """Let a receipt or a preview show these changes, and return it."""
     if changes is not None:
         vars(result)[ATTRIBUTE] = changes

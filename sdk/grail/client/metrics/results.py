@@ -6,7 +6,7 @@ import math
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from copy import copy
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from grail.client.metrics import tables
 from grail.client.metrics.charts import Steps
@@ -22,13 +22,11 @@ from grail.markup import Html, NumberText, card
 from grail.user_input.quantities import whole
 from grail.wallet.named_values import label_owner
 
-T = TypeVar("T")
-
 
 class SourceReader(Protocol):
     """Calls a function with an app's present `MetricSource`; on a chain, in its event loop."""
 
-    def __call__(self, function: Callable[[MetricSource], T], /) -> T:
+    def __call__[T](self, function: Callable[[MetricSource], T], /) -> T:
         """Return the function's result."""
 
 
@@ -82,7 +80,7 @@ class Metrics(Table, Mapping[str, Any]):
     def _ipython_key_completions_(self) -> list[str]:
         return list(self._values)
 
-    def _read_source(self, function: Callable[[MetricSource], T]) -> T:
+    def _read_source[T](self, function: Callable[[MetricSource], T]) -> T:
         if self._read is None:
             raise InvalidInput(
                 "this copy of the metrics is not connected to a network",

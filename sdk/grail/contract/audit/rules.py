@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import PurePath
 from types import CodeType, FunctionType
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
@@ -31,8 +31,6 @@ from grail.contract.reflection import source
 from grail.contract.reflection.source_text import differs_from_file, format_reload_hint
 from grail.contract.reflection.traced_code import CodeReplacements
 from grail.errors import InvalidInput
-
-T = TypeVar("T")
 
 MAX_RULE_LENGTH = 70
 """Maximum number of characters of a rule in a report."""
@@ -274,7 +272,7 @@ def _keep_walrus_assignments(old: ast.AST, new: ast.AST) -> ast.AST:
     return _make_block([*map(ast.Expr, lost), new])
 
 
-def _omit_item(items: list[T], i: int) -> list[T]:
+def _omit_item[T](items: list[T], i: int) -> list[T]:
     return items[:i] + items[i + 1 :]
 
 

@@ -12,7 +12,7 @@ import weakref
 from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.storage import settings
 
@@ -33,7 +33,6 @@ _MIN_LOADED = 3
 
 _TRIM_THRESHOLD = 4_000_000
 
-_LoadedT = TypeVar("_LoadedT")
 
 _lock = threading.RLock()
 _lru_sizes: OrderedDict[tuple[weakref.ref[Forms], Hashable], int] = OrderedDict()
@@ -66,12 +65,12 @@ class Forms:
     def __reduce__(self) -> tuple[type[Forms], tuple[()]]:
         return Forms, ()
 
-    def get(self, key: Hashable, load: Callable[[], _LoadedT], size: int) -> _LoadedT:
+    def get[LoadedT](self, key: Hashable, load: Callable[[], LoadedT], size: int) -> LoadedT:
         """Return a cached value of about `size` bytes. Calls `load` on a cache miss."""
         entry = weakref.ref(self), key
         with _lock, suppress(KeyError):
             _lru_sizes.move_to_end(entry)
-            value: _LoadedT = self._forms[key]
+            value: LoadedT = self._forms[key]
             return value
         self._evict_to_fit(size)
         if size > _TRIM_THRESHOLD:

@@ -21,7 +21,7 @@ import inspect
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, ClassVar, TypeVar, cast
+from typing import Any, ClassVar, cast
 
 from grail import codec
 from grail.contract.circuits.action_spec import ActionSpec, FieldType, Kind
@@ -51,10 +51,7 @@ GROUP = 15
 """Number of elements that each Poseidon hash of `fact_chain` takes, besides the previous hash."""
 
 
-Method = TypeVar("Method", bound=Callable[[Any, Transaction], None])
-
-
-def action(
+def action[Method: Callable[[Any, Transaction], None]](
     number: int,
     *,
     takes: Mapping[Kind, int] | None = None,

@@ -10,15 +10,13 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import wraps
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakKeyDictionary, WeakSet
 
 from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.execution.tracer_checks.endless_loops import LoopTooLong
 from grail.errors import InvalidInput, TooLarge
 from grail.protocol.charms.bundle import MAX_ACTIONS
-
-_Result = TypeVar("_Result")
 
 
 @dataclass
@@ -126,13 +124,13 @@ def can_merge(app: type[MainUtxo]) -> bool:
     return get_attempt(app).can_merge
 
 
-def retry_on_failure(
-    compile_: Callable[[type[MainUtxo]], _Result],
-) -> Callable[[type[MainUtxo]], _Result]:
+def retry_on_failure[Result](
+    compile_: Callable[[type[MainUtxo]], Result],
+) -> Callable[[type[MainUtxo]], Result]:
     """Return a function that compiles a class with the first strategy that works."""
 
     @wraps(compile_)
-    def compile_with_strategies(app: type[MainUtxo]) -> _Result:
+    def compile_with_strategies(app: type[MainUtxo]) -> Result:
         attempt = CompileAttempt(app)
         strategies = iter(CLASS_STRATEGIES)
         while True:
@@ -149,7 +147,9 @@ def retry_on_failure(
     return compile_with_strategies
 
 
-def _run_attempt(attempt: CompileAttempt, compile_: Callable[[type[MainUtxo]], _Result]) -> _Result:
+def _run_attempt[Result](
+    attempt: CompileAttempt, compile_: Callable[[type[MainUtxo]], Result]
+) -> Result:
     (_merging_all.add if attempt.merges_all else _merging_all.discard)(attempt.app)
     has_needed_forks = _forks_more.setdefault(attempt.app, False)
     token = _attempt.set(attempt)

@@ -15,7 +15,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from random import Random
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.contract.language.doubts import Doubt
 from grail.errors import GrailError
@@ -23,8 +23,6 @@ from grail.zk import location
 from grail.zk.circuit import Circuit, Field
 from grail.zk.program import evaluate
 from grail.zk.r1cs import MODULUS
-
-Result = TypeVar("Result")
 
 Site = tuple[tuple[tuple[str, int], ...], int]
 """The lines of the app's stack, the innermost first, and an operator's position in its code."""
@@ -63,7 +61,7 @@ class Notes:
 current_log: ContextVar[Notes | None] = ContextVar("current_log", default=None)
 
 
-def record_difference(left: Field, right: Field, signed: Result) -> Result:
+def record_difference[Result](left: Field, right: Field, signed: Result) -> Result:
     """Record a difference, and return `signed`: its result, or None if it is unsigned."""
     if log := current_log.get():
         frames: list[FrameType] = []
@@ -76,14 +74,14 @@ def record_difference(left: Field, right: Field, signed: Result) -> Result:
     return signed
 
 
-def record_comparison(condition: Result) -> Result:
+def record_comparison[Result](condition: Result) -> Result:
     """Record a comparison of numbers, and return it."""
     if log := current_log.get():
         log.conditions.append(condition)
     return condition
 
 
-def record_scaling(result: Result, *operands: object) -> Result:
+def record_scaling[Result](result: Result, *operands: object) -> Result:
     """Record a signed product or quotient, and return it."""
     if log := current_log.get():
         log.scaled += [(operand, result) for operand in operands]

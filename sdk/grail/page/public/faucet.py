@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from grail.apps.token.transactions import draft_transfer
 from grail.calls.open_payments import detach_context, tracks_payments
@@ -29,8 +29,6 @@ from grail.payments.recovery import has_paid
 from grail.payments.send import retry_while_coins_locked, send
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
-
-T = TypeVar("T")
 
 _TRANSFER = "faucet transfer"
 """The name of the faucet's transfers, which tells them from the author's own calls."""
@@ -113,7 +111,7 @@ class Faucet:
                 stack.callback(self._lock.release)
             yield
 
-    def _retry_after_blocks(self, pay: Callable[[], T], wait: Wait) -> T:
+    def _retry_after_blocks[T](self, pay: Callable[[], T], wait: Wait) -> T:
         session = self._connection.session
         while True:
             height = session.ledger.height

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import lru_cache
-from typing import Final, TypeVar
+from typing import Final
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
@@ -35,7 +35,6 @@ MAX_AUTHORITIES: Final = 256
 """Maximum number of certificate authorities whose verified signatures are cached: four for each of
 64 operators."""
 
-Extension = TypeVar("Extension", bound=x509.ExtensionType)
 
 _READ: Final = {
     ExtensionOID.BASIC_CONSTRAINTS,
@@ -152,7 +151,9 @@ class ChainLink:
                 expected="signing certificates" if signs else "signing documents only",
             )
 
-    def _find_extension(self, kind: type[Extension]) -> Extension | None:
+    def _find_extension[Extension: x509.ExtensionType](
+        self, kind: type[Extension]
+    ) -> Extension | None:
         try:
             return self.extensions.get_extension_for_class(kind).value
         except x509.ExtensionNotFound:

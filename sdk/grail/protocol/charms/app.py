@@ -16,7 +16,7 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Any, TypeAlias
+from typing import Any
 
 from grail import codec
 from grail.bitcoin import addresses
@@ -26,7 +26,7 @@ from grail.crypto.schnorr import tagged_hash
 from grail.errors import InvalidInput
 from grail.types import OutPoint
 
-Data: TypeAlias = Any
+Data = Any
 """Data that an app stores in one output: None, bool, int, bytes, str, and lists and maps of
 these."""
 

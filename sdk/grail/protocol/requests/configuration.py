@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, fields
 from functools import cached_property
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from grail import codec
 from grail.bitcoin.network import Chain, Network
@@ -26,8 +26,6 @@ from grail.protocol.charms.roster_record import NO_SUCCESSOR
 from grail.protocol.charms.rules import RULES as SPELL_RULES
 from grail.protocol.requests.attesting import Attesting
 from grail.types import BlockHash, OutPoint
-
-T = TypeVar("T")
 
 UNKNOWN_GUARD = "UnknownGuard"
 _SPELL_RULES = [rule.name for rule in SPELL_RULES]
@@ -328,7 +326,7 @@ class _Fields:
         self._left = dict(value)
         self._what = what
 
-    def take(self, name: str, kind: type[T]) -> T:
+    def take[T](self, name: str, kind: type[T]) -> T:
         if name not in self._left:
             raise DecodeError(f"{self._what}: {name} is missing")
         value: Any = self._left.pop(name)

@@ -16,7 +16,7 @@ import secrets
 from collections import OrderedDict
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, TypeVar
+from typing import Final
 
 from grail.crypto.schnorr import KeyPair
 from grail.protocol.roster.heartbeat import ECHO, START, Equivocation, Heartbeat, SigningDomain
@@ -32,8 +32,6 @@ AGE: Final = 12
 """Number of bytes that identify a heartbeat: its `instance`, its `count`, and the first four bytes
 of its signature."""
 MAX_INSTANCE: Final = 2**32 - 1
-
-Item = TypeVar("Item")
 
 
 @dataclass
@@ -239,7 +237,7 @@ class LivenessTracker:
         return bytes(ECHO) if known is None or key == self.own else self._to_echo(known)
 
 
-def _take_within_size(
+def _take_within_size[Item](
     items: Iterable[Item], size: Callable[[Item], int], budget: int
 ) -> tuple[Item, ...]:
     selected: list[Item] = []

@@ -6,7 +6,7 @@ import pickle
 from array import array
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
-from typing import Any, TypeAlias
+from typing import Any
 
 from grail.storage.pickles import unpickle
 
@@ -15,7 +15,7 @@ Row = tuple[Any, ...]
 CHUNK_ROWS = 2_048
 """Number of rows that are packed together."""
 
-PackedColumn: TypeAlias = "tuple[Any] | array[int] | bytes"
+type PackedColumn = tuple[Any] | array[int] | bytes
 """A column of a chunk: its only value, an array of small integers, or else its pickle."""
 
 

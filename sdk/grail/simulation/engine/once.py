@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextvars import copy_context
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.calls import block_hooks
 from grail.client.max_amount.request import MAX
@@ -21,8 +21,6 @@ from grail.simulation.engine.changes import DEFERRED_COMMITS, DeferredCommit, co
 from grail.simulation.engine.private_calls import wrap_private_values
 from grail.simulation.engine.rows import find_first_entries
 from grail.simulation.engine.world import Deployed, World
-
-T = TypeVar("T")
 
 
 def make_call_identity(
@@ -41,7 +39,7 @@ def make_call_identity(
     return app.key, action, list(values.values())
 
 
-def pay_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:
+def pay_once[T](wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]) -> T:
     """Call `pay`, unless the wallet has paid under this key. Then return that result again.
 
     `pay` makes one commit. Under a key, that commit waits until the result exists, and then stores
@@ -67,7 +65,7 @@ def pay_once(wallet: Owned, key: str | None, identity: object, pay: Callable[[],
     return result
 
 
-def _pay_unless_repeated(
+def _pay_unless_repeated[T](
     wallet: Owned, key: str | None, identity: object, pay: Callable[[], T]
 ) -> T:
     world = wallet.simulation.world
@@ -155,7 +153,7 @@ def find_earlier_deploy(
     )
 
 
-def _pay_and_stamp_result(world: World, pay: Callable[[], T]) -> T:
+def _pay_and_stamp_result[T](world: World, pay: Callable[[], T]) -> T:
     sent_at = (world.height + 1, world.count)
     result = pay()
     if hasattr(type(result), "_sent_at"):
@@ -163,7 +161,7 @@ def _pay_and_stamp_result(world: World, pay: Callable[[], T]) -> T:
     return result
 
 
-def stamp_fee(world: World, result: T) -> T:
+def stamp_fee[T](world: World, result: T) -> T:
     """Give a receipt the miners' fee that a running market has just charged."""
     if world.meter is not None and hasattr(type(result), "_sent_at"):
         vars(result)["fee"] = world.meter.last_fee

@@ -4,18 +4,15 @@ from __future__ import annotations
 
 from collections import ChainMap
 from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.contract.execution.plain.stored import Content, Snapshot, Stored
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 MIN_LAYER_SIZE = 256
 """Copying a smaller dict is faster than searching another layer."""
 
 
-class Overlay(Mapping[K, V]):
+class Overlay[K, V](Mapping[K, V]):
     """A mapping after some keys were `removed`, and then others were `written`."""
 
     def __init__(self, base: Mapping[K, V], removed: Collection[K], written: Mapping[K, V]) -> None:
@@ -35,7 +32,7 @@ class Overlay(Mapping[K, V]):
         return sum(1 for _ in self)
 
 
-class ConvertedValues(Mapping[K, V]):
+class ConvertedValues[K, V](Mapping[K, V]):
     """A mapping whose values are converted when they are read."""
 
     def __init__(self, base: Mapping[K, Any], convert: Callable[[Any], V]) -> None:
@@ -64,7 +61,7 @@ class PendingMap(Snapshot):
         self.writes: Content = writes
 
 
-def add_layer(base: Mapping[K, V], changes: dict[K, V]) -> Mapping[K, V]:
+def add_layer[K, V](base: Mapping[K, V], changes: dict[K, V]) -> Mapping[K, V]:
     """Return `base | changes`, which shares most entries with `base`.
 
     As in an LSM tree, each layer is over twice as large as the one above it. So there are few

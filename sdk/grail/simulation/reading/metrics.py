@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property
 from operator import is_
-from typing import TypeVar
 
 from grail.client.app_coins import CoinView
 from grail.client.arguments.app_arguments import CoinHandle
@@ -30,8 +29,6 @@ from grail.simulation.reading.history import read_logged_call
 from grail.simulation.reading.liquidity import read_provider
 from grail.simulation.reading.metric_changes import freeze_context, make_evaluator
 from grail.simulation.reading.views import Views
-
-T = TypeVar("T")
 
 
 class SimulatedSource(MetricSource):
@@ -147,11 +144,11 @@ def _list_inputs(world: World, state: AppState) -> tuple[object, ...]:
 def open_handle_metrics(get_world: Callable[[], World], app: Deployed) -> HandleMetrics:
     """Return the metrics for an app's handle. An undo replaces the simulation's world."""
 
-    def read(function: Callable[[MetricSource], T]) -> T:
+    def read[T](function: Callable[[MetricSource], T]) -> T:
         world = get_world()
         return function(SimulatedSource(world, world.state_of(app)))
 
-    def read_for_call(function: Callable[[MetricSource], T]) -> T:
+    def read_for_call[T](function: Callable[[MetricSource], T]) -> T:
         world = get_world()
         state = world.state_of(app)
         program = state.app.metric_program

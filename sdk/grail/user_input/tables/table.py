@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import islice
 from numbers import Integral
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from grail.errors import InvalidInput, TooLarge
 from grail.user_input.name_checks import nearest
@@ -30,8 +30,6 @@ NO_HEADER_HINT = (
 
 Label = tuple[str, ...]
 """A column's names, one from each row of the header."""
-
-_Row = TypeVar("_Row")
 
 
 class _Absent:
@@ -238,7 +236,7 @@ def make_label(name: object) -> Label:
     return tuple("" if part is None else str(part) for part in parts)
 
 
-def collect_rows(rows: Iterable[_Row]) -> list[_Row]:
+def collect_rows[Row](rows: Iterable[Row]) -> list[Row]:
     """Return the rows as a list. Raises `TooLarge`, also if they never end."""
     collected = list(islice(rows, MAX_ROWS + 1))
     if len(collected) > MAX_ROWS:

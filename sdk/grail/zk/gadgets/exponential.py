@@ -19,14 +19,14 @@ from decimal import Context
 from fractions import Fraction
 from functools import cache
 from math import factorial
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from grail.zk.circuit import Field, as_field, circuit_of
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.bits import Bits, decompose, is_zero
 from grail.zk.location import centered
 
-Value: TypeAlias = int | Field
+type Value = int | Field
 
 ONE = 10**18
 MAX_VALUE = (1 << 128) - 1

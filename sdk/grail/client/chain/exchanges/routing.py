@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 import anyio
 
@@ -59,8 +58,6 @@ from grail.payments.send import Payer
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
 from grail.wallet.names import Pool, Token
-
-T = TypeVar("T")
 
 
 async def find_route(
@@ -161,7 +158,7 @@ def reads_other_apps(app: AsyncDeployedApp) -> bool:
     return bool(app.description.apps) or any(method.has_requests for method in methods)
 
 
-async def _run_trials(trials: Callable[[], T], *, in_thread: bool) -> T:
+async def _run_trials[T](trials: Callable[[], T], *, in_thread: bool) -> T:
     return await anyio.to_thread.run_sync(trials) if in_thread else trials()
 
 

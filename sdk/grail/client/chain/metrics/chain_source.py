@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.bitcoin.tx import Tx
 from grail.calls.sync_calls import Portal, read_only
@@ -39,8 +39,6 @@ from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin as Utxo
 from grail.wallet.ledger import Ledger
-
-T = TypeVar("T")
 
 
 def find_call_height(ledger: Ledger, tx: Tx) -> int:
@@ -159,13 +157,13 @@ class ChainSource(MetricSource):
 def open_handle_metrics(app: AsyncDeployedApp, portal: Portal) -> HandleMetrics:
     """Return the metrics for an app's blocking handle."""
 
-    async def read(function: Callable[[MetricSource], T]) -> T:
+    async def read[T](function: Callable[[MetricSource], T]) -> T:
         await app.session.refresh()
         await app.open_others()
         return function(ChainSource(app))
 
     @read_only
-    async def read_known(function: Callable[[MetricSource], T]) -> T:
+    async def read_known[T](function: Callable[[MetricSource], T]) -> T:
         return function(ChainSource(app))
 
     plain = find_metric_class(app) or app.description.python

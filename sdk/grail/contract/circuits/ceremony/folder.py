@@ -17,7 +17,6 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from grail import browser
 from grail.calls.interrupts import MAX_WAIT_SECONDS
@@ -45,7 +44,6 @@ from grail.storage.private_files import unwritable
 from grail.storage.this_system import system
 from grail.zk import phase2
 
-T = TypeVar("T")
 AnyPath = str | os.PathLike[str]
 
 
@@ -224,7 +222,7 @@ def _describe_key(
     )
 
 
-def _run_interruptibly(work: Callable[..., T], *arguments: object) -> T:
+def _run_interruptibly[T](work: Callable[..., T], *arguments: object) -> T:
     """Wait for work in another thread. Python handles no Ctrl-C during a call of the crate."""
     result: Future[T] = Future()
 

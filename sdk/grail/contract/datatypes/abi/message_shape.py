@@ -5,15 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from grail.contract.datatypes.abi.flat_fields import nest_types, nest_value
 from grail.contract.datatypes.abi.scalars import get_scalar
 from grail.contract.datatypes.abi.types import ID_BITS, Scalar
 from grail.crypto.poseidon import MAX_INPUTS, poseidon
 from grail.protocol.charms.app import fe
-
-T = TypeVar("T")
 
 MAX_FIELDS = MAX_INPUTS - 3
 """Maximum number of fields in a message. A `Bytes32` counts twice."""
@@ -65,7 +63,7 @@ class MessageShape:
         """The names of all private inputs: the fields, then the key and the signature."""
         return (*self.names, *SIGNATURE_INPUTS)
 
-    def list_hash_inputs(self, scope: Sequence[T], elements: Sequence[T]) -> list[T | int]:
+    def list_hash_inputs[T](self, scope: Sequence[T], elements: Sequence[T]) -> list[T | int]:
         """Return the inputs of the hash that is signed. `scope` has the app and the network."""
         return [fe(b"message" + self.type_name.encode()), *scope, *elements]
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from inspect import getattr_static
-from typing import TypeVar
 
 from grail.contract.datatypes.declarations.methods import is_invariant
 
-MethodT = TypeVar("MethodT", bound=Callable[..., object])
 
-
-def skip_if_overridden(*members: str) -> Callable[[MethodT], MethodT]:
+def skip_if_overridden[MethodT: Callable[..., object]](
+    *members: str,
+) -> Callable[[MethodT], MethodT]:
     """Mark an invariant as following from these members, so a subclass that overrides one skips it.
 
     An invariant that is added to a shipped app needs this, because users' subclasses may not keep

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import MISSING, dataclass, fields, is_dataclass, replace
 from functools import cache
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self
 
 from grail.contract.datatypes.abi.results import join_pieces
 from grail.contract.datatypes.bytes32.halves import count_elements
@@ -30,9 +30,6 @@ from grail.contract.language.field_declaration import FieldDeclaration
 from grail.contract.reflection.dataclass_defaults import is_missing
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 MAX_CAPACITY = (1 << LEVEL_BITS * MAX_DEPTH) - 1
 
@@ -76,7 +73,7 @@ class _Default(FieldDeclaration):
 
 if TYPE_CHECKING:
 
-    class Map(_Default, dict[K, V]):
+    class Map[K, V](_Default, dict[K, V]):
         """A map in an app's state. As in a `Counter`, a missing key reads as 0 and stays absent."""
 
         def has(self, key: K) -> bool:
@@ -88,7 +85,7 @@ if TYPE_CHECKING:
         def up_to(self, key: int, default: int) -> int:
             """Return the greatest key that is at most `key`, or `default` if there is none."""
 
-    class Set(_Default, set[K]):
+    class Set[K](_Default, set[K]):
         """A set in an app's state, with `in`, `add`, `discard` and `remove`."""
 
         def has(self, key: K) -> bool:
@@ -96,7 +93,7 @@ if TYPE_CHECKING:
 
 else:
 
-    class Map(_Default, Generic[K, V]):
+    class Map[K, V](_Default):
         """A map in an app's state. As in a `Counter`, a missing key reads as 0 and stays absent.
 
         A key may be a tuple, and a value a `typing.NamedTuple`. `Map(capacity=500)` is an empty map
@@ -136,7 +133,7 @@ else:
         the deployer's machine knows it, and others show its hash.
         """
 
-    class Set(_Default, Generic[K]):
+    class Set[K](_Default):
         """A set in an app's state, with `in`, `add`, `discard` and `remove`.
 
         With `removes=True`, a member that leaves frees its slot.

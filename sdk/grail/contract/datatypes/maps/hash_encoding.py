@@ -9,15 +9,13 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from grail.contract.datatypes.maps.journal import ID_BITS
 from grail.contract.datatypes.values import misused
 from grail.crypto.poseidon import MAX_INPUTS, poseidon
 from grail.protocol.charms.app import fe
 from grail.runtime.code_origin import SDK, find_origin
-
-T = TypeVar("T")
 
 HASHED = int.from_bytes(b"hash of an app")
 """First input of a hash of single values, as a domain separator."""
@@ -42,7 +40,7 @@ class Preimage(NamedTuple):
         return absorb(self.shape, self.elements, poseidon) % (1 << ID_BITS)
 
 
-def absorb(shape: str, elements: Sequence[T], compress: Callable[[list[T | int]], T]) -> T:
+def absorb[T](shape: str, elements: Sequence[T], compress: Callable[[list[T | int]], T]) -> T:
     """Return a hash before its truncation. `compress` is Poseidon, on integers or in a circuit."""
     if not shape:
         return compress([HASHED, *elements])
@@ -52,7 +50,7 @@ def absorb(shape: str, elements: Sequence[T], compress: Callable[[list[T | int]]
     return state
 
 
-def flatten(
+def flatten[T](
     parts: Iterable[object],
     get_items: Callable[[Any], Iterable[object] | None],
     split: Callable[[Any], Iterable[T]],

@@ -10,7 +10,6 @@ import ast
 import warnings
 from collections.abc import Callable
 from types import CodeType
-from typing import TypeVar
 
 from grail.contract.reflection import source
 from grail.contract.reflection.source_match import (
@@ -22,8 +21,6 @@ from grail.contract.reflection.source_match import (
     parse_module,
     rewrite_asserts,
 )
-
-Node = TypeVar("Node", bound=ast.AST)
 
 _PLACEHOLDER = "\0the hook"
 
@@ -45,7 +42,7 @@ def is_hook_call(node: ast.AST) -> bool:
     return False
 
 
-def copy_locations(node: Node, anchor: ast.AST) -> Node:
+def copy_locations[Node: ast.AST](node: Node, anchor: ast.AST) -> Node:
     """Give a new node, and the new nodes inside it, the source location of `anchor`."""
     return ast.fix_missing_locations(ast.copy_location(node, anchor))
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import Any, NoReturn, TypeVar, cast
+from typing import Any, NoReturn, cast
 
 from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.bytes32.traced import Split
@@ -32,10 +32,8 @@ from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import SInt
 from grail.zk.program import Op
 
-_T = TypeVar("_T")
 
-
-def reveal(value: _T) -> _T:
+def reveal[T](value: T) -> T:
     """Return a value, and allow the chain to show it although it depends on a `Private` argument.
 
     `if grail.reveal(bid > self.best):` shows who leads, and keeps the bid hidden. Only the result
@@ -47,8 +45,8 @@ def reveal(value: _T) -> _T:
     if isinstance(value, Enum | Digest | str | bytes):
         return value
     if current_plain_call.get():
-        return cast(_T, _reveal_plain(value))
-    return value if branch_decider.get(None) is None else cast(_T, _reveal_traced(value))
+        return cast(T, _reveal_plain(value))
+    return value if branch_decider.get(None) is None else cast(T, _reveal_traced(value))
 
 
 def _reveal_plain(value: Any) -> object:

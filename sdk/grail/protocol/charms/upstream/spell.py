@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
 from grail.codec import Reader
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect
@@ -17,8 +17,6 @@ from grail.protocol.charms.app import App
 from grail.protocol.charms.upstream import item
 from grail.protocol.charms.upstream.item import Item, Pairs, Unsized, untagged
 from grail.types import OutPoint
-
-T = TypeVar("T")
 
 U32 = 0xFFFFFFFF
 
@@ -211,7 +209,7 @@ def _get_required(fields: Mapping[str, Item], name: str) -> Item:
     return fields[name]
 
 
-def _read_optional(fields: Mapping[str, Item], name: str, read: Callable[[Item], T]) -> T | None:
+def _read_optional[T](fields: Mapping[str, Item], name: str, read: Callable[[Item], T]) -> T | None:
     node = fields.get(name)
     return None if node is None else read(node)
 
