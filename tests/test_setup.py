@@ -201,7 +201,7 @@ def test_the_users_environment_keeps_its_python_and_its_packages(machine):
     assert not machine.calls("--exact")
 
 
-@pytest.mark.parametrize("version", ["3.10", "3.13"])
+@pytest.mark.parametrize("version", ["3.10", "3.14"])
 def test_an_environment_that_does_not_fit_is_replaced_only_if_the_setup_made_it(machine, version):
     package = machine.create_venv(version)
     assert "mv .venv" in machine.run(".ci/setup quick", fails=True)

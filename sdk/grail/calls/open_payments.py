@@ -17,15 +17,12 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
 from functools import wraps
 from threading import get_ident
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from grail.calls.open_blocks import watch_call
 from grail.calls.tracebacks import shorten_traceback
 from grail.errors import GrailError
 from grail.runtime.web_wording import advice
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 Callback = Callable[[], object]
 
@@ -183,7 +180,7 @@ def get_current_context() -> PaymentScope | None:
     return context if context is not None and context.thread == get_ident() else None
 
 
-def acknowledged_on_return(call: Callable[P, T]) -> Callable[P, T]:
+def acknowledged_on_return[**P, T](call: Callable[P, T]) -> Callable[P, T]:
     """Decorate a function that may pay. Its result counts as received when it returns.
 
     It returns directly after `acknowledged` is set, so Ctrl-C cannot interrupt it in between.
@@ -336,7 +333,7 @@ def _track_callback(callback: Callback) -> Callback:
     return callback
 
 
-def tracks_payments(
+def tracks_payments[**P, T](
     method: Callable[P, Coroutine[Any, Any, T]],
 ) -> Callable[P, Coroutine[Any, Any, T]]:
     """Decorate a coroutine function that pays, so that its errors name the payments it has sent.

@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from hashlib import sha256
 from pathlib import Path
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, cast
 
 from grail.bitcoin.tx import Tx
 from grail.calls import open_payments
@@ -42,11 +42,8 @@ from grail.types import OutPoint, Txid
 from grail.user_input.short_repr import as_given
 from grail.wallet.account import Account
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def _run_in_event_loop(method: Callable[P, T]) -> Callable[P, T]:
+def _run_in_event_loop[**P, T](method: Callable[P, T]) -> Callable[P, T]:
     """Run a method in the event loop of its object's `portal`, where no refresh can interleave."""
 
     @wraps(method)

@@ -14,7 +14,7 @@ from contextlib import suppress
 from enum import Enum
 from functools import cached_property, lru_cache
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
-from typing import Any
+from typing import Any, TypeAliasType
 
 import cloudpickle
 
@@ -202,7 +202,7 @@ def _reduce_library_value(value: Any) -> Any:
         return cached_property, (value.func,), {"attrname": value.attrname}
     if isinstance(value, typing.NewType) and not is_importable(value):
         return typing.NewType, (value.__name__, value.__supertype__)
-    if type(value).__name__ == "TypeAliasType" and value.__module__ == "__main__":
+    if isinstance(value, TypeAliasType) and value.__module__ == "__main__":
         return type(value), (value.__name__, value.__value__)
     return NotImplemented
 

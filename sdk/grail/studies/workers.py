@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from pathlib import Path
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import Any
 
 import cloudpickle
 
@@ -22,14 +22,12 @@ from grail.contract.execution.plain.edits import RulesWarning
 from grail.display import notebook
 from grail.runtime.code_origin import Origin, find_origin
 
-T = TypeVar("T")
-
 MAX_LOADED_FUNCTIONS = 8
 
 
-def run_in_parallel(
+def run_in_parallel[T](
     caller: str, play: Callable[..., T], tasks: Iterable[tuple[Any, ...]]
-) -> Generator[T, None, None]:
+) -> Generator[T]:
     """Yield `play(*task)` for each task in order, on all cores or as joblib is configured.
 
     joblib takes only a few tasks ahead of its workers, so `tasks` may generate large ones.

@@ -183,7 +183,7 @@ def _list_foreign_state(value: Any) -> list[object] | None:
         return [origin, *typing.get_args(value)]
     if isinstance(value, typing.NewType):
         return [value.__supertype__]
-    if kind.__name__ == "TypeAliasType":  # the statement `type` of Python 3.12
+    if isinstance(value, typing.TypeAliasType):
         return [value.__value__]
     if kind.__module__ == "typing" or isinstance(value, typing.ForwardRef):
         return [repr(value)]

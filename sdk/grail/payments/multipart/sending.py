@@ -8,7 +8,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
-from typing import TypeVar
 
 from grail.bitcoin.tx import Tx
 from grail.calls import open_payments
@@ -29,8 +28,6 @@ from grail.payments.send import Payer, retry_while_coins_locked
 from grail.payments.session import Session
 from grail.types import Txid
 from grail.wallet.account import WatchOnlyAccount
-
-AnyOperation = TypeVar("AnyOperation", bound=Operation)
 
 _CLAIMS_OF_ONE_TRANSACTION = re.compile(
     r"no money moved|nothing was (paid|sent)|had no effect|pay only once|after it was paid",
@@ -111,7 +108,7 @@ class PartSender:
                 )
         return await read_receipt(session, self.record.what, part.txid)
 
-    async def send(
+    async def send[AnyOperation: Operation](
         self,
         index: int,
         operation: AnyOperation,

@@ -10,8 +10,13 @@ from typing import Any, cast
 
 from grail.contract.app_class.escrow import escrows_of
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import FIELD_CLASSES, coins_of, find_app_field_for_coin
-from grail.contract.audit.invariant import AGuarded, Step
+from grail.contract.app_class.utxo_classes import (
+    FIELD_CLASSES,
+    Guarded,
+    coins_of,
+    find_app_field_for_coin,
+)
+from grail.contract.audit.invariant import Step
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import UNTRUSTED_KEY
 from grail.contract.audit.steps import (
@@ -118,16 +123,16 @@ class SimulatedStep(Step):
             vars(self.before).pop(app_map.name, None)
             vars(self.after).pop(app_map.name, None)
 
-    def opened(self, kind: type[AGuarded]) -> list[AGuarded]:
+    def opened[AGuarded: Guarded](self, kind: type[AGuarded]) -> list[AGuarded]:
         """See `Step.opened`. This reads only the call's own coins."""
         return self._view_coins(self._after, kind, self._result.left, self._result.taken)
 
-    def closed(self, kind: type[AGuarded]) -> list[AGuarded]:
+    def closed[AGuarded: Guarded](self, kind: type[AGuarded]) -> list[AGuarded]:
         """See `Step.closed`. Only the order of several coins needs a search of all."""
         views = self._view_coins(self._before, kind, self._result.taken, self._result.left)
         return views if len(views) < 2 else super().closed(kind)
 
-    def _view_coins(
+    def _view_coins[AGuarded: Guarded](
         self,
         state: AuditState,
         kind: type[AGuarded],
