@@ -37,7 +37,8 @@ class CallLoss:
     def format_warning(self, slippage: int = 0) -> str:
         """Describe a loss that `slippage` does not accept, and a lopsided deposit; else ""."""
         loss = self._find_high_loss(slippage)
-        return "; ".join(filter(None, (loss and loss.describe(), self.lopsided_warning)))
+        loss_warning = loss.describe() if loss else ""
+        return "; ".join(filter(None, (loss_warning, self.lopsided_warning)))
 
     def check(self, slippage: int, accept_hint: str) -> None:
         """Raise `Refused` (PriceUnfair) or warn, unless `slippage` accepts the loss.
