@@ -55,6 +55,7 @@ assert uses_workers(pool)
 settings.DISCOUNT = Fraction(1, 2)  # the file has another value
 assert not uses_workers(pool)
 assert uses_workers(deploy())
+settings.DISCOUNT = Fraction(1)
 
 def charge(amount):
     return amount // 20
