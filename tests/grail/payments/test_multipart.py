@@ -20,7 +20,14 @@ import grail
 from grail import SATS, U64, OwnToken, Token, action
 from grail.apps.zkbtc import peg_out_parts
 from grail.client.chain import merging
-from grail.errors import DecodeError, GrailError, InvalidInput, QuorumNotReached, Unavailable
+from grail.errors import (
+    DecodeError,
+    GrailError,
+    InsufficientFunds,
+    InvalidInput,
+    QuorumNotReached,
+    Unavailable,
+)
 from grail.payments.pending_calls import list_pending_calls
 from grail.payments.session import Session
 from grail.storage.store import SENT
@@ -39,6 +46,15 @@ class Ticket(grail.PooledApp):
     @action
     def buy(self, tx, n: U64):
         tx.mint(n, token=self.seat)
+
+
+class Jar(grail.PooledApp):
+    total: U64 = 0
+
+    @action
+    def fill(self, tx, sats: U64):
+        tx.pay_in(SATS, sats)
+        self.total += sats
 
 
 class SealedTicket(grail.PooledApp):
@@ -352,6 +368,35 @@ def test_a_deploy_starts_again_if_its_first_coin_is_spent(net):
         alice.deploy(Ticket, sats=50_000, name="T")
     with warnings.catch_warnings(action="ignore"):
         alice.pay("max", alice)
+    alice.retry()
+    net.mine()
+    assert alice.use(net.app("T").buy(2)).gets["T.seat"] == 2
+
+
+@pytest.mark.parametrize(
+    ("correction", "options"),
+    [
+        ((Ticket, {"sats": 1_000}), {}),
+        ((Ticket, {"sats": 1_000}), {"once": "sale"}),
+        ((Jar, {}), {"name": "T"}),
+    ],
+)
+def test_a_retry_does_not_pay_a_deploy_that_was_corrected(net, correction, options):
+    alice, (app, arguments) = net.wallet("alice"), correction
+    with pytest.raises(InsufficientFunds):
+        alice.deploy(Ticket, sats=alice.balance("sats"), **options)
+    with pytest.warns(UserWarning, match="replaces"):
+        alice.deploy(app, **arguments, **options)
+    net.faucet(alice, 100_000)
+    assert (alice.retry(), list_pending(net)) == ([], [])
+
+
+def test_a_deploy_with_another_name_leaves_the_unfinished_one_pending(net):
+    alice = net.wallet("alice")
+    with failing_at(1, lose_node, "publish"), pytest.raises(Unavailable):
+        alice.deploy(Ticket, sats=50_000, name="T")
+    with pytest.warns(UserWarning, match="cut short"):
+        alice.deploy(Ticket, sats=1_000, name="U")
     alice.retry()
     net.mine()
     assert alice.use(net.app("T").buy(2)).gets["T.seat"] == 2

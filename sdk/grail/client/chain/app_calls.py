@@ -51,7 +51,12 @@ from grail.client.chain.maps.owner_scripts import store_owner_scripts
 from grail.client.chain.name_holders import NameGiver, check_name, find_replaced_holder
 from grail.client.chain.orders.chosen_desks import read_desk_orders
 from grail.client.chain.orders.desk_reader import ChainDeskReader
-from grail.client.chain.own_token_deploys import DeployTerms, NewApp, OwnTokenDeploy
+from grail.client.chain.own_token_deploys import (
+    DeployTerms,
+    NewApp,
+    OwnTokenDeploy,
+    drop_replaced_deploys,
+)
 from grail.client.chain.tracing.rule_lines import store_rule_lines
 from grail.client.guards import old_handles
 from grail.client.guards.names import NameKind
@@ -248,6 +253,8 @@ async def deploy(
             wallet, DEPLOY, deployment.arguments, fee_limit=fee_limit, slippage=0
         )
         operation = replace(operation, creates=(NewContract(vk, name),))
+        if not is_repeat:
+            drop_replaced_deploys(wallet, deployment.description, name, once)
         receipt = await handle.send(wallet, operation, once=once, fee_rate=fee_rate)
 
     if deployment.arguments.decimals:  # the receipt needs them before the next refresh

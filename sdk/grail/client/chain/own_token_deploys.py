@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from grail import codec
+from grail.calls.user_warnings import warn
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import ActionOperation, AsyncDeployedApp
 from grail.client.chain.apps import local_trust, own_tokens
@@ -17,6 +18,7 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.own_tokens.fields import make_token_names
 from grail.errors import InvalidInput
+from grail.payments.multipart.progress import list_progress
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.multipart.sending import PartSender, open_parts
 from grail.payments.operation import make_intent, require_idempotency_keys
@@ -52,6 +54,11 @@ class DeployTerms(Serializable):
     inputs: tuple[tuple[str, str], ...] | None = None
     decimals: int = 0
 
+    @classmethod
+    def from_record(cls, record: MultipartRecord) -> DeployTerms:
+        """Read the terms of a stored deploy."""
+        return cls.from_fields(codec.decode(record.arguments, max_bytes=len(record.arguments)))
+
     def with_public_arguments(self, app: Description, arguments: Arguments) -> DeployTerms:
         """Add the arguments, unless one is private: no secret is written to disk."""
         if app.method(DEPLOY).private or arguments.note_apps or arguments.foreign:
@@ -74,8 +81,7 @@ class OwnTokenDeploy:
     @classmethod
     def from_record(cls, wallet: Payer, record: MultipartRecord) -> OwnTokenDeploy:
         """Read an interrupted deploy. Raises `InvalidInput` if its arguments were not stored."""
-        raw = record.arguments
-        terms = DeployTerms.from_fields(codec.decode(raw, max_bytes=len(raw)))
+        terms = DeployTerms.from_record(record)
         session = wallet.session
         app, minter = (_load_description(session, vk) for vk in (terms.vk, terms.minter_vk))
         if terms.inputs is None or app is None or minter is None:
@@ -107,6 +113,8 @@ class OwnTokenDeploy:
                 has_ended = parts.progress.has_ended
             if has_ended:
                 return {}, await self._send_app(parts, first_draft, {})
+            if parts.record is None:
+                drop_replaced_deploys(wallet, self.handle.description, terms.name, terms.once)
             with require_idempotency_keys(required=False):  # these steps pay only fees
                 origin = await self._create_origin(parts)
                 minters = {
@@ -155,7 +163,7 @@ class OwnTokenDeploy:
         if parts.record is not None and self._is_origin_lost(parts):
             parts.discard()
         if parts.record is None:
-            what = f"deploy of {self.handle.description.name}"
+            what = _format_call_name(self.handle.description)
             parts.begin(KIND, what, arguments, self._last_index + 1)
         else:
             parts.update(arguments=arguments)
@@ -200,6 +208,41 @@ class OwnTokenDeploy:
         tx = await session.known(receipt.txid)
         app.contract = Contract(identity_of(tx.inputs[0].outpoint), terms.minter_vk)
         return app, receipt
+
+
+def drop_replaced_deploys(
+    wallet: Payer, app: Description, name: str | None, once: str | None
+) -> None:
+    """Forget the unfinished deploys that a new one corrects, or a later Retry would pay them too.
+
+    They have its name or its key, or else its class and nothing that tells them apart. One whose
+    last transaction may still confirm stays pending, like any other call.
+    """
+    if wallet.is_dry_run:
+        return
+    session = wallet.session
+    outbox = session.outbox
+    locked = outbox.locks.locked()
+    for call in list_progress(session, wallet.account.script):
+        record = call.record
+        if record.kind != KIND or record.lock in locked or not call.open:
+            continue
+        terms = DeployTerms.from_record(record)
+        matches = [a == b for a, b in ((name, terms.name), (once, terms.once)) if a and b]
+        is_replaced = any(matches) if matches else record.what == _format_call_name(app)
+        last_txids = {each.txid for each in record.attempts if each.index == record.total - 1}
+        may_pay = any(each.txid in last_txids and not each.dead for each in call.unpaid_attempts)
+        if is_replaced and not may_pay:
+            if call.is_resumable:
+                message = f"this deploy replaces an unfinished {record.what}, which paid only fees"
+                warn(UserWarning(message))
+            for part in call.paid_parts.values():
+                outbox.acknowledge(part.status.txid)
+            outbox.multipart.drop(record)
+
+
+def _format_call_name(app: Description) -> str:
+    return f"deploy of {app.name}"
 
 
 def _load_description(session: Session, vk: bytes) -> Description | None:
