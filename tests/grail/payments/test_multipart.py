@@ -202,6 +202,32 @@ def test_a_repeat_pays_only_the_rest_however_late(net):
     assert (count_burned(net), list_pending(net)) == (UNITS, [])
 
 
+@pytest.mark.parametrize(
+    ("first_key", "units", "once"),
+    [
+        (None, UNITS - PART, None),
+        ("exit", UNITS - PART, "rest"),
+        (None, UNITS, "exit"),
+        ("exit", UNITS, None),
+    ],
+)
+def test_a_new_peg_out_may_not_stand_in_for_a_retry(net, first_key, units, once):
+    alice = net.wallet("alice")
+    with failing_at(1, lose_node, "request"), pytest.raises(Unavailable):
+        alice.peg_out(UNITS, "bob", once=first_key)
+    with pytest.raises(InvalidInput) as caught:
+        alice.peg_out(units, "bob", once=once)
+    assert caught.value.error_code == "unfinished_peg_out"
+    with net.undo(), pytest.warns(UserWarning, match="cut short"):
+        alice.peg_out(units, alice)
+    with net.undo():
+        alice.give_up()
+        alice.peg_out(units, "bob", once=once)
+        assert count_burned(net) == PART + units
+    alice.retry()
+    assert count_burned(net) == UNITS
+
+
 def test_another_call_warns_of_the_open_rest(net):
     pay_first_part(net)
     with pytest.warns(UserWarning, match=f"{UNITS - PART:,}"):

@@ -24,17 +24,20 @@ from grail.client.results.peg_out_results import PegOutPreview, PegOutReceipt
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import FeeLimit, check_worth
+from grail.errors import InvalidInput
 from grail.node import cluster_limits
 from grail.payments import hints, recovery
 from grail.payments.coin_selection import find_earlier_attempts
 from grail.payments.multipart.old_peg_outs import drop_old_total, read_old_peg_out
 from grail.payments.multipart.peg_out_terms import PEG_OUT, PegOutTerms, count_burned
+from grail.payments.multipart.progress import list_progress
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.multipart.sending import PartSender, open_parts
 from grail.payments.operation import Operation
 from grail.payments.receipt import Receipt
 from grail.payments.send import Payer, send
 from grail.payments.session import Session
+from grail.runtime.web_wording import advice
 from grail.storage.store import BLOCK_TIME_FILE
 from grail.wallet.account import WatchOnlyAccount
 from grail.wallet.coins import Coin
@@ -47,6 +50,13 @@ BRANCH_DEPTH = 8
 
 Operators limit a transaction's ancestors to 24, so two branches let 40 peg-outs into one block.
 """
+
+_FINISH_FIRST_HINT = advice(
+    "nothing was paid now. Run wallet.retry(), or `grail retry`: it sends only the rest. "
+    "To drop the rest, run wallet.give_up(), or `grail give-up`",
+    web="nothing was paid now. Use Retry under Pending calls (POST retry): it sends only the rest. "
+    "To drop the rest, use Cancel under Pending calls (POST cancel)",
+)
 
 
 async def preview_peg_out(
@@ -190,7 +200,9 @@ class _PegOutCall:
             vault = session.vault()
             remaining = size.measure()
             is_first = index == 0 and parts.record is None
-            if not is_first:  # a part never grows, since later parts may be paid already
+            if is_first:
+                self._check_is_new_payment(remaining)
+            else:  # a part never grows, since later parts may be paid already
                 earlier = find_earlier_amount(self.wallet, token, intent, with_psbts=False)
                 if earlier is not None:  # if nothing remains, this only repeats the earlier part
                     remaining = min(remaining, earlier) if remaining else earlier
@@ -224,6 +236,27 @@ class _PegOutCall:
         patience = self._choose_patience()
         send_part = partial(send, self.wallet, once=key, patience=patience, fee_rate=terms.fee_rate)
         return await parts.send(index, operation, send_part)
+
+    def _check_is_new_payment(self, units: int) -> None:
+        """Raise `InvalidInput` if this is meant to finish a peg-out, which Retry would pay again.
+
+        It then asks for that peg-out's rest, or differs from it only by having a key.
+        """
+        session, terms = self._session, self.terms
+        locked = session.outbox.locks.locked()
+        for call in list_progress(session, self.wallet.account.script):
+            record = call.record
+            is_waiting = call.is_partly_paid and call.is_resumable and record.lock not in locked
+            if record.kind != PEG_OUT or not is_waiting or record.intent == terms.make_intent(0):
+                continue
+            earlier = PegOutTerms.decode(record.arguments)
+            is_repeat = earlier.units == terms.units and None in (earlier.once, terms.once)
+            if earlier.pay_to == terms.pay_to and (is_repeat or units == call.open):
+                raise InvalidInput(
+                    "not sent: this would be a second payment beside an unfinished peg-out to the "
+                    f"same payee ({call.describe()})",
+                    hint=_FINISH_FIRST_HINT,
+                ).with_code("unfinished_peg_out")
 
     async def _resolve_amount(self, intent: bytes) -> FixedAmount | WholeBalance:
         """Return what this part and the later ones burn. It is 0 if all were sent before."""
