@@ -68,6 +68,23 @@ def test_a_repeat_with_its_key_pays_the_rest_even_if_the_first_part_was_closed()
         assert count_burned(net) == UNITS
 
 
+def test_reading_the_first_parts_receipt_keeps_the_rest_pending():
+    with open_network(RELEASE, "peg-out, first part paid") as net:
+        alice = net.existing("alice")
+        assert alice.earlier("peg-out")
+        alice.peg_out(UNITS, net.existing("bob"))
+        assert count_burned(net) == UNITS
+
+
+def test_a_peg_out_whose_first_part_was_closed_is_not_called_paid():
+    with open_network(RELEASE, "keyed peg-out, first part closed by retry") as net:
+        with Served(net) as api:
+            outcome = api.get("outcome", wallet="alice", key="leave")
+        assert (outcome["state"], int(outcome["paid_units"])) == ("partly_paid", FULL_PART)
+        [part] = net.existing("alice").earlier("peg-out", once="leave")
+        assert f"{UNITS - FULL_PART:,}" in part.notice
+
+
 def test_a_leftover_total_does_not_double_a_new_equal_peg_out():
     with open_network(RELEASE, "peg-out, first part closed by retry") as net:
         alice = net.existing("alice")

@@ -276,6 +276,29 @@ def test_the_api_lists_and_cancels_a_partly_paid_peg_out_as_one_call(net, has_tr
     assert count_burned(net) == UNITS
 
 
+def test_a_finished_peg_out_with_a_key_keeps_its_whole_amount(net):
+    alice = net.wallet("alice")
+    alice.peg_out(UNITS, once="exit")
+    net.mine(7)
+    alice.retry()  # this deletes the records that are no longer needed
+    with Served(net) as api:
+        assert api.get("outcome", wallet="alice", key="exit")["paid_units"] == str(UNITS)
+    [part] = alice.earlier("peg-out", once="exit")
+    assert f"{UNITS:,}" in part.notice
+
+
+def test_an_old_list_does_not_make_a_given_up_peg_out_paid(net):
+    with failing_at(1, lose_node, "request"), pytest.raises(Unavailable):
+        net.wallet("alice").peg_out(UNITS)
+    with Served(net) as api:
+        [call] = api.get("wallets/alice/pending")
+        api.post("cancel", wallet="alice", **call["cancel"])
+        net.mine(7)
+        net.wallet("alice").retry()
+        api.post("retry", 409, wallet="alice", **call["retry"])
+        assert api.post("cancel", wallet="alice", **call["cancel"])["already_paid"]
+
+
 def test_a_part_that_lost_to_another_peg_out_is_built_again(net):
     alice, bob = net.wallet("alice"), net.wallet("bob")
     net.mint(net.zkbtc, 60_000, bob)
@@ -426,6 +449,17 @@ def test_a_deploy_with_another_name_leaves_the_unfinished_one_pending(net):
     alice.retry()
     net.mine()
     assert alice.use(net.app("T").buy(2)).gets["T.seat"] == 2
+
+
+def test_the_outcome_of_a_payment_ignores_an_unfinished_deploy_with_its_key(net):
+    alice = net.wallet("alice")
+    with failing_at(1, lose_node, "publish"), pytest.raises(Unavailable):
+        alice.deploy(Ticket, sats=50_000, once="job")
+    with pytest.warns(UserWarning, match="cut short"):
+        receipt = alice.pay(5_000, "bob", once="job")
+    with Served(net) as api:
+        outcome = api.get("outcome", wallet="alice", key="job")
+    assert (outcome["state"], outcome["txid"]) == ("paid", str(receipt.txid))
 
 
 @pytest.mark.parametrize("once", [None, "tidy"])

@@ -10,9 +10,11 @@ from grail.client.chain.app_calls import Deployer, register_submitted
 from grail.client.chain.peg_outs import send_peg_out
 from grail.errors import CoinsTaken, GrailError
 from grail.payments import hints, recovery
+from grail.payments.multipart.old_peg_outs import save_old_peg_outs
 from grail.payments.multipart.peg_out_terms import PEG_OUT, PegOutTerms
 from grail.payments.multipart.progress import (
     find_progress,
+    find_progress_by_key,
     list_progress,
     mark_given_up,
     measure_progress,
@@ -20,9 +22,10 @@ from grail.payments.multipart.progress import (
 )
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.multipart.sending import read_receipt
-from grail.payments.operation import require_idempotency_keys
+from grail.payments.operation import parse_idempotency_key, require_idempotency_keys
 from grail.payments.receipt import Receipt, Receipts
 from grail.payments.send import Payer
+from grail.types import OutPoint
 
 Finisher = Callable[[Deployer, MultipartRecord, float | None], Awaitable[Sequence[Receipt]]]
 """Sends the rest of a stored call. Each part may wait for so many seconds; None is its default."""
@@ -88,7 +91,7 @@ async def retry_calls(wallet: Deployer) -> Receipts:
     errors = list[GrailError]()
     try:
         finished = await recovery.retry_all(session, script, skip=part_txids)
-        receipts += (add_part_notice(wallet, receipt) for receipt in finished)
+        receipts += (_add_part_notice(wallet, receipt) for receipt in finished)
     except GrailError as error:
         errors.append(error)
     for record in records:
@@ -125,14 +128,32 @@ async def give_up_calls(wallet: Payer, fee_rate: int | None) -> Receipts:
             txids = [part.txid for part in call.paid_parts.values()]
             if all(receipt.txid not in txids for receipt in receipts):
                 receipts.insert(0, await read_receipt(session, call.record.what, txids[-1]))
-    return Receipts(add_part_notice(wallet, receipt) for receipt in receipts)
+    return Receipts(_add_part_notice(wallet, receipt) for receipt in receipts)
 
 
-def add_part_notice(wallet: Payer, receipt: Receipt) -> Receipt:
-    """Let the receipt of a partly paid call's transaction say that it is only a part."""
-    call = find_progress(wallet.session, receipt.txid)
-    if call is None or not call.is_partly_paid:
+async def find_earlier_receipts(
+    wallet: Payer, what: str, spending: OutPoint | None, once: str | None
+) -> Receipts:
+    """See `AsyncWallet.earlier`. The rest of a partly paid call stays pending."""
+    session, script = wallet.session, wallet.account.script
+    hints.register_in_flight(session.outbox.find_pending(script))
+    await session.refresh()
+    save_old_peg_outs(session)
+    receipt = await recovery.find_earlier_receipt(session, script, what, spending, once)
+    return Receipts([] if receipt is None else [_add_part_notice(wallet, receipt, once)])
+
+
+def _add_part_notice(wallet: Payer, receipt: Receipt, once: str | None = None) -> Receipt:
+    """Let the receipt of one transaction of a call say that it is only a part."""
+    session = wallet.session
+    call = find_progress(session, receipt.txid)
+    if call is None and once is not None:
+        call = find_progress_by_key(session, wallet.account.script, parse_idempotency_key(once))
+    if call is None or not call.paid_parts or not (call.open or len(call.paid_parts) > 1):
         return receipt
+    if not call.open:
+        notice = f"this is one part of a finished {call.record.what} ({call.describe()})"
+        return replace(receipt, notice=notice)
     if call.record.is_given_up:
         return replace(receipt, notice=call.describe_given_up())
     return replace(receipt, notice=f"the {call.record.what} is not finished ({call.describe()})")

@@ -9,7 +9,7 @@ from msgspec import UNSET, Struct, UnsetType
 from grail.page.api.balance_rows import make_reader
 from grail.page.api.pending import summarize_call, summarize_progress
 from grail.page.api.values import Amount, Input, WalletName, open_local_wallet
-from grail.payments.multipart.progress import CallProgress, list_progress
+from grail.payments.multipart.progress import CallProgress, find_progress_by_key
 from grail.payments.operation import get_idempotency_key, make_keyed_intent, parse_idempotency_key
 from grail.payments.outbox import make_key_lock
 from grail.payments.pending_calls import CallState, is_dropped, list_pending_calls
@@ -56,9 +56,8 @@ async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
     if is_locked or query.key in call.running_keys:
         return Outcome("running")
     await session.refresh()
-    for progress in list_progress(session, payer.script):
-        if progress.record.key == key and (progress.paid_parts or progress.is_resumable):
-            return _describe_parts(call, progress)
+    if (progress := find_progress_by_key(session, payer.script, key)) is not None:
+        return _describe_parts(call, progress)
     for pending in list_pending_calls(session):
         job = pending.current.job
         if pending.is_made_by(payer.script) and get_idempotency_key(job.intent) == key:

@@ -37,6 +37,14 @@ def read_old_peg_outs(session: SendContext) -> Iterator[MultipartRecord]:
                 yield record
 
 
+def save_old_peg_outs(session: SendContext) -> None:
+    """Migrate the pending ones, so that they stay pending if their first parts are closed."""
+    multipart = session.outbox.multipart
+    for record in [*read_old_peg_outs(session)]:
+        if multipart.get(record.id) is None:
+            multipart.save(record)
+
+
 def read_old_peg_out(session: SendContext, first: Outgoing) -> MultipartRecord | None:
     """Return the record of the peg-out that began with this transaction, if it has a total."""
     script = first.accounts[0]

@@ -9,8 +9,10 @@ from typing import NamedTuple
 from grail.display import amount
 from grail.display.amounts import NO_DECIMALS
 from grail.errors import InvalidInput
-from grail.payments.multipart.old_peg_outs import read_old_peg_outs
+from grail.payments.multipart.old_peg_outs import read_old_peg_out, read_old_peg_outs
 from grail.payments.multipart.records import MultipartRecord
+from grail.payments.operation import make_keyed_intent
+from grail.payments.outbox import GIVEN_UP
 from grail.payments.records import Outgoing, request_of
 from grail.payments.send_context import SendContext
 from grail.payments.status import TxStatus
@@ -73,7 +75,7 @@ class CallProgress:
     def describe(self, format_amount: AmountFormatter = _format_units) -> str:
         """Say how much is paid, and how much is not."""
         record = self.record
-        rest = "given up" if record.is_given_up else "open"
+        rest = "given up" if record.is_given_up and self.open else "open"
         if not record.token:
             paid = f"{self.paid:,} of {record.total:,} transactions"
             return f"sent: {paid}; {rest}: {self.open:,}"
@@ -145,6 +147,19 @@ def find_progress(session: SendContext, txid: Txid) -> CallProgress | None:
     return next((call for call in list_progress(session) if txid in call.record.txids), None)
 
 
+def find_progress_by_key(session: SendContext, script: bytes, key: str) -> CallProgress | None:
+    """Return the call with this idempotency key, unless another call has paid under that key."""
+    paid = session.outbox.get_by_key(script, make_keyed_intent(key, b""))
+    for call in list_progress(session, script):
+        is_own_key = call.record.key == key and (paid is None or paid.intent == call.record.intent)
+        if is_own_key and (call.paid_parts or call.is_resumable):
+            return call
+    if paid is None or (record := read_old_peg_out(session, paid)) is None:
+        return None
+    # Its first part is closed, so only a repeat would send the rest.
+    return measure_progress(session, replace(record, is_given_up=True))
+
+
 def make_paid_part_record(session: SendContext, progress: CallProgress) -> Outgoing | None:
     """Return a record for a call's last paid transaction, whose own record may be closed."""
     record = progress.record
@@ -182,6 +197,7 @@ def prune_records(session: SendContext, script: bytes) -> None:
     """Delete a wallet's records that can no longer matter.
 
     The record of a partly paid call with a key stays for ever, so that its repeat pays the rest.
+    So does that of a peg-out with a key, whose outcome would else have only the first part.
     """
     outbox = session.outbox
     calls = list_progress(session, script)
@@ -190,10 +206,13 @@ def prune_records(session: SendContext, script: bytes) -> None:
         record = call.record
         if record.lock in locked or any(map(outbox.pending.get, record.txids)):
             continue
-        if record.is_given_up:
-            is_obsolete = record.key is None or not call.paid_parts
+        statuses = [part.status for part in call.paid_parts.values()]
+        if statuses and record.key is not None and (record.is_given_up or record.token):
+            continue
+        if record.is_given_up:  # a client with an old list must not hear that the call has paid
+            is_obsolete = all(status.depth > GIVEN_UP for status in statuses)
         elif call.has_ended:
-            is_obsolete = all(part.status.final for part in call.paid_parts.values())
+            is_obsolete = all(status.final for status in statuses)
         else:
             is_obsolete = not call.paid_parts and all(each.dead for each in call.unpaid_attempts)
         if is_obsolete and outbox.multipart.get(record.id) == record:
