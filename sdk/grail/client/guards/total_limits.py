@@ -161,11 +161,15 @@ class TotalLimits:
         self, step: int, gets: Mapping[str, int], measure_loss: Callable[[], CallLoss]
     ) -> Self:
         """Raise or warn as `wallet.use` does, unless later steps may lead to a minimum."""
-        maximums = {token: units for token, units in self.at_least.items() if units < 0}
-        is_limited = is_step_limited(gets, self.at_least)
-        pays_one_token = sum(units < 0 for name, units in gets.items() if name != "sats") < 2
-        if is_step_limited(gets, maximums) or (is_limited and pays_one_token):
+        paid_tokens = [name for name, units in gets.items() if units < 0 and name != "sats"]
+        if len(paid_tokens) < 2:
+            is_accepted = is_step_limited(gets, self.at_least)
+        else:  # at a false price, a deposit pays less of one token, and more of the other
+            is_accepted = all(self.at_least.get(name, 0) < 0 for name in paid_tokens)
+        if is_accepted:
             return self
+        minimums = {token: units for token, units in self.at_least.items() if units >= 0}
+        is_limited = is_step_limited(gets, minimums)
         call = measure_loss()
         slippage = self.slippage or 0
         if not isinstance(call.loss, TradeLoss):

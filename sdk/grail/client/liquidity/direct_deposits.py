@@ -18,12 +18,13 @@ from grail.errors import GrailError
 
 
 def find_deposit_loss(
-    provider: Provider, action: str, arguments: Sequence[int], *, is_lopsided: bool
+    provider: Provider, action: str, arguments: Sequence[int], *, is_lopsided: bool, has_max: bool
 ) -> DepositLoss | None:
     """Return what a deposit loses to a false price, if that is over a tenth.
 
     `arguments` are those without a default. Only the call's own offers can show a price that has
     been false for long. They are also mere caps, so they count only if the call `is_lopsided`.
+    If it `has_max`, one offer was computed from the pool's price, and so cannot confirm that price.
     """
     if not is_lopsided and provider.find_reference_price() is None:
         return None
@@ -31,7 +32,7 @@ def find_deposit_loss(
         quote, deposit = run_now(quote_direct_deposit(provider, action, arguments))
     except GrailError:  # a direct call may do what `add_liquidity` does not support
         return None
-    has_offers = not provider.has_ranges and len(arguments) == 2
+    has_offers = not provider.has_ranges and len(arguments) == 2 and not has_max
     typed = (arguments[0], arguments[1]) if has_offers else (None, None)
     loss = run_now(find_moved_price_loss(provider, quote, deposit, typed, MAX_PRICE_IMPACT))
     if loss is None and is_lopsided and typed[0] and typed[1]:

@@ -19,6 +19,7 @@ from grail.contract.compiled.description_checks.liquidity import list_required_p
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.execution.plain.coins import Coin
 from grail.errors import InvalidInput
+from grail.simulation.engine.arguments import WrittenArguments
 from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.reading.liquidity import read_provider
 from grail.simulation.reading.views import Views
@@ -81,4 +82,6 @@ def _find_deposit_loss(
         else:
             values.append(value + type_.range.start if isinstance(type_, Integer) else value)
     provider = read_provider(plan.world, plan.state, plan.sender)
-    return find_deposit_loss(provider, plan.name, values, is_lopsided=is_lopsided)
+    written = plan.arguments
+    has_max = isinstance(written, WrittenArguments) and written.parsed.max_amount is not None
+    return find_deposit_loss(provider, plan.name, values, is_lopsided=is_lopsided, has_max=has_max)

@@ -1,6 +1,7 @@
 """`use` of a pool's own deposit action is rejected if it loses over a tenth to a false price."""
 
 import re
+from functools import partial
 
 import concentrated_liquidity
 import pytest
@@ -20,6 +21,7 @@ TICKS = -60_000, 60_000
 DEPOSITS = {
     "POOL": lambda pool: pool.add(10**8),
     "V2": lambda pool: pool.add(10**8, 10**8),
+    "V2 max": lambda pool: pool.add(10**8, "max"),
     "V3": lambda pool: pool.mint(*TICKS, 10**8),
     "V3 increase": lambda pool: pool.increase(1, 10**8),
     "RANGES": lambda pool: pool.add(*TICKS, 10**8),
@@ -84,11 +86,11 @@ def reject(wallet, call):
     return slippage
 
 
-@pytest.mark.parametrize("name", ["POOL", "V2", "RANGES"])
+@pytest.mark.parametrize("name", ["POOL", "V2", "V2 max", "RANGES"])
 def test_L36_a_direct_deposit_does_not_trust_a_price_that_others_have_just_moved(
     chain, pools, name
 ):
-    alice, pool, deposit = chain.wallet("alice"), pools[name], DEPOSITS[name]
+    alice, pool, deposit = chain.wallet("alice"), pools[name.split()[0]], DEPOSITS[name]
     skew(chain, pool)
     slippage = reject(alice, lambda: alice.use(deposit(pool)))
     with chain.undo():
@@ -131,6 +133,10 @@ def test_a_block_rejects_it_unless_its_limits_cap_the_price_of_the_shares(chain,
     for name in "POOL", "V2":
         skew(chain, pools[name])
     reject(alice, lambda: deposit("V2"))
+    for name in "POOL", "V2":
+        reject(alice, partial(deposit, name, at_least={"X": -(10**8)}))
+    with chain.undo():
+        deposit("POOL", at_least={"X": -(10**8), "Y": -2 * 10**8})
     deposit("V2", at_least={"V2": 1})
     slippage = reject(alice, lambda: deposit("POOL", at_least={"POOL": 1}))
     deposit("POOL", slippage=slippage)

@@ -30,4 +30,7 @@ def find_planned_deposit_loss(
         else:  # the guarded coin of a position
             values.append(arguments.coins[0].serial)
     provider = read_provider(app, planned.sender)
-    return find_deposit_loss(provider, method.name, values, is_lopsided=is_lopsided)
+    has_max = arguments.max_amount is not None
+    return find_deposit_loss(
+        provider, method.name, values, is_lopsided=is_lopsided, has_max=has_max
+    )
