@@ -440,6 +440,11 @@ class Sale(grail.PooledApp):
         tx.pay_in(self.usd, amount * 20)
 
     @action
+    def reserve_lots(self, tx, amount: U64):
+        tx.require(amount > 0 and amount % 10**6 == 0, "not a whole lot")
+        tx.pay_in(self.usd, amount * 20)
+
+    @action
     def subscribe(self, tx, monthly: Dollars, months: U64):
         tx.pay_in(self.usd, monthly * months)
 
@@ -448,16 +453,17 @@ class Sale(grail.PooledApp):
         tx.pay_in(self.usd, 3 * (target - 5 * 10**6))
 
 
-def test_an_amount_is_rejected_if_far_more_of_its_token_moves(net):
+@pytest.mark.parametrize("name", ["reserve", "reserve_lots"])
+def test_an_amount_is_rejected_if_far_more_of_its_token_moves(net, name):
     alice = net.wallet("alice")
     sale = alice.deploy(Sale(usd="USD"))
     balance = alice.balance()
     with pytest.raises(InvalidInput, match=r"20\.00 USD") as rejected:
-        alice.use(sale.reserve("1 USD"))
+        alice.use(sale.action(name)("1 USD"))
     assert rejected.value.error_code == "wrong_token"
     assert alice.balance() == balance
     [units] = rejected.value.hint.split('"')[1::2]
-    assert alice.use(sale.reserve(units)).gets["USD"] == -20 * 10**6
+    assert alice.use(sale.action(name)(units)).gets["USD"] == -20 * 10**6
     assert alice.use(sale.subscribe("1 USD", months=12)).gets["USD"] == -12 * 10**6
     with pytest.warns(UserWarning, match=r"3\.00 USD"):
         assert alice.use(sale.top_up("6 USD")).gets["USD"] == -3 * 10**6

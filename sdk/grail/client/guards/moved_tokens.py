@@ -50,6 +50,17 @@ def check_moved_tokens(
         steps = {written.path: abs(written.units) // 8 + 1 for written in column}
         step = sum(steps.values())
         changes = _measure_changes(arguments, steps, moved, run_trial)
+        if changes is None:
+            # The app may accept only whole lots. Such a large step shows only gross mistakes.
+            steps = {written.path: abs(written.units) for written in column}
+            step = sum(steps.values())
+            changes = {
+                key: units
+                for key, units in (
+                    _measure_changes(arguments, steps, moved, run_trial) or {}
+                ).items()
+                if key[0] in first.assets and min(units, abs(moved[key])) > _FAR_MORE * step
+            }
         own_changes = [units for (asset, _), units in changes.items() if asset in first.assets]
         is_confirmed = any(abs(units - step) <= 1 for units in own_changes)  # the app may round
         are_all_confirmed &= is_confirmed
@@ -115,8 +126,11 @@ def _measure_changes(
     steps: Mapping[str, int],
     moved: MoveSums,
     run_trial: TrialRunner,
-) -> dict[tuple[Asset, str], int]:
-    """Return the moves that change if inputs fall by `steps`, or else rise; and by how much."""
+) -> dict[tuple[Asset, str], int] | None:
+    """Return the moves that change if inputs fall by `steps`, or else rise; and by how much.
+
+    Returns None if the app accepts neither.
+    """
     leaves = [*iter_input_leaves(arguments.types, arguments.private)]
     for sign in (-1, 1):
         numbers = arguments.flatten()
@@ -129,7 +143,7 @@ def _measure_changes(
             changes = _sum_moves(run_trial(inputs))
             changes.subtract(moved)
             return {key: abs(units) for key, units in changes.items() if units}
-    return {}
+    return None
 
 
 def _sum_moves(moves: Iterable[Move]) -> Counter[tuple[Asset, str]]:
