@@ -7,12 +7,14 @@ import traceback
 import warnings
 from contextlib import contextmanager, nullcontext, suppress
 from itertools import count
+from unittest.mock import patch
 
 import anyio
 import pytest
 from drivers import shell
 from drivers.outside_wallet import OutsideWallet
 from drivers.programs import another
+from money_campaign import confirm_instead
 from scenarios.keeper_world import killed_at
 from scenarios.page_world import Served
 
@@ -26,8 +28,11 @@ from grail.errors import (
     InsufficientFunds,
     InvalidInput,
     QuorumNotReached,
+    Refused,
     Unavailable,
 )
+from grail.payments import send
+from grail.payments.outbox import Outbox
 from grail.payments.pending_calls import list_pending_calls
 from grail.payments.session import Session
 from grail.storage.store import SENT
@@ -162,6 +167,47 @@ def test_the_error_of_a_partly_paid_peg_out_has_both_amounts(net):
     assert error.details == {"paid_units": str(PART), "unsent_units": str(UNITS - PART)}
     assert f"{PART:,}" in str(error)
     assert not any(claim in error.hint for claim in ("no money moved", "pays nothing more"))
+
+
+def test_a_part_counts_as_paid_if_the_disk_is_full_after_its_broadcast(net):
+    full_disk = patch.object(Outbox, "save", side_effect=Unavailable("the disk is full"))
+    with full_disk, pytest.raises(Unavailable) as caught:
+        net.wallet("alice").peg_out(UNITS)
+    assert caught.value.details == {"paid_units": str(PART), "unsent_units": str(UNITS - PART)}
+    assert "pays nothing more" not in caught.value.hint
+
+
+def test_the_hint_keeps_what_must_happen_before_a_retry(net, monkeypatch):
+    monkeypatch.setattr(send, "RIVAL_SECONDS", 0)
+    alice = net.wallet("alice")
+    with failing_at(1, lose_node, "publish"), pytest.raises(Unavailable):
+        alice.peg_out(UNITS, once="exit")
+    alice.give_up()
+    with pytest.raises(Refused) as caught:
+        alice.peg_out(UNITS, once="exit")
+    assert "Wait for a block" in caught.value.hint
+    net.mine()
+    alice.retry()
+    assert count_burned(net) == UNITS
+
+
+def test_a_peg_out_whose_cancelled_last_part_confirms_has_a_receipt(net, monkeypatch):
+    monkeypatch.setattr(send, "BUSY_SECONDS", 0)
+    alice = net.wallet("alice")
+    with failing_at(2, lose_node, "publish"), pytest.raises(Unavailable):
+        alice.peg_out(UNITS)
+    lost_node = patch.object(Session, "publish", side_effect=Unavailable("the node is down"))
+    with lost_node as publish, pytest.raises(Unavailable):
+        alice.retry()
+    net.mine()
+    alice.give_up()
+    net.mine()
+    confirm_instead(net, publish.call_args.args[0], net.height)
+    with Served(net) as api:
+        [call] = api.get("wallets/alice/pending")
+        receipt = api.post("retry", wallet="alice", **call["retry"])
+        assert api.get("wallets/alice/pending") == []
+    assert (len(receipt["parts"]), receipt["earlier"], count_burned(net)) == (3, True, UNITS)
 
 
 def test_ctrl_c_does_not_call_a_partly_paid_peg_out_paid(net):

@@ -72,6 +72,16 @@ class CallProgress:
             return False
         return bool(self.paid_parts) or any(not each.displaced for each in self.unpaid_attempts)
 
+    def with_broadcast(self, txids: Collection[str]) -> CallProgress:
+        """Count these transactions as paid. With a full disk, the outbox has not recorded them."""
+        statuses = {status.txid: status for status in self.unpaid_attempts if not status.displaced}
+        new_parts = {
+            attempt.index: PaidPart(attempt.units, statuses[attempt.txid])
+            for attempt in self.record.attempts
+            if attempt.txid in statuses and str(attempt.txid) in txids
+        }
+        return replace(self, paid_parts={**self.paid_parts, **new_parts})
+
     def describe(self, format_amount: AmountFormatter = _format_units) -> str:
         """Say how much is paid, and how much is not."""
         record = self.record

@@ -168,11 +168,11 @@ class PartSender:
             await self._session.refresh()
             # Another call may have changed the record since it was read.
             record = outbox.multipart.get(record.id) or record
-            if is_retry and record.is_given_up:
+            progress = measure_progress(self._session, record)
+            if is_retry and record.is_given_up and progress.open:
                 raise CoinsTaken(f"another call has just given up the {record.what}")
             # A call that has ended stays so, even if this repeat is interrupted.
-            has_ended = measure_progress(self._session, record).has_ended
-            self._save(replace(record, has_returned=has_ended, is_given_up=False))
+            self._save(replace(record, has_returned=progress.has_ended, is_given_up=False))
         self.is_resumed = True
         self._update_interrupt_message()
 
@@ -192,7 +192,10 @@ class PartSender:
 
     def add_progress_to_error(self, error: GrailError) -> None:
         """Let the error of a partly paid call say so, and not that it is paid or unpaid."""
-        if self.record is None or not (progress := self.progress).is_partly_paid:
+        if self.record is None:
+            return
+        progress = self.progress.with_broadcast(open_payments.get_paid_txids())
+        if not progress.is_partly_paid:
             return
         self._update_interrupt_message()
         state = f"the {self.record.what} is partly done ({progress.describe()})"
@@ -200,7 +203,9 @@ class PartSender:
         amounts = {"paid_units": str(progress.paid), "unsent_units": str(progress.open)}
         error.details = {**error.details, **amounts}
         cause_hint = error.hint.replace(hints.PENDING_HINT, "wait until enough operators can sign")
-        clauses = re.split(r"; |\. ", cause_hint.replace(hints.CONFLICT_HINT, ""))
+        clauses = re.split(
+            r"; |\. |, then (?=make the same call)", cause_hint.replace(hints.CONFLICT_HINT, "")
+        )
         remedy = "; ".join(c for c in clauses if c and not _CLAIMS_OF_ONE_TRANSACTION.search(c))
         error.hint = f"{remedy}{'. Then ' * bool(remedy)}{hints.FINISH_PARTS_HINT}"
 
