@@ -18,7 +18,7 @@ def add_nested_columns(table: Table, chosen: Collection[object]) -> Table:
     """
     chosen_names = {name.lower() for name in chosen if isinstance(name, str)}
     labels = list(table.labels)
-    columns = []
+    columns = list[list[Any]]()
     for index, name in enumerate(table.names):
         [first_cell] = table.read_column(index, slice(1))
         for keys in _iter_leaf_keys(first_cell, ()):

@@ -85,6 +85,8 @@ class OracleFeed:
 class SimulatedOracleFeed(OracleFeed):
     """Replaces only the number of a price that `connect` has set, without parsing a string."""
 
+    _wallet: SimulatedWallet
+
     def __init__(self, wallet: SimulatedWallet, pair: tuple[Denomination, Denomination]) -> None:
         super().__init__(wallet, wallet.simulation.world.labels, pair)
         self._sim = wallet.simulation
