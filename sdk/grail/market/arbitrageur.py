@@ -81,7 +81,7 @@ class Arbitrageur:
         self._depth_size_factors = [0.25, 0.25]  # the same for trades to a distant price
         self._curve: Curve | None = None
         self._is_curve_confirmed = False
-        self._probed_curves = dict[int, Curve]()  # by side; a trade replaces the curve
+        self._probed_curves = dict[int, Curve]()  # by side; any change replaces the curve
         self._curve_uses = 0
         self._fit_delay = 0
         self._blocks_until_fit = 0
