@@ -92,7 +92,8 @@ def find_setting(settings: Sequence[Setting], which: object) -> int:
     """Return the index of the only setting that fits `which`. Raises `InvalidInput`."""
 
     def is_equal(setting: Setting) -> bool:
-        return [*setting.values()] == [which] or setting == which
+        values = tuple(setting.values())
+        return which in (values, setting) or values == (which,)
 
     def is_included(setting: Setting) -> bool:
         return which is None or (isinstance(which, Mapping) and which.items() <= setting.items())

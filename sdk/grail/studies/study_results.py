@@ -35,7 +35,7 @@ Replay = Callable[[int, int, int | None], tuple[Simulation, Outcome]]
 class Study(Table):
     """What `grail.study` has measured, with 95 % confidence intervals.
 
-    A `setting` is a dict, or one value if only one parameter varies, or None if none does. The end
+    A `setting` is a dict, a tuple of its values, its only value, or None if nothing varies. The end
     of an interval is NaN or infinite if the runs cannot tell it. An estimate omits the runs that
     have no value, but its interval covers any value that they could have had.
 

@@ -4,6 +4,7 @@ import math
 import pickle
 from typing import Annotated
 
+import joblib
 import pytest
 from lending_market import ALL
 from lending_market import Market as Lending
@@ -122,7 +123,8 @@ def test_the_stablecoins_bad_debt_is_its_loss():
     sim.mint(sim.zkbtc, "1 BTC", to=bob)
     market = grail.Market(sim, [10, 8, 4], start="100000 DAI per BTC", oracle=olga, fee_rate=0)
     bob.use(dai.adjust(bob.use(dai.open()).returned, "1 BTC", "50_000 DAI"))
-    assert read_results(market.run(1)) == {}
+    with pytest.warns(UserWarning, match="on_step"):  # these calls came too early to count
+        assert read_results(market.run(1)) == {}
     assert read_results(market.run()) == {"bob": 10_000, "app DAI": -10_000}
     assert not [name for name in (*dai.metrics(bob), *dir(dai)) if "_claim" in name]
 
@@ -170,8 +172,8 @@ class ValuedVault(Vault):
         return self.credits[owner]
 
 
-def play_vault(app_class):
-    sim = grail.simulate()
+def play_vault(app_class, sim=None):
+    sim = sim or grail.simulate()
     ann, bob, cid, dan = map(sim.wallet, ("ann", "bob", "cid", "dan"))
     usd = ann.issue("1000 USD", "USD", decimals=6).token
     ann.issue("1 ETH", "ETH", decimals=9)
@@ -245,6 +247,14 @@ def test_a_claim_that_fails_is_unknown(result):
         assert math.isnan(wallets[name]["result"])
         assert "prize" in wallets[name]["note"]
     assert wallets["cid"]["result"] == 0
+
+
+def test_a_study_warns_of_an_unknown_result_that_its_function_compares():
+    def play(sim, _prices, _rng):
+        return {"insolvent": play_vault(Vault, sim).wallets["app VAULT"]["result"] < 0}
+
+    with joblib.parallel_config(n_jobs=1), pytest.warns(UserWarning, match="2 of 2.*claim=True"):
+        grail.study(play, [1, 2], runs=2)
 
 
 def test_a_claim_needs_a_holder_and_a_token():

@@ -230,6 +230,7 @@ def test_a_setting_is_named_by_its_value_or_by_enough_of_a_dict():
     assert grail.study(play, WALK, vary={"cap": [3, None]}, runs=2).mean(None, "sum").mean == 0
     study = grail.study(play, WALK, vary=[{"cap": 1}, {"cap": 1, "fee": 2}], runs=2)
     assert study.difference({"fee": 2}, {"cap": 1}, "sum").mean == 2
+    assert study.mean((1, 2), "sum").mean == 3
     for setting, measure in (None, "sum"), (7, "sum"), ({"fee": 2}, "sun"):
         with pytest.raises(InvalidInput):
             study.mean(setting, measure)
