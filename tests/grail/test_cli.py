@@ -207,6 +207,15 @@ def test_what_is_no_whole_number_is_answered_with_what_to_write(number: str, wri
 
 
 @pytest.mark.parametrize(
+    "command", ["devnet mine 1.000", "devnet up --operators 4.0", "raise-fee 00 2.000 -w alice"]
+)
+def test_a_decimal_point_in_an_integer_is_rejected(command):
+    done = run(*command.split())
+    assert done.returncode == 2
+    assert "digits only" in done.stderr
+
+
+@pytest.mark.parametrize(
     ("guess", "command"),
     [("mine", "devnet mine"), ("wallet balance", "balance"), ("wallet create", "address")],
 )

@@ -8,9 +8,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from typer.core import TyperCommand
-
 from grail.commands.input_files import prefix_errors_with_path, read_file
+from grail.commands.integers import StrictIntegerCommand
 from grail.errors import InvalidInput
 from grail.user_input.saved_files import decode_json_file
 from grail.user_input.text_files import decode_text
@@ -23,7 +22,7 @@ MAX_FILE = 1_000_000
 """Maximum number of bytes in `@FILE`. A signed price has a few hundred."""
 
 
-class WithNegatives(TyperCommand):
+class WithNegatives(StrictIntegerCommand):
     """A subcommand that reads words such as `-60` as arguments, and not as options."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:

@@ -140,7 +140,9 @@ def test_the_shell_limits_how_much_worse_an_action_may_come_out(
     told(*put)
     told(*put, "--slippage", "0")
     assert (asked, jar()) == ([50, 0], 10)
-    assert "10001 is not in the range" in shell(*put, "--slippage", "10001").stderr
+    too_high = shell(*put, "--slippage", "10001").stderr
+    assert "--slippage" in too_high
+    assert "10000" in too_high
 
 
 @pytest.mark.parametrize(

@@ -94,7 +94,9 @@ def test_a_rate_is_read_or_offered_in_each_spelling(points):
     ("command", "offer"),
     [
         ("pool create A:5 B:5 --fee 0.003", 30),
+        ("pool create A:5 B:5 --fee 1.0", 100),
         ("swap POOL A 5 --slippage 1%", 100),
+        ("app use POOL sell --slippage 1.0", 100),
         ("swap POOL A 5 --fee-rate 1.5", 2),
         ("swap POOL A 5 --fee-limit 0.0001", 10_000),
     ],
