@@ -3,7 +3,8 @@
 # ruff: noqa: ARG002 -- every action takes `tx`
 import sys
 from enum import IntFlag
-from functools import cache
+from functools import cache, partial
+from operator import mul
 from types import SimpleNamespace
 from typing import Final
 
@@ -62,7 +63,7 @@ def test_a_function_of_the_sdk_is_an_authors_method_if_they_assign_it():
 
 @pytest.mark.usefixtures("unchecked_deploys")
 def test_a_compilation_clears_a_cache_that_holds_a_simulated_number():
-    double = cache(lambda n: 2 * n)
+    double = cache(partial(mul, 2))  # a deploy would copy the cache of an author's function
 
     class Fixed(PooledApp):
         total: U64 = 0
