@@ -70,6 +70,8 @@ def autoreload(load, magics, tmp_path, monkeypatch):
     app = load()
     shell = SimpleNamespace(magics_manager=SimpleNamespace(registry={"AutoreloadMagics": magics}))
     monkeypatch.setattr("IPython.get_ipython", lambda: shell)
+    # The first use of a name of `grail` would register its hooks in this shell.
+    monkeypatch.setattr("grail.display.notebook.prepare", lambda: None)
     reloader = magics._reloader
     reloader.enabled = True
     reloader.check_all = False

@@ -189,8 +189,8 @@ def is_secret(argument: object) -> bool:
 
 
 def _is_debugger_attached() -> bool:
-    if (monitoring := getattr(sys, "monitoring", None)) and monitoring.get_tool(0):
-        return True  # 0 is `sys.monitoring.DEBUGGER_ID`
+    if sys.monitoring.get_tool(sys.monitoring.DEBUGGER_ID):
+        return True
     tracer: Any = sys.gettrace()
     return (getattr(tracer, "__module__", "") or "").startswith(_DEBUGGERS)
 
