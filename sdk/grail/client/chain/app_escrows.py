@@ -5,6 +5,10 @@ An escrow is a coin that a user leaves for an app, until an action of the app se
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

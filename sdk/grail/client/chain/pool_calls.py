@@ -6,6 +6,10 @@ Each computes an action's arguments from the present state, and carries it out l
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -6,6 +6,10 @@ refusals are the chain's, and so is a fee that comes out of the amount itself. N
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
 import secrets
 from dataclasses import dataclass, field, replace
 from functools import cache, lru_cache

@@ -5,6 +5,10 @@ An owner or a token is its number in a circuit. Sats have the number `SATS_NUMBE
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
 import secrets
 from collections import deque
 from collections.abc import Iterable, Mapping, Sequence

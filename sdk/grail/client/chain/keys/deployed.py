@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
 from collections.abc import Sequence
 from dataclasses import dataclass
 from os import PathLike

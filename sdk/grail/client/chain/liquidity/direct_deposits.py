@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.exchanges.known_classes import record_handle_classes
