@@ -12,6 +12,7 @@ caught `TypeError`, a clock or randomness in these places, so a plain dataclass 
 
 from __future__ import annotations
 
+import dataclasses
 from dataclasses import is_dataclass
 from types import FunctionType, GetSetDescriptorType, MemberDescriptorType
 from typing import Any
@@ -30,6 +31,9 @@ _PYTHONS_RECORDS = frozenset(
 )
 
 _EMPTY_FACTORIES = (*COLLECTIONS, dict, int)
+
+_AUTO_DOCSTRING = getattr(dataclasses, "_AutoDocstring", None)
+"""Since Python 3.15, a dataclass without a docstring has this descriptor as its `__doc__`."""
 
 _MAX_DEPTH = 8
 """Deeper data is not plain. This also ends the walk over data that contains itself."""
@@ -61,6 +65,8 @@ def _has_plain_body(class_: Any, depth: int) -> bool:
 
 
 def _is_made_by_python(member: object) -> bool:
+    if type(member) is _AUTO_DOCSTRING:
+        return True
     if not isinstance(member, FunctionType):
         return isinstance(member, GetSetDescriptorType | MemberDescriptorType)
     if source.get_stdlib_module(member) == "dataclasses":  # such as `__getstate__` with slots
