@@ -19,7 +19,6 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 # These packages come first: otherwise `tests/grail` would be imported as `grail`.
 sys.path[:0] = [
@@ -35,8 +34,6 @@ from grail import native
 from grail.apps.pool.rules import Pool
 from grail.zk import groth16, snarkjs
 from grail.zk.r1cs import Constraint, R1cs
-
-T = TypeVar("T")
 
 SEED = b"benchmark of the prover".ljust(32, b".")
 
@@ -88,7 +85,7 @@ class Result:
         return "\n".join(lines)
 
 
-def measured(count: int, work: Callable[[], T]) -> tuple[T, Spent]:
+def measured[T](count: int, work: Callable[[], T]) -> tuple[T, Spent]:
     """The last result, and the median of `count` runs. CPU time is that of all threads."""
     runs = []
     for _ in range(count):

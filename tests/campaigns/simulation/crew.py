@@ -10,14 +10,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache, cached_property, wraps
-from typing import ParamSpec, TypeVar
 
 from scenarios.enclave_world import KEYS, N
 
 from grail.crypto.schnorr import KeyPair
 from grail.types import XOnlyKey
-
-P, T = ParamSpec("P"), TypeVar("T")
 
 REACH = (1, 2, 5)
 """A host dials the operators that come so many places before its own."""
@@ -79,7 +76,7 @@ def playing(size: int) -> Iterator[None]:
         _playing = before
 
 
-def per_crew(function: Callable[P, T]) -> Callable[P, T]:
+def per_crew[**P, T](function: Callable[P, T]) -> Callable[P, T]:
     """As `functools.cache`, for each crew apart."""
 
     @cache
