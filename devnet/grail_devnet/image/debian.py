@@ -103,7 +103,9 @@ def _download_package(
 ) -> bytes:
     """Return the first download that has the locked hash."""
     archive = DebianArchive(folder.with_name("apt"))
-    sources = {"apt": lambda: archive.download(package.name, package.version)}
+    sources: dict[str, Callable[[], bytes]] = {
+        "apt": lambda: archive.download(package.name, package.version)
+    }
     if snapshots is not None:
         sources[snapshots.url] = lambda: snapshots.download(
             package.name, package.version, package.architecture, progress
