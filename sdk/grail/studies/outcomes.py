@@ -26,9 +26,10 @@ class Outcome(NamedTuple):
 
     @classmethod
     def from_error(cls, error: Exception) -> Outcome:
-        """Keep the first line of an error, and its notes, which name a market's step."""
+        """Keep the first line of an error, and the note that names a market's step."""
         line = f"{type(error).__name__}: {error}".partition("\n")[0][:MAX_ERROR_LENGTH]
-        return cls({}, "; ".join((line, *getattr(error, "__notes__", ()))))
+        steps = (note for note in getattr(error, "__notes__", ()) if note.endswith("of the market"))
+        return cls({}, "; ".join((line, *steps)))
 
     def describe(self) -> str:
         """Return the error or the measures, for a message."""

@@ -24,6 +24,9 @@ from grail.user_input.short_repr import as_given
 TAIL = 0.95
 """A table shows this quantile of each number."""
 
+MIN_DIGITS = 3
+MAX_DIGITS = 10
+
 MAX_GAP_LINES = 6
 """Maximum number of lines about failed runs and missing values."""
 
@@ -109,7 +112,9 @@ class Study(Table):
             for setting, outcomes in zip(self._settings, self._outcomes, strict=True)
             for run, outcome in enumerate(outcomes)
         )
-        return pandas().DataFrame(rows, columns=[*parameters, "run", *self._measures, "error"])
+        frame = pandas().DataFrame(rows, columns=[*parameters, "run", *self._measures, "error"])
+        # Bools with gaps would be objects, for which `~` silently gives -1 and -2.
+        return frame.astype({name: "boolean" for name in self._shares if frame[name].hasnans})
 
     def plot(self) -> Any:
         """Plot each measure's means with their intervals, and return matplotlib's axes."""
@@ -179,6 +184,15 @@ class Study(Table):
 
     # ---- displays
 
+    @cached_property
+    def _labels(self) -> list[str]:
+        """The failures come first, since a plot cuts off a long label."""
+        failures = (sum(bool(run.error) for run in runs) for runs in self._outcomes)
+        return [
+            f"({count:,} failed) " * bool(count) + format_setting(setting)
+            for setting, count in zip(self._settings, failures, strict=True)
+        ]
+
     def _title(self) -> str:
         runs = len(self._outcomes[0])
         lines = [f"{runs:,} run{'s' * (runs != 1)} of each setting, with 95 % confidence intervals"]
@@ -201,14 +215,14 @@ class Study(Table):
         rows = list[Sequence[Cell]]()
         for measure in self._measures:
             is_share = measure in self._shares
-            for index, setting in enumerate(self._settings):
+            for index, label in enumerate(self._labels):
                 figures: list[Estimate | None] = [self._estimate_mean(index, measure)]
                 if len(self._settings) > 1:
                     figures.append(self._estimate_difference(index, 0, measure) if index else None)
                 values = self._collect_values(index, measure)
                 figures.append(None if is_share else estimates.estimate_quantile(values, TAIL))
                 texts = (_format_estimate(figure, is_share=is_share) for figure in figures)
-                rows.append(("" if index else measure, format_setting(setting), *texts)[:width])
+                rows.append(("" if index else measure, label, *texts)[:width])
         return rows
 
     def _draw_figure(self, figure: Any) -> Any:
@@ -217,8 +231,7 @@ class Study(Table):
             measure: [self._estimate_mean(index, measure) for index in indices]
             for measure in self._measures
         }
-        labels = [*map(format_setting, self._settings)]
-        return plots.draw_intervals(figure, means, labels, self._shares)
+        return plots.draw_intervals(figure, means, self._labels, self._shares)
 
     def _picture(self) -> Html:
         if len(self._settings) * len(self._measures) > plots.MAX_PICTURE_INTERVALS:
@@ -249,7 +262,8 @@ def describe_gaps(settings: Sequence[Setting], outcomes: Sequence[Sequence[Outco
 def _iter_setting_gaps(runs: Sequence[Outcome], measures: Sequence[str]) -> Iterator[str]:
     if failed := [number for number, run in enumerate(runs) if run.error]:
         example = f"run {failed[0]}: {runs[failed[0]].error}"
-        yield f"{len(failed):,} of {len(runs):,} runs failed, first {example}"
+        share = f"{len(failed):,} of {len(runs):,}"
+        yield f"{share} runs failed (reopen shows a traceback), first {example}"
     for measure in measures:
         values = (run.measures.get(measure, math.nan) for run in runs if not run.error)
         if count := sum(map(math.isnan, values)):
@@ -257,16 +271,27 @@ def _iter_setting_gaps(runs: Sequence[Outcome], measures: Sequence[str]) -> Iter
 
 
 def _format_estimate(estimate: Estimate | None, *, is_share: bool) -> str:
+    if estimate is None:
+        return ""
+    digits = _count_digits(estimate)
+
     def format_number(value: float) -> str:
         if not math.isfinite(value):
             return "?"
         if is_share:
             return f"{100 * value:z.1f}"
-        return f"{value:z,.0f}" if abs(value) >= 100 else f"{value:z.3g}"
+        return f"{value:z,.0f}" if abs(value) >= 10 ** (digits - 1) else f"{value:z,.{digits}g}"
 
-    if estimate is None:
-        return ""
     mean, low, high = map(format_number, estimate)
     if math.isinf(estimate.mean):
         mean = f"{estimate.mean}"
     return f"{mean}{' %' * is_share} ({low} to {high})"
+
+
+def _count_digits(estimate: Estimate) -> int:
+    """Return enough significant digits to tell a narrow interval's ends apart, as of a peg."""
+    figures = [figure for figure in estimate if math.isfinite(figure)]
+    if len(set(figures)) < 2:
+        return MIN_DIGITS
+    ratio = max(map(abs, figures)) / (max(figures) - min(figures))
+    return min(max(MIN_DIGITS, math.floor(math.log10(ratio)) + 3), MAX_DIGITS)

@@ -6,6 +6,7 @@ import pickle
 import secrets
 import sys
 import threading
+import warnings
 from collections.abc import Callable, Generator, Iterable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
@@ -46,8 +47,11 @@ def run_in_parallel[T](
         options |= {"initializer": id, "initargs": (_read_modification_times(),)}
     portable_play = _PortableFunction(play)
     has_noted = False
-    with joblib.Parallel(**options) as parallel:
-        for result in parallel(joblib.delayed(portable_play)(*task) for task in tasks):
+    with joblib.Parallel(**options) as parallel, ExitStack() as stack:
+        results = parallel(joblib.delayed(portable_play)(*task) for task in tasks)
+        if isinstance(results, Generator):
+            stack.callback(_close_quietly, results)
+        for result in results:
             if not isinstance(result, _DeclinedTask):
                 yield result
                 continue
@@ -57,6 +61,12 @@ def run_in_parallel[T](
                 )
                 has_noted = True
             yield play(*result.task)
+
+
+def _close_quietly(results: Generator[object]) -> None:
+    """After an interrupt, joblib would warn of unused tasks, and advise to change our code."""
+    with warnings.catch_warnings(action="ignore"):
+        results.close()
 
 
 def _find_user_modules() -> dict[ModuleType, Path]:

@@ -38,6 +38,17 @@ def test_resampling_keeps_stretches_and_drops_the_trend():
     assert statistics.fmean(map(math.exp, moves)) == pytest.approx(1, abs=0.0004)
 
 
+def test_a_short_history_gives_paths_that_are_nearly_as_wild():
+    ratios = []
+    for seed in range(10):
+        history = grail.random_walk(30, seed=seed)
+        ends = [math.log(grail.resample(history, 100, seed=n)[-1]) for n in range(40)]
+        ratios.append(statistics.stdev(ends) / statistics.stdev(list_moves(history)) / 10)
+    assert statistics.fmean(ratios) > 0.85
+    with pytest.raises(InvalidInput, match="block"):
+        grail.resample(history, 100, block=24)
+
+
 def test_a_short_file_can_be_resampled(tmp_path):
     (tmp_path / "eth.csv").write_text("date,close\n2025-01-02,110\n2025-01-01,100\n")
     assert grail.resample(tmp_path / "eth.csv", 2, drift=None) == pytest.approx([1, 1.1, 1.21])

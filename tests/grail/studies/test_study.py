@@ -4,6 +4,7 @@ import math
 import os
 import pickle
 import random
+import re
 import statistics
 import sys
 import time
@@ -95,6 +96,7 @@ def test_a_run_without_a_value_is_neither_hidden_nor_zero(gap):
     assert "10 of 40" in str(study)
     frame = study.to_frame()
     assert frame.loss.isna().sum() == 10
+    assert len(frame[~frame.insolvent]) == 30
     assert study.mean(None, "insolvent").high > 10 / 40
     mean, low, _ = study.mean(None, "loss")
     assert mean == pytest.approx(frame.loss.mean())
@@ -102,8 +104,16 @@ def test_a_run_without_a_value_is_neither_hidden_nor_zero(gap):
     assert study.quantile(None, "loss", 0.8).high == math.inf
     if gap == "error":
         assert "the pool cannot pay" in frame.error[4]
+        assert all("10 failed" in row[1] for row in study._rows())
         with pytest.raises(ValueError, match="cannot pay"):
             study.reopen(None, 4)
+
+
+def test_the_table_has_the_digits_of_a_narrow_interval():
+    study = grail.study(lambda _, prices, _rng: {"peg": 1 + prices[-1] / 1_000}, WALK, runs=30)
+    mean, low, high = map(float, re.findall(r"[\d.]+", study._rows()[0][2]))
+    assert (mean, low, high) == pytest.approx(study.mean(None, "peg"), abs=(high - low) / 10)
+    assert low < mean < high
 
 
 def test_an_error_in_all_first_runs_has_its_own_traceback():
