@@ -62,6 +62,7 @@ def test_a_receipt_is_a_dataclass_without_the_members_of_a_transaction(alice):
         "what": "payment",
         "summary": paid.summary,
         "earlier": False,
+        "notice": "",
     }
     assert pickle.loads(pickle.dumps(paid)) == copy.copy(paid) == paid != alice.pay(500, alice)
 
