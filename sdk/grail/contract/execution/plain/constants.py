@@ -14,7 +14,11 @@ COLLECTIONS = (list, tuple, set, frozenset)
 
 
 class Environment(Mapping[str, str]):
-    """`os.environ` at a deploy. It may hold secrets, so no summary and no pickle reads it."""
+    """`os.environ` at a deploy.
+
+    It may hold secrets. So no summary reads it, and a pickle has only the variables that the app's
+    code names.
+    """
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         self._variables = dict(variables)

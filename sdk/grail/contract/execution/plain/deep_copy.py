@@ -12,8 +12,9 @@ import copy
 import io
 import os
 import sys
-from abc import ABC, ABCMeta
-from collections import ChainMap, deque
+import typing
+from abc import ABCMeta
+from collections import ChainMap, OrderedDict, UserList, defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import is_dataclass
@@ -30,7 +31,7 @@ from types import (
     ModuleType,
     SimpleNamespace,
 )
-from typing import Any, Generic
+from typing import Any, Protocol, cast
 
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import Held
@@ -56,7 +57,15 @@ from grail.contract.reflection.value_parts import (
 )
 from grail.runtime.code_origin import SDK, find_origin
 
-_NEUTRAL_BASES = (object, tuple, ABC, Generic)
+_IMMUTABLE_BASES = (tuple, frozenset, int, float, str, bytes)
+_BUILTIN_BASES = (
+    *_IMMUTABLE_BASES,
+    *(OrderedDict, defaultdict, dict, list, set, deque, SimpleNamespace, object),
+)
+"""The built-in classes whose state `_copy_object` knows."""
+_MODULES_OF_BASES = ("abc", "argparse", "collections", "collections.abc", "typing")
+"""Their classes that are written in Python keep all their state in attributes."""
+_METACLASSES = (type, ABCMeta, type(Protocol))
 
 
 def copy_app_classes(
@@ -65,9 +74,10 @@ def copy_app_classes(
     """Copy an app and further classes. Returns the copy for a pickle's digest, and that to run."""
     roots = layout.app, *list_record_and_enum_classes(layout), *classes
     shallow = _copy_roots(ClassCopier(bases, constants), layout, roots)
-    bytecodes = (summarize_bytecode(function.__code__) for function in layout.code.reachable)
-    names = sorted({name for bytecode in bytecodes for name in bytecode.attributes})
-    deep = DeepClassCopier(bases, constants, names)
+    bytecodes = [summarize_bytecode(function.__code__) for function in layout.code.reachable]
+    attributes = {name for bytecode in bytecodes for name in bytecode.attributes}
+    strings = {text for bytecode in bytecodes for text in bytecode.constants if type(text) is str}
+    deep = DeepClassCopier(bases, constants, attributes, strings)
     deep.owner_names = shallow.owner_names
     deep.of(roots)
     return shallow, deep
@@ -168,11 +178,17 @@ class DeepClassCopier(ClassCopier):
     """Also copies what `ClassCopier` shares."""
 
     def __init__(
-        self, bases: Mapping[type, type], constants: Constants | None, names: Sequence[str]
+        self,
+        bases: Mapping[type, type],
+        constants: Constants | None,
+        attributes: set[str],
+        strings: set[str],
     ) -> None:
-        """`names` has all attributes that the app's functions may read of a module."""
+        """`attributes` and `strings` are those in the code of the app's functions."""
         super().__init__(bases, constants)
-        self._names = names
+        self._strings = sorted(strings)
+        # A string may be for `getattr`.
+        self._names = sorted(name for name in attributes | strings if not is_reserved(name))
         self._copied_modules: set[tuple[ModuleType, tuple[str, ...]]] = set()
         self._library_modules: dict[ModuleType, ModuleType] = {}
         self._imports: dict[tuple[str | None, str, bool], ModuleType] = {}
@@ -212,8 +228,23 @@ class DeepClassCopier(ClassCopier):
             return self._library_modules.get(module) or super()._copy_library_module(module, names)
         module_copy = self._library_modules.setdefault(module, ModuleType(module.__name__))
         vars(module_copy)["__getattr__"] = partial(getattr, module)
-        vars(module_copy).update({name: self.of(value) for name, value in settings.items()})
+        for name, value in settings.items():
+            vars(module_copy)[name] = self._copy_named_value(module.__name__, name, value)
         return module_copy
+
+    def _copy_variable(
+        self, owner_name: str, name: str, value: object, names: Sequence[str]
+    ) -> Any:
+        if isinstance(value, ModuleType) and self.is_user_module(value.__name__):
+            names = [*dict.fromkeys([*names, *self._names])]  # a function may pass the module on
+        return super()._copy_variable(owner_name, name, value, names)
+
+    def _copy_function(self, old: FunctionType) -> FunctionType:
+        new = super()._copy_function(old)
+        for name, value in vars(old).items():
+            if name in self._names:  # the SDK's own marks stay as they are
+                vars(new)[name] = self._copy_named_value(self.owner_names[id(old)], name, value)
+        return new
 
     def _copy_submodule(self, module: ModuleType, names: Sequence[str]) -> Any:
         key = module, tuple(names)
@@ -241,16 +272,33 @@ class DeepClassCopier(ClassCopier):
             namespace[ORIGINAL_CLASS_ATTRIBUTE] = old
         return self._copy_class(old, namespace)
 
+    def _create_class(self, old: type, bases: tuple[type, ...], namespace: dict[str, Any]) -> type:
+        metaclass: type = type(old)
+        if metaclass in _METACLASSES or not self._is_ordinary_user_class(old):
+            return super()._create_class(old, bases, namespace)
+        # The author's metaclass must not run again: it may register the class, or need its members.
+        base: Any = next(base for base in metaclass.__mro__ if base in _METACLASSES)
+        return cast(type, base.__new__(self.of(metaclass), old.__name__, bases, namespace))
+
+    def _is_user_class(self, kind: type) -> bool:
+        return self.is_user_module(kind.__module__) and is_python_class(kind)
+
     def _is_ordinary_user_class(self, kind: type) -> bool:
-        """Return whether the author has written a class and its bases, without a metaclass."""
-        bases = [base for base in kind.__mro__ if base not in _NEUTRAL_BASES]
-        is_user_class = all(
-            self.is_user_module(base.__module__) and is_python_class(base) for base in bases
+        """Return whether the author has written a class, and no library manages its state."""
+        bases = (base for base in (*kind.__mro__, *type(kind).__mro__) if base not in _METACLASSES)
+        return (
+            self._is_user_class(kind)
+            and all(
+                base in _BUILTIN_BASES
+                or base.__module__ in _MODULES_OF_BASES
+                or self._is_user_class(base)
+                for base in bases
+            )
+            and not typing.is_typeddict(kind)
         )
-        return bool(bases) and is_user_class and type(kind) in (type, ABCMeta)
 
     def _should_copy_enum(self, enum: type[Enum]) -> bool:
-        if type(enum) is not EnumType or issubclass(enum, Flag) or not enum.__members__:
+        if type(enum) is not EnumType or not enum.__members__:
             return False
         if any(not is_python_class(base) and base not in (object, str) for base in enum.__mro__):
             return False
@@ -260,20 +308,23 @@ class DeepClassCopier(ClassCopier):
         methods = filter(None, map(source.unwrap_function, members))
         if any("__class__" in method.__code__.co_freevars for method in methods):
             return False  # the copy has no base classes for `super()`
+        if self.is_user_module(enum.__module__) and any(
+            not is_reserved(name) for member in enum for name in vars(member)
+        ):
+            return True
         for value, _ in _walk_reachable([enum], self.is_user_module):
             is_class = isinstance(value, type) and value not in enum.__mro__
-            if is_class or _reads_data(value):
+            if is_class or _reads_data(value) or isinstance(value, list | dict | set):
                 return True
         return False
 
     def _copy_plain_enum(self, old: type[Enum]) -> type:
         members = {name: self.of(member._value_) for name, member in old.__members__.items()}
         if id(old) not in self._copies:  # a method of a value may have named it
-            make_enum: Any = Enum
-            mixin = str if issubclass(old, str) else None
-            self._fill_enum(
-                old, make_enum(old.__name__, members, type=mixin, module=old.__module__)
-            )
+            make_enum: Any = partial(Enum, type=str if issubclass(old, str) else None)
+            if issubclass(old, Flag):
+                make_enum = partial(Flag, boundary=vars(old)["_boundary_"])
+            self._fill_enum(old, make_enum(old.__name__, members, module=old.__module__))
         new: type = self._copies[id(old)]
         return new
 
@@ -285,7 +336,7 @@ class DeepClassCopier(ClassCopier):
             return self._copy_submodule(value, self._names)
         if isinstance(value, Enum):
             return member_in(self.of(kind), value)
-        if self._is_ordinary_user_class(kind):
+        if kind is SimpleNamespace or self._is_ordinary_user_class(kind):
             return self._copy_object(value)
         if kind is CACHED_FUNCTION and self._leads_to_user_function(value):
             function = self.of(value.__wrapped__)
@@ -300,7 +351,9 @@ class DeepClassCopier(ClassCopier):
             return kind(self.of(value.func), *self.of(value.args), **self.of(value.keywords))
         if kind is MappingProxyType:
             return kind(self.of(dict(value)))
-        if isinstance(value, dict) and is_table(value) and not is_plain_data(value):
+        if isinstance(value, deque | UserList) and is_table(value):
+            return self._copy_sequence(value)
+        if isinstance(value, Mapping) and is_table(value) and kind is not ChainMap:
             return self._copy_mapping(value)
         if kind in (BuiltinFunctionType, MethodWrapperType) and not is_definition(value):
             return getattr(self.of(value.__self__), value.__name__)  # such as `FEES.get`
@@ -313,8 +366,10 @@ class DeepClassCopier(ClassCopier):
 
     def _is_changeable_library_object(self, value: object) -> bool:
         module = type(value).__module__
-        if self.is_user_module(module) or find_origin(module) in SDK:
+        if find_origin(module) in SDK:
             return False
+        if self.is_user_module(module):  # a library's metaclass has made its class
+            return type(type(value)) is not type and not isinstance(value, Hashable)
         # An iterator gives each call another value, which the compiler's checks must still see.
         if isinstance(value, SimpleNamespace | Iterator | io.IOBase) or is_definition(value):
             return False
@@ -328,13 +383,26 @@ class DeepClassCopier(ClassCopier):
 
     def _copy_library_object(self, old: Any) -> Any:
         if old is os.environ:  # its copy would still write to the process's environment
-            return self._register_copy(old, Environment(old))
+            named = {name: old[name] for name in self._strings if name in old}
+            saved = self._copy_named_value("os", "environ", named)
+            others = {name: value for name, value in old.items() if name not in named}
+            return self._register_copy(old, Environment(others | saved))
         try:
             self.snapshots[id(old)] = self._register_copy(old, copy.deepcopy(old))
         except Exception:  # noqa: BLE001 -- copying may run any code of the object's class
             self.uncopyable.append(old)
             return self._mark_shared(old)
-        return self.snapshots[id(old)]
+        new = self.snapshots[id(old)]
+        for name, value in source.get_instance_attributes(old).items():
+            if self._leads_to_user_function(value):  # `deepcopy` shares functions and classes
+                object.__setattr__(new, name, self.of(value))
+        return new
+
+    def _copy_sequence(self, old: Any) -> Any:
+        new = self._register_copy(old, self._track_if_mutable(copy.copy(old)))
+        new.clear()
+        new.extend(map(self.of, old))
+        return new
 
     def _copy_mapping(self, old: Any) -> Any:
         new = self._register_copy(old, self._track_if_mutable(copy.copy(old)))
@@ -347,11 +415,24 @@ class DeepClassCopier(ClassCopier):
 
     def _copy_object(self, old: Any) -> Any:
         kind = self.of(type(old))
-        items = list(map(self.of, old)) if isinstance(old, tuple) else None
+        # Only the methods of the built-in base run, since the author's may reject a change.
+        base: Any = next(base for base in kind.__mro__ if base in _BUILTIN_BASES)
+        arguments = []
+        if base in (tuple, frozenset):
+            arguments = [list(map(self.of, base.__iter__(old)))]
+        elif base in _IMMUTABLE_BASES:
+            arguments = base.__getnewargs__(old)
         if id(old) in self._copies:  # a method of its class has named it
             return self._copies[id(old)]
-        new = self._register_copy(
-            old, object.__new__(kind) if items is None else tuple.__new__(kind, items)
-        )
+        new = self._register_copy(old, base.__new__(kind, *arguments))
+        if issubclass(base, dict):
+            entries = {self.of(key): self.of(value) for key, value in base.items(old)}
+            for key, value in entries.items():
+                base.__setitem__(new, key, value)
+            if base is defaultdict:
+                object.__setattr__(new, "default_factory", self.of(old.default_factory))
+        elif base in (list, set, deque):
+            limit = [old.maxlen] if base is deque else []
+            base.__init__(new, map(self.of, base.__iter__(old)), *limit)
         self._fill_instance(old, new)
         return new

@@ -276,7 +276,7 @@ class ClassCopier:
                 "__qualname__": old.__qualname__,
             }
             class_namespace |= namespace
-            new = self._register_copy(old, type(old)(old.__name__, bases, class_namespace))
+            new = self._register_copy(old, self._create_class(old, bases, class_namespace))
             for name, value in vars(old).items():
                 is_slot = isinstance(vars(new).get(name), MemberDescriptorType)
                 if name not in _NOT_COPIED and not is_slot:
@@ -287,6 +287,9 @@ class ClassCopier:
                     setattr(new, name, attribute)
         class_copy: type = self._copies[id(old)]
         return class_copy
+
+    def _create_class(self, old: type, bases: tuple[type, ...], namespace: dict[str, Any]) -> type:
+        return type(old)(old.__name__, bases, namespace)
 
     def _copy_record_class(self, old: Any) -> type:
         """Copy the methods and constants of a class with slots into a subclass."""

@@ -6,6 +6,7 @@ and the names of locals. Equal classes have equal summaries in every process.
 
 from __future__ import annotations
 
+import inspect
 import re
 import sys
 import typing
@@ -31,6 +32,9 @@ Variable = tuple[str, object]
 
 _REFLECTION = frozenset({"eval", "exec", "globals", "__import__"})
 """Built-in functions that reach globals which no code names."""
+
+OPENED_FILES = "open()"
+"""Is among a summary's unknown values if a function opens a file."""
 
 
 class ClassSummary(NamedTuple):
@@ -193,6 +197,8 @@ class _Walk:
         for name in _REFLECTION.intersection(bytecode.globals):
             self._unknown.add(f"{name}()")
             self._has_unknown_code = True
+        if opens_files(function, code):
+            self._unknown.add(OPENED_FILES)
         variables = [*_iter_variables(function, code), *_iter_defaults(function)]
         self._optional_members += _list_attributes(function)
         if bytecode.imports:
@@ -255,6 +261,12 @@ class _CopyWalk(_Walk):
     def _select_code(self, function: FunctionType) -> CodeType:
         text = self._texts.get(function.__code__.co_filename, "")
         return printing.strip_debug_statements(function.__code__, text)
+
+
+def opens_files(function: FunctionType, code: CodeType) -> bool:
+    """Return whether code of a function names the built-in `open`, or IPython's wrapper of it."""
+    is_named = "open" in summarize_bytecode(code).globals
+    return is_named and inspect.unwrap(function.__globals__.get("open", open)) is open
 
 
 @lru_cache(2048)

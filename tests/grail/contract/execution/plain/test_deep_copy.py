@@ -5,7 +5,7 @@ import sys
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from dataclasses import dataclass
-from enum import Enum, Flag, IntEnum, StrEnum
+from enum import Enum, IntEnum, IntFlag, StrEnum
 from functools import cache, cached_property
 from types import MappingProxyType
 from typing import NamedTuple
@@ -191,7 +191,7 @@ def test_a_records_method_keeps_the_constants_of_the_deploy(monkeypatch):
 
 
 def test_code_that_cannot_be_copied_gets_a_warning_at_its_line():
-    class Right(Methods, Flag):
+    class Right(Methods, IntFlag):
         READ = 1
 
     class Gate(PooledApp):

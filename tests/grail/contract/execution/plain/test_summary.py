@@ -78,7 +78,7 @@ CONSTANTS = [
     ("package.config.K", "package.config.K = 3", "package.config.K = 5", True),
     ("self.module.K", "First.module = package; package.K = 3", "package.K = 5", True),
     ("config.K", "class Config: K = 3\nconfig = Config()", "Config.K = 5", True),
-    ("read()", "def read(): return read.K\nread.K = 3", "read.K = 5", False),
+    ("read()", "def read(): return read.K\nread.K = 3", "read.K = 5", True),
     ("int(K)", "class Money(Decimal): pass\nK = Money(3)", "K = Money(5)", False),
     ("K.numerator", "K = Fraction(3, 7)", "K = Fraction(5, 7)", False),
     ("Rate().read()", "K = Fraction(3, 7)", "K = Fraction(5, 7)", False),
