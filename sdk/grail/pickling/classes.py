@@ -10,9 +10,10 @@ import dataclasses
 import re
 import sys
 import types
-from abc import ABCMeta
+from abc import ABCMeta, update_abstractmethods
 from collections import namedtuple
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from enum import Enum
 from types import SimpleNamespace
 from typing import Any, NamedTuple, cast
@@ -29,6 +30,8 @@ from grail.contract.reflection.value_parts import is_reserved
 
 _IS_UNFILLED = "__grail_unfilled__"
 
+_HASHED_FIELDS = "__grail_hashed__"
+
 _GENERATED_CODE = re.compile(r"(__create_fn__|_?recursive_repr|namedtuple)\.<locals>\.")
 _TUPLE_MEMBERS = (
     *("__new__", "__repr__", "__getnewargs__", "__replace__", "__match_args__"),
@@ -37,6 +40,8 @@ _TUPLE_MEMBERS = (
 _INTERPRETER_ATTRIBUTES = frozenset(
     {"__dict__", "__weakref__", "__annotate__", "__annotate_func__", "__abstractmethods__"}
 )
+_PICKLING_METHODS = "__getstate__", "__setstate__"
+"""A frozen dataclass with slots needs them. It is restored without the option that adds them."""
 FIELD_OPTIONS = "default", "default_factory", "init", "repr", "hash", "compare", "kw_only"
 DATACLASS_OPTIONS = "init", "repr", "eq", "order", "unsafe_hash", "frozen"
 
@@ -124,10 +129,31 @@ def select_members(class_: type, members: Mapping[str, Any]) -> dict[str, Any]:
         for name, value in members.items()
         if name not in _INTERPRETER_ATTRIBUTES
         and not isinstance(value, types.MemberDescriptorType)
-        and not _is_generated(value)
+        and (name in _PICKLING_METHODS or not _is_generated(value))
         and name not in fields
         and not (fields and name == "__new__")
     }
+
+
+def list_early_members(dataclass: Any) -> dict[str, object]:
+    """Return what the instances of a dataclass need before `fill_class`.
+
+    Its methods may read an instance, also as a dict's key, which then loads before them.
+    """
+    members: dict[str, object] = {
+        name: vars(dataclass)[name]
+        for name in _PICKLING_METHODS
+        if _is_generated(vars(dataclass).get(name))
+    }
+    if _is_generated(dataclass.__hash__):
+        fields = dataclasses.fields(dataclass)
+        hashed = (each for each in fields if (each.compare if each.hash is None else each.hash))
+        members[_HASHED_FIELDS] = tuple(field.name for field in hashed)
+    return members
+
+
+def _hash_fields(instance: object) -> int:
+    return hash(tuple(getattr(instance, name) for name in getattr(instance, _HASHED_FIELDS)))
 
 
 def _is_generated(member: object) -> bool:
@@ -148,11 +174,33 @@ def make_class(
     """Create a loaded class. `fill_class` follows, since its members may refer to it."""
     if identity and (own := identity.find_program_class()) and identity.matches(own):
         return own
-    class_ = types.new_class(name, bases, {"metaclass": metaclass}, lambda ns: ns.update(namespace))
+    if _HASHED_FIELDS in namespace:
+        namespace = {**namespace, "__hash__": _hash_fields}
+    with _skip_subclass_hooks(bases):
+        options = {"metaclass": metaclass}
+        class_ = types.new_class(name, bases, options, lambda ns: ns.update(namespace))
     if "_fields" in namespace:
         _restore_named_tuple(class_, namespace)
     type.__setattr__(class_, _IS_UNFILLED, True)
     return class_
+
+
+@contextmanager
+def _skip_subclass_hooks(bases: tuple[type, ...]) -> Iterator[None]:
+    """Hide the `__init_subclass__` of loaded bases. The pickle already has what it did."""
+    ancestors = {ancestor for base in bases for ancestor in getattr(base, "__mro__", ())}
+    hooks = {
+        ancestor: vars(ancestor)["__init_subclass__"]
+        for ancestor in ancestors
+        if "__init_subclass__" in vars(ancestor) and ancestor.__module__ == "__main__"
+    }
+    for ancestor in hooks:
+        type.__delattr__(ancestor, "__init_subclass__")
+    try:
+        yield
+    finally:
+        for ancestor, hook in hooks.items():
+            type.__setattr__(ancestor, "__init_subclass__", hook)
 
 
 def make_enum(
@@ -194,6 +242,10 @@ def fill_class(class_: Any, members: dict[str, Any]) -> None:
     type.__delattr__(class_, _IS_UNFILLED)
     for name, attributes in members.pop("__member_attributes__", {}).items():
         vars(class_[name]).update(attributes)
+        if "_value_" in attributes:
+            class_._value2member_map_ = {member._value_: member for member in class_}
+    if "_boundary_" in members:  # of a `Flag`
+        class_._boundary_ = members.pop("_boundary_")
     for subclass in members.pop("_abc_impl", ()):
         ABCMeta.register(class_, subclass)
     if issubclass(class_, tuple) and "_fields" in members:
@@ -207,6 +259,7 @@ def fill_class(class_: Any, members: dict[str, Any]) -> None:
         _restore_dataclass(class_, fields, options, members)
     for name, value in members.items():
         setattr(class_, name, value.restore() if isinstance(value, StoredField) else value)
+    update_abstractmethods(class_)
 
 
 def _restore_named_tuple(class_: type, members: Mapping[str, Any]) -> None:
@@ -223,7 +276,11 @@ def _restore_dataclass(
     """Run `@dataclass` again. The stored members replace what it has generated afterwards."""
     slots = {n: v for n, v in vars(class_).items() if isinstance(v, types.MemberDescriptorType)}
     annotations = members.get("__annotations__", {})
-    class_.__annotations__ = annotations
+    # The stored fields know whether they are keyword-only, and the marker is none of them.
+    class_.__annotations__ = {name: hint for name, hint in annotations.items() if name in fields}
+    if vars(class_).get("__hash__") is _hash_fields:
+        delattr(class_, "__hash__")
+        delattr(class_, _HASHED_FIELDS)
     class_.__doc__ = class_.__name__  # else `dataclass` formats the signature
     if "__post_init__" in members:
         class_.__post_init__ = members["__post_init__"]  # type: ignore[attr-defined]

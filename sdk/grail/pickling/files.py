@@ -70,9 +70,10 @@ def _add_checksum(data: bytes) -> bytes:
 
 def _verify_checksum(file: Path, data: bytes) -> None:
     """Raise `InvalidInput` if a file has a wrong checksum. Files up to 0.15.0 have none."""
-    if _CHECKSUM_LABEL in data[: len(_CHECKSUM_PREFIX)] and data != _add_checksum(
-        data[_HEADER_SIZE:]
-    ):
+    # Either half of the prefix marks a checksum, since the other may be the corrupt part.
+    opcodes = _CHECKSUM_PREFIX.removesuffix(_CHECKSUM_LABEL)
+    has_checksum = data.startswith(opcodes) or data.startswith(_CHECKSUM_LABEL, len(opcodes))
+    if has_checksum and data != _add_checksum(data[_HEADER_SIZE:]):
         raise _make_corrupt_error(file, data)
 
 

@@ -27,6 +27,7 @@ from grail.contract.reflection.source_text import (
     find_source,
     make_excerpt,
     register_text,
+    restore_source,
     unwrap_code,
 )
 
@@ -53,11 +54,16 @@ class StoredCode(NamedTuple):
     """The version of Python, and what its `marshal` has written."""
 
 
-def store_code(code: CodeType, module_globals: dict[str, Any]) -> StoredCode:
+def store_code(function: FunctionType) -> StoredCode:
     """Return the stored form of a function's code, without what the SDK has rewritten in it."""
-    if missing := find_missing_code(code):
+    if missing := find_missing_code(function.__code__):
         return StoredCode(missing.header)
-    code = unwrap_code(code)
+    module_globals = function.__globals__
+    code = unwrap_code(function.__code__)
+    if code.co_filename.startswith("<"):  # such as a cell under `%%time`
+        duplicate = FunctionType(code, module_globals, closure=function.__closure__)
+        restore_source(duplicate, object)
+        code = duplicate.__code__
     names = tuple(dict.fromkeys(summarize_bytecode(code).names))
     header = CodeHeader(
         code.co_qualname, code.co_firstlineno, format_parameters(code), code.co_freevars, names

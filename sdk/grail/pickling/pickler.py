@@ -11,18 +11,19 @@ import typing
 from abc import ABCMeta
 from collections.abc import Mapping
 from contextlib import suppress
-from enum import Enum
-from functools import cached_property, lru_cache
-from types import CellType, FunctionType, ModuleType, SimpleNamespace
+from enum import Enum, Flag
+from functools import cached_property, lru_cache, partialmethod
+from types import CellType, CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, TypeAliasType
 
 import cloudpickle
 
 from grail.contract.app_class.utxo_classes import Held
 from grail.contract.datatypes.composites.packed import is_record
+from grail.contract.datatypes.declarations.metrics import MetricMethod
 from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.reflection import source
-from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.instructions import iter_code_objects, summarize_bytecode
 from grail.contract.reflection.source_text import unwrap_code
 from grail.contract.reflection.value_parts import CACHED_FUNCTION, is_reserved
 from grail.pickling import classes, functions
@@ -30,6 +31,9 @@ from grail.pickling.unpickler import load_pickle
 
 Bindings = Mapping[int, Mapping[str, object]]
 """Earlier values by their names, for the `id` of a module's globals, of a cell or of an object."""
+
+UNDEFINED = object()
+"""Among `Bindings`, a global that did not exist. A later cell may have hidden a built-in."""
 
 _MODULE_ATTRIBUTES = "__name__", "__package__"
 _FUNCTION_ATTRIBUTES = (
@@ -77,6 +81,11 @@ def is_importable(definition: Any) -> bool:
     return value is definition and definition.__module__ not in ("__main__", "__mp_main__")
 
 
+def is_bound_member(name: str, value: object) -> bool:
+    """Return whether `Bindings` cover a class's member. A pickle has the current metrics."""
+    return not name.startswith("__") and name != "_abc_impl" and type(value) is not MetricMethod
+
+
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def __init__(self, file: io.BytesIO, bindings: Bindings) -> None:
         super().__init__(file, protocol=5)
@@ -99,14 +108,14 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return value._reduce_in_place()  # noqa: SLF001 -- a result's public names are the app's
         if kind is CellType:  # the function's state has its value
             return functions.make_cell, ()
-        if id(value) in self._bindings and kind is not ModuleType:
+        if id(value) in self._bindings and not isinstance(value, ModuleType | Enum):
             factory, arguments, *_ = value.__reduce_ex__(5)
             return factory, arguments, self._bindings[id(value)], None, None, set_attributes
         return _reduce_library_value(value)
 
     def _reduce_function(self, function: FunctionType) -> tuple[Any, ...]:
         module_globals = function.__globals__
-        stored = functions.store_code(function.__code__, module_globals)
+        stored = functions.store_code(function)
         if stored.source:  # a pickle stores one object once
             text = self._texts.setdefault(stored.source.text, stored.source.text)
             stored = stored._replace(source=stored.source._replace(text=text))
@@ -115,10 +124,11 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             {name: module_globals[name] for name in _MODULE_ATTRIBUTES if name in module_globals},
         )
         scope = self._read_scope(module_globals)
-        bytecode = summarize_bytecode(unwrap_code(function.__code__))
+        code = unwrap_code(function.__code__)
+        bytecode = summarize_bytecode(code)
         variables = {
             name: source.read_global(scope, name)
-            for name in (*bytecode.globals, *bytecode.stored_globals)
+            for name in (*bytecode.globals, *bytecode.stored_globals, *_list_annotation_names(code))
             if name in scope and name.isidentifier()  # pytest adds others
         }
         cells = function.__closure__ or ()
@@ -128,7 +138,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 closure[name] = cell.cell_contents
             closure.update(self._bindings.get(id(cell), {}))
         attributes = {name: getattr(function, name) for name in _FUNCTION_ATTRIBUTES}
-        attributes |= vars(function)
+        attributes |= {**vars(function), **self._bindings.get(id(function), {})}
         attributes["__annotations__"] = _read_annotations(function, scope)
         submodules = _list_submodules([*variables.values(), *closure.values()], bytecode.names)
         state = functions.FunctionState(attributes, variables, closure, submodules)
@@ -137,22 +147,43 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     def _read_scope(self, module_globals: dict[str, Any]) -> dict[str, Any]:
         earlier = self._bindings.get(id(module_globals))
-        return {**module_globals, **earlier} if earlier else module_globals
+        if not earlier:
+            return module_globals
+        scope = {**module_globals, **earlier}
+        return {name: value for name, value in scope.items() if value is not UNDEFINED}
+
+    def _read_members(self, class_: type) -> dict[str, Any]:
+        if (earlier := self._bindings.get(id(class_))) is None:
+            return dict(vars(class_))
+        # The order of the members matters to an app, so the earlier values take their places.
+        kept = {n: v for n, v in vars(class_).items() if n in earlier or not is_bound_member(n, v)}
+        return {**kept, **earlier}
+
+    def _reduce_enum(self, enum: type[Enum], members: dict[str, Any]) -> tuple[Any, ...]:
+        attributes = {
+            name: self._bindings.get(id(member), vars(member))
+            for name, member in enum.__members__.items()
+        }
+        values = {name: each["_value_"] for name, each in attributes.items()}
+        members["__member_attributes__"] = {
+            name: {key: value for key, value in each.items() if not is_reserved(key)}
+            for name, each in attributes.items()
+        }
+        for name, member in enum.__members__.items():
+            if isinstance(member, int) and member._value_ != int(member):  # `__new__` has set it
+                members["__member_attributes__"][name]["_value_"] = values[name]
+                values[name] = int(member)
+        if issubclass(enum, Flag):
+            members["_boundary_"] = vars(enum)["_boundary_"]
+        identity = classes.identify_class(enum)
+        may_share = identity.summary is None or not self._bindings
+        arguments = enum.__bases__, values, identity, may_share
+        return classes.make_enum, arguments, members, None, None, classes.fill_class
 
     def _reduce_class(self, class_: Any) -> tuple[Any, ...]:
-        members = classes.select_members(
-            class_, {**vars(class_), **self._bindings.get(id(class_), {})}
-        )
+        members = classes.select_members(class_, self._read_members(class_))
         if issubclass(class_, Enum):
-            values = {name: member._value_ for name, member in class_.__members__.items()}
-            members["__member_attributes__"] = {
-                name: {key: value for key, value in vars(member).items() if not is_reserved(key)}
-                for name, member in class_.__members__.items()
-            }
-            identity = classes.identify_class(class_)
-            may_share = identity.summary is None or not self._bindings
-            arguments: tuple[Any, ...] = class_.__bases__, values, identity, may_share
-            return classes.make_enum, arguments, members, None, None, classes.fill_class
+            return self._reduce_enum(class_, members)
         module_globals = getattr(sys.modules.get(class_.__module__), "__dict__", {})
         inner_classes = {name: each for name, each in members.items() if isinstance(each, type)}
         members.pop("__annotations_cache__", None)
@@ -167,12 +198,14 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         }
         if issubclass(class_, tuple) and "_fields" in members:
             namespace["_fields"] = members["_fields"]
+        if "__dataclass_fields__" in members:
+            namespace |= classes.list_early_members(class_)
         is_value_class = is_record(class_) or issubclass(class_, BaseException)
         may_share = is_value_class and not issubclass(class_, Held) and not self._bindings
         arguments = (
             type(class_),
             class_.__name__,
-            class_.__bases__,
+            () if typing.is_typeddict(class_) else class_.__bases__,
             namespace,
             classes.identify_class(class_) if may_share else None,
         )
@@ -202,9 +235,19 @@ def _reduce_library_value(value: Any) -> Any:
         return cached_property, (value.func,), {"attrname": value.attrname}
     if isinstance(value, typing.NewType) and not is_importable(value):
         return typing.NewType, (value.__name__, value.__supertype__)
-    if isinstance(value, TypeAliasType) and value.__module__ == "__main__":
+    if type(value) is partialmethod:  # Python 3.14's needs its arguments to be created
+        return _make_partial_method, (value.func, value.args, value.keywords)
+    # A loaded alias names the module that has loaded it.
+    if isinstance(value, TypeAliasType) and value.__module__ in (
+        "__main__",
+        load_pickle.__module__,
+    ):
         return type(value), (value.__name__, value.__value__)
     return NotImplemented
+
+
+def _make_partial_method(function: Any, args: tuple[Any, ...], keywords: dict[str, Any]) -> object:
+    return partialmethod(function, *args, **keywords)
 
 
 def make_cached_function(function: FunctionType, parameters: Mapping[str, Any]) -> object:
@@ -221,6 +264,12 @@ def _read_annotations(annotated: object, scope: dict[str, Any]) -> dict[str, obj
             with suppress(Exception):  # a type may be imported only for type checkers
                 annotations[name] = eval(text, {}, scope)  # noqa: S307 -- the author's own code
     return annotations
+
+
+def _list_annotation_names(code: CodeType) -> list[str]:
+    """Return the names in the annotations of inner classes, which Python 3.14 reads later."""
+    annotations = (each for each in iter_code_objects(code) if each.co_name == "__annotate__")
+    return [name for each in annotations for name in each.co_names]
 
 
 def _list_submodules(values: list[object], names: tuple[str, ...]) -> list[ModuleType]:

@@ -5,7 +5,7 @@ import pickle
 import sys
 import warnings
 from itertools import count
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 
 import cloudpickle
 import pytest
@@ -19,7 +19,7 @@ from grail.pickling.pickler import Isolated
 pytestmark = pytest.mark.filterwarnings("error::grail.contract.execution.plain.edits.RulesWarning")
 
 IMPORTS = """
-import argparse, enum, functools, math, typing
+import abc, argparse, collections, dataclasses, enum, functools, math, typing
 from dataclasses import dataclass, field
 import grail
 """
@@ -138,6 +138,18 @@ def test_an_isolated_function_changes_no_class_that_it_uses(notebook, round_trip
         ("class Terms:\n    fee = 30", "Terms.fee", "Terms.fee = 500"),
         ("class Terms: pass\nterms = Terms()\nterms.f = lambda: 30", "terms.f()", "terms.f = int"),
         ("@functools.cache\ndef rate():\n    return FEE", "rate()", "FEE = 500"),
+        ("", "abs(30)", "abs = None"),
+        ("class A:\n    fee = 30\nclass B(A): pass", "B.fee", "B.fee = 500"),
+        ("class A:\n    fee = 30\na = A()", "a.fee", "a.fee = 500"),
+        ("class A(dict): pass\na = A(fees=[30])", "a['fees'][0]", "a['fees'][0] = 500"),
+        ("A = [30]\nread = functools.partial(max, A)", "read()", "A[0] = 500"),
+        ("def f():\n    return f.g()\nf.g = lambda: 30", "f()", "f.g = int"),
+        ("class A(enum.Enum):\n    X = 1\nA.X.fee = 30", "A.X.fee", "A.X.fee = 500"),
+        (
+            "@dataclass(frozen=True, slots=True)\nclass A:\n    x: int\na = A(30)",
+            "a.x",
+            "a = A(500)",
+        ),
     ],
 )
 def test_a_pickle_has_the_rules_of_the_deploy(notebook, round_trip, before, expression, edit):
@@ -145,6 +157,22 @@ def test_a_pickle_has_the_rules_of_the_deploy(notebook, round_trip, before, expr
     deployed = notebook.deploy_shop()
     notebook.run(edit)
     assert measure_fee(*round_trip(round_trip(deployed))) == 30
+
+
+def test_a_pickle_has_the_deployed_helper_of_an_invariant(notebook):
+    invariant = "    @grail.invariant\n    def is_sound(self, step):\n        return holds()"
+    notebook.run("def holds():\n    return True", SHOP + invariant)
+    alice = grail.simulate(invariants=True).wallet("alice")
+    shop = alice.deploy(notebook.main.Shop)
+    notebook.run("def holds():\n    return False")
+    assert measure_fee(*notebook.reopen((alice, shop))) == 30
+
+
+def test_a_pickle_lacks_an_action_that_was_added_after_the_deploy(notebook):
+    deployed = notebook.deploy_shop()
+    notebook.run("@grail.action\ndef sell(self, tx): pass\nShop.sell = sell")
+    _, shop = notebook.reopen(deployed)
+    assert not hasattr(shop, "sell")
 
 
 @pytest.mark.parametrize("is_defined_first", [True, False])
@@ -221,6 +249,54 @@ DEFINITIONS = {
         "class A:\n    @functools.cached_property\n    def x(self):\n        return math.isqrt(9)",
         "A().x",
     ),
+    "frozen slots": (
+        "@dataclass(frozen=True, slots=True)\nclass A:\n    x: int\nONE = A(1)",
+        "ONE.x",
+    ),
+    "keyword-only fields": (
+        "@dataclass\nclass A:\n    x: int\n    _: dataclasses.KW_ONLY\n    y: int = 1",
+        "repr(A(1, y=2)), A.__match_args__",
+    ),
+    "a record as the key of its own table": (
+        (
+            "@dataclass(frozen=True)\nclass A:\n    x: int\n    def f(self):\n"
+            "        return FEES.get(self, 0)\nFEES = {A(1): 30}"
+        ),
+        "A(1).f()",
+    ),
+    "abstract base": (
+        (
+            "class B(abc.ABC):\n    @abc.abstractmethod\n    def f(self): ...\n"
+            "class A(collections.abc.Sized):\n    def __len__(self):\n        return 3"
+        ),
+        "len(A()), B.__abstractmethods__",
+    ),
+    "enum whose values differ from its numbers": (
+        (
+            "class A(int, enum.Enum):\n    def __new__(cls, number, label):\n"
+            "        member = int.__new__(cls, number)\n        member._value_ = label\n"
+            "        return member\n    X = 7, '3'"
+        ),
+        "A.X + 0, A.X.value, A('3').name",
+    ),
+    "flag's boundary": ("class A(enum.Flag, boundary=enum.KEEP):\n    X = 1", "A(3).value"),
+    "hook for subclasses": (
+        (
+            "class B:\n    fees = []\n    def __init_subclass__(cls, fee):\n"
+            "        cls.fees.append(fee)\nclass A(B, fee=5): pass"
+        ),
+        "A.fees",
+    ),
+    "typed dict": ("class A(typing.TypedDict):\n    x: int", "A(x=1)"),
+    "type alias": ("type A = list[int]", "A.__value__"),
+    "partial method": (
+        "class A:\n    def g(self, x):\n        return x\n    f = functools.partialmethod(g, 3)",
+        "A().f()",
+    ),
+    "annotation of an inner class": (
+        "Fee = int\ndef make():\n    class A:\n        x: Fee\n    return A",
+        "make().__annotations__",
+    ),
     "postponed annotation": (
         "from __future__ import annotations\ndef f(phase: Phase): pass",
         "typing.get_type_hints(f)['phase'].__name__",
@@ -270,6 +346,13 @@ def test_a_file_of_cloudpickle_runs_source_and_no_bytecode(notebook, tmp_path):
         unused()
 
 
+def test_a_file_of_cloudpickle_has_an_instance_with_frozen_slots(notebook, tmp_path):
+    notebook.run(DEFINITIONS["frozen slots"][0])
+    (tmp_path / "saved.pickle").write_bytes(cloudpickle.dumps(notebook.main.ONE))
+    notebook.restart()
+    assert notebook.load().x == 1
+
+
 def test_an_edited_imported_helper_of_a_notebooks_class_warns(notebook, tmp_path, monkeypatch):
     def import_helper(fee):
         (folder := tmp_path / str(fee)).mkdir()
@@ -285,7 +368,9 @@ def test_an_edited_imported_helper_of_a_notebooks_class_warns(notebook, tmp_path
         notebook.load()
 
 
-def test_an_app_without_source_takes_its_cells_and_checks_their_hash(notebook, monkeypatch):
+@pytest.fixture
+def without_source(notebook, monkeypatch):
+    """A restarted notebook, whose file has an app without source and of another Python."""
     alice, shop = notebook.deploy_shop()
     alice.use(shop.buy())
     with monkeypatch.context() as patch:
@@ -293,12 +378,66 @@ def test_an_app_without_source_takes_its_cells_and_checks_their_hash(notebook, m
         patch.setattr(functions, "PYTHON_VERSION", (3, 11))
         notebook.dump((alice, shop))
     notebook.restart()
-    alice, shop = notebook.load()
+    return notebook
+
+
+def test_an_app_without_source_takes_its_cells_and_checks_their_hash(without_source):
+    without_source.run("FEE = 500", PHASE, HELPER, SHOP)
+    assert measure_fee(*without_source.load()) == 30
+    without_source.run(HELPER + " + 1")
+    with pytest.warns(RulesWarning, match="Shop"):
+        without_source.load()
+
+
+@pytest.mark.parametrize("is_dumped_again", [False, True])
+def test_an_action_without_source_raises_until_its_cell_has_run(without_source, is_dumped_again):
+    loaded = without_source.load()
+    alice, shop = without_source.reopen(loaded) if is_dumped_again else loaded
     assert shop.state.visits["OPEN"] == 1
     with pytest.raises(InvalidInput, match=r"Shop\.buy"):
         alice.use(shop.buy())
-    notebook.run("FEE = 500", PHASE, HELPER, SHOP)
-    assert measure_fee(*notebook.load()) == 30
-    notebook.run(HELPER + " + 1")
+    without_source.run("FEE = 500", PHASE, HELPER, SHOP)
+    assert measure_fee(alice, shop) == 30
+    assert shop.state.visits["OPEN"] == 2
+    assert [event.phase.name for event in shop.events("Bought")] == ["OPEN", "OPEN"]
+    assert measure_fee(*without_source.reopen((alice, shop))) == 30
+
+
+def test_an_edited_cell_after_the_load_warns(without_source):
+    alice, shop = without_source.reopen(without_source.load())
+    without_source.run(PHASE, HELPER + " + 1", SHOP)
     with pytest.warns(RulesWarning, match="Shop"):
-        notebook.load()
+        assert measure_fee(alice, shop) == 31
+
+
+def test_a_cell_that_cannot_be_checked_yet_warns(without_source):
+    alice, shop = without_source.load()
+    without_source.run(PHASE, SHOP)
+    with pytest.warns(RulesWarning, match="get_fee"), pytest.raises(InvalidInput, match="get_fee"):
+        alice.use(shop.buy())
+    without_source.run(HELPER)
+    assert measure_fee(alice, shop) == 30
+
+
+def test_a_function_under_a_cells_magic_is_stored_as_source(notebook, monkeypatch):
+    cell = "def double(x):\n    return 2 * x"
+    shell = SimpleNamespace(
+        history_manager=SimpleNamespace(input_hist_raw=["%%time\n" + cell]), transform_cell=str
+    )
+    exec(compile(cell, "<timed exec>", "exec"), vars(notebook.main))
+    with monkeypatch.context() as patch:
+        patch.setitem(sys.modules, "IPython", SimpleNamespace(get_ipython=lambda: shell))
+        notebook.dump(notebook.main.double)
+    notebook.restart()
+    monkeypatch.setattr(functions, "PYTHON_VERSION", (3, 99))
+    assert notebook.load()(4) == 8
+
+
+def test_each_corrupt_byte_of_the_header_is_rejected(notebook, tmp_path):
+    notebook.dump(1)
+    data = (tmp_path / "saved.pickle").read_bytes()
+    for index in range(50):
+        corrupt = data[:index] + bytes([data[index] ^ 1]) + data[index + 1 :]
+        (tmp_path / "saved.pickle").write_bytes(corrupt)
+        with pytest.raises(InvalidInput):
+            notebook.load()

@@ -51,7 +51,7 @@ class MissingCode:
 
     header: CodeHeader
     is_rule: bool = False
-    """Whether an app was built around the placeholder. Only a new load can replace it then."""
+    """Whether an app was built around the placeholder. Then the app must be built again."""
 
     def run(self, *args: object, **kwargs: object) -> object:
         """Call the program's code with the variables of the placeholder, which is the caller."""
@@ -62,7 +62,7 @@ class MissingCode:
                 f"{self.header.qualname} cannot run: its pickle has no source for it, and no "
                 "bytecode of this Python",
                 hint=f"run the cell that defines {self.header.qualname.partition('.')[0]}, and "
-                + ("load the file again" if self.is_rule else "repeat this call"),
+                "repeat this call",
             )
         cells = tuple(CellType(frame.f_locals.get(name)) for name in code.co_freevars)
         return FunctionType(code, frame.f_globals, None, None, cells)(*args, **kwargs)
@@ -95,6 +95,19 @@ def build_placeholder(header: CodeHeader) -> CodeType:
 def find_missing_code(code: CodeType) -> MissingCode | None:
     """Return the constant of a placeholder, or None for other code."""
     return next((each for each in code.co_consts if isinstance(each, MissingCode)), None)
+
+
+def replace_placeholder(function: FunctionType) -> None:
+    """Give a loaded function without code that of `__main__`, if its cell has run by now."""
+    if missing := find_missing_code(function.__code__):
+        code = adopt_program_code(missing.header, function.__globals__)
+        function.__code__ = code or function.__code__
+
+
+def list_missing_cells(functions: Iterable[FunctionType]) -> list[str]:
+    """Return the names that `__main__` must define to replace the placeholders among these."""
+    placeholders = filter(None, (find_missing_code(function.__code__) for function in functions))
+    return sorted({each.header.qualname.partition(".")[0] for each in placeholders})
 
 
 def adopt_program_code(header: CodeHeader, namespace: dict[str, Any]) -> CodeType | None:

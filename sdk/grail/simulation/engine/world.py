@@ -12,10 +12,11 @@ __lazy_modules__ = NON_STANDARD_MODULES
 import secrets
 from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
+from contextvars import Context
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from hashlib import sha256
-from typing import Any, NamedTuple, Protocol, Self
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self
 
 from grail.bitcoin import addresses
 from grail.client.apps.amount_declarations import Declarations, read_declarations
@@ -42,6 +43,7 @@ from grail.pickling.pickler import Isolated, is_importable
 from grail.protocol.charms.app import App, Contract, fe, script_fe
 from grail.runtime.copying import Immutable
 from grail.simulation.engine.coin_log import CoinLogEntry
+from grail.simulation.engine.incomplete import find_incomplete_app
 from grail.simulation.engine.log import Log
 from grail.simulation.forks.source import ForkSource
 from grail.storage.store import MemoryStore
@@ -196,6 +198,10 @@ class Deployed(Immutable):
         self.key = get_key(contract)
         self.script = script or make_simulated_script(f"app {self.key.hex()}")
         self.owner = script_fe(self.script)
+        self._build(app)
+
+    def _build(self, app: Any | Rules) -> None:
+        contract, directory = self.contract, self.directory
         trace_if_needed(app.app if isinstance(app, Rules) else app)
         self.plain = PlainApp(app, directory.name_of)
         self.plain.own_token, self.plain.own_address = contract.token.fe, self.owner
@@ -211,6 +217,21 @@ class Deployed(Immutable):
         self.kept_calls = KeptCalls()
         self.author_classes = self.plain.author_classes
         """Those of the class that `deploy` or `sim.app` got last. All handles share one log."""
+        self._incomplete = find_incomplete_app(self.plain, app if isinstance(app, Rules) else None)
+        if self._incomplete is not None:
+            del self.plain  # each read then looks for the missing cells
+
+    if not TYPE_CHECKING:  # else type checkers would accept every attribute
+
+        def __getattr__(self, name: str) -> PlainApp:
+            incomplete = vars(self).get("_incomplete") if name == "plain" else None
+            if incomplete is None:
+                return object.__getattribute__(self, name)
+            if not incomplete.adopt_cells():
+                return incomplete.plain
+            vars(self).pop("_own_metric_program", None)
+            Context().run(self._build, incomplete.rules)  # another app's call may be running
+            return self.plain
 
     @property
     def is_forked(self) -> bool:
@@ -256,9 +277,11 @@ class Deployed(Immutable):
         return self._reopened or self
 
     def __reduce__(self) -> tuple[Any, ...]:
-        rules: object = self.plain.portable_rules
+        plain = self.plain
+        rules: object = self._incomplete.rules if self._incomplete else plain.portable_rules
         if self._bindings is not None:
             is_unchanged = self.as_deployed.summary.matches(summarize_class(self.plain.rules.app))
+            is_unchanged = is_unchanged and not self._bindings.has_reassigned_global()
             rules = Isolated(rules, None if is_unchanged else self._bindings.values)
         arguments = rules, self.contract, self.directory, self.script
         if self._reopened is None:

@@ -19,7 +19,7 @@ from grail.contract.circuits.compiler import compiler_digest
 from grail.contract.execution.plain.frozen import Code, Constants
 from grail.contract.execution.plain.summary import ClassSummary
 from grail.contract.reflection import source
-from grail.contract.reflection.missing_code import find_missing_code
+from grail.contract.reflection.missing_code import find_missing_code, list_missing_cells
 from grail.contract.reflection.source_match import (
     get_first_line,
     list_functions_at,
@@ -142,6 +142,23 @@ def is_comparable(saved: Rules, codes: Iterable[Code]) -> bool:
         function.__code__.co_filename.startswith(STORED_SOURCE_PREFIX)
         for function in filter(_is_portable, functions)
     )
+
+
+def warn_if_unchecked(saved: Rules, codes: Iterable[Code]) -> None:
+    """Warn if an app runs cells that its hashes cannot confirm, since other code is missing."""
+    functions = [function for code in codes for function in code.functions]
+    has_cell = any(
+        function.__module__ == "__main__"
+        and find_missing_code(function.__code__) is None
+        and not function.__code__.co_filename.startswith(STORED_SOURCE_PREFIX)
+        for function in filter(_is_portable, functions)
+    )
+    if has_cell and (missing := list_missing_cells(functions)):
+        message = (
+            f"{saved.app.__name__} runs the code of your cells, which may have been edited after "
+            f"its deploy. Hint: to check that, also run the cells of {', '.join(missing)}"
+        )
+        warn_once(RulesWarning(message), stacklevel=4)
 
 
 def warn_if_edited(saved: Rules, current: Rules) -> bool:
