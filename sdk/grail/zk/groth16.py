@@ -1,10 +1,13 @@
 """Groth16 over BN254: keys, proofs, and the verification of proofs.
 
-Keys and proofs have arkworks' canonical compressed format (docs/internals/protocol.md, section 5):
+Verifying keys and proofs have arkworks' compressed format (docs/internals/protocol.md, section 5):
 
 - A proof consists of A, B and C, which have 32, 64 and 32 bytes.
 - A verifying key consists of alpha, beta, gamma, delta, the number of IC points as a u64, and the
   IC points. There is one IC point for each public input, and one for the constant 1.
+
+`setup` writes proving keys in a form that only this prover reads. The prover also reads arkworks'
+uncompressed proving keys, which releases up to 0.15.0 wrote.
 
 Public inputs are integers in [0, r), where r is the order of the curve's groups. A value of r or
 more is refused, and never reduced (threat Z4 in docs/internals/threats.md). Constraint systems are

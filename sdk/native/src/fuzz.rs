@@ -95,12 +95,11 @@ fn read_proving_key(raw: &[u8]) -> Outcome<()> {
     let mut both = Reader::new("circuit and key", raw);
     let size = both.count()?;
     let system = r1cs::R1cs::parse(both.take(size)?)?;
-    let rows = (system.constraints + system.instance()).next_power_of_two();
-    if rows > ROWS {
+    if system.domain_size() > ROWS {
         return Err(both.fault("a large circuit"));
     }
     let key = both.take(both.left())?;
-    proving_key::Bases::parse(key, &system, rows).map(|_| ())
+    proving_key::parse(key, &system).map(|_| ())
 }
 
 fn read_proof(raw: &[u8]) -> Outcome<()> {

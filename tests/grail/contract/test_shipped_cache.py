@@ -7,15 +7,18 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from sample_apps.sample_circuit import R1CS
 
 from grail.apps.pool.rules import Pool
 from grail.apps.shipped import shipped
 from grail.apps.token.rules import Token
 from grail.contract import shipped_cache
+from grail.contract.circuits import compiler
 from grail.contract.circuits.compiler import compile_app
 from grail.contract.circuits.key_cache import Cache
 from grail.contract.compiled import compression
 from grail.contract.pipeline.pooled_compiler import describe
+from grail.crypto.schnorr import tagged_hash
 
 
 def test_an_app_that_was_kept_is_the_one_that_is_compiled(
@@ -46,6 +49,17 @@ def test_a_cached_key_that_cannot_be_loaded_is_made_anew(tmp_path: Path) -> None
     assert circuit.pk != good
     assert circuit.prover
     assert circuit.pk == good
+
+
+def test_a_key_of_0_15_0_in_the_cache_is_neither_read_nor_replaced(tmp_path: Path) -> None:
+    cache = Cache(tmp_path / "circuits")
+    files = compiler.Files(pytest.fail, b"seed", cache)
+    preimage = compiler._hash_native_extension() + files.circuit_seed(R1CS)
+    old_name = f"{tagged_hash('grail/keys', preimage).hex()}.pk"
+    cache.store(old_name, b"a key in arkworks' form")
+    assert files.pk(R1CS) == files.pk(R1CS, anew=True)
+    assert cache.load(old_name) == b"a key in arkworks' form"
+    assert len(list(cache.folder.glob("*.pk"))) == 2
 
 
 def test_descriptions_that_are_too_large_together_do_not_all_stay_in_memory(monkeypatch) -> None:

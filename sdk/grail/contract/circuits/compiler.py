@@ -146,7 +146,8 @@ class Files:
         self, r1cs: bytes, sha256: bytes, *, regenerate: bool = False
     ) -> bytes:
         seed = self._derive_seed(sha256)
-        name = f"{tagged_hash('grail/keys', _hash_native_extension() + seed).hex()}.pk"
+        # Releases up to 0.15.0 keep keys of another form here, under the tag "grail/keys".
+        name = f"{tagged_hash('grail/row-keys', _hash_native_extension() + seed).hex()}.pk"
         pk = None if regenerate else self._cache.load(name)
         if pk is None:
             is_large = len(r1cs) >= LARGE_CIRCUIT_BYTES

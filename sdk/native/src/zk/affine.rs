@@ -13,14 +13,19 @@ use super::inverse::invert;
 use super::scalars::Endomorphism;
 
 /// Bases as arkworks has them, for any processor.
-pub struct Plain<'a, P: Endomorphism>(pub &'a [Affine<P>]);
+pub struct Plain<'a, P: Endomorphism> {
+    /// The bases of a key.
+    pub bases: &'a [Affine<P>],
+    /// Further bases, whose places follow those of the key's.
+    pub extra: &'a [Affine<P>],
+}
 
 impl<P: Endomorphism> Adder<P> for Plain<'_, P> {
     type Point = Affine<P>;
 
     fn add_picks(&self, picks: &[Pick], lengths: &mut [usize]) -> Option<Vec<Affine<P>>> {
         let point = |pick: &Pick| {
-            let base = *self.0.get(pick.base())?;
+            let base = *pick.base(self.bases, self.extra)?;
             let point = if pick.image() { P::image(&base) } else { base };
             Some(if pick.negative() { -point } else { point })
         };

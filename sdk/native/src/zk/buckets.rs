@@ -2,9 +2,10 @@
 
 use ark_ec::short_weierstrass::{Affine, Projective, SWCurveConfig};
 use ark_ff::AdditiveGroup;
-use std::ops::Range;
+use std::hint::select_unpredictable;
+use std::iter::zip;
 
-use super::scalars::Shifted;
+use super::digits::{Digits, Window};
 
 /// Pairs below which an inversion costs more than it saves.
 pub const FEWEST_PAIRS: usize = 32;
@@ -24,9 +25,13 @@ impl Pick {
         Self(self.0 | u32::from(negative))
     }
 
-    /// The place of the base.
-    pub fn base(self) -> usize {
-        (self.0 >> 2) as usize
+    /// The base, from two lists whose places are counted as one.
+    #[inline(always)]
+    pub fn base<'a, T>(self, bases: &'a [T], extra: &'a [T]) -> Option<&'a T> {
+        let place = (self.0 >> 2) as usize;
+        let in_extra = (extra, place.wrapping_sub(bases.len()));
+        let (list, place) = select_unpredictable(place < bases.len(), (bases, place), in_extra);
+        list.get(place)
     }
 
     /// Whether the base's image is picked.
@@ -77,32 +82,34 @@ pub fn pairs(lengths: &[usize]) -> usize {
 /// the same pairs.
 pub fn window_sums<P: SWCurveConfig, A: Adder<P>>(
     adder: &A,
-    terms: &[(Pick, Shifted)],
-    window: usize,
-    indices: Range<usize>,
+    terms: &[(Pick, Digits)],
+    windows: &[Window],
 ) -> Option<Vec<Projective<P>>> {
-    let width = 1 << (window / 2);
-    let rows = (1 << (window - 1)) / width + 1;
-    let windows = indices.len();
-    let mut lengths = vec![0; windows * rows * width];
-    let picks = sorted(terms, window, indices, &mut lengths);
+    let bits = windows.iter().map(|window| window.width).max()?;
+    let width = 1 << (bits / 2);
+    let rows = (1 << (bits - 1)) / width + 1;
+    let mut lengths = vec![0; windows.len() * rows * width];
+    let mut picks = Vec::with_capacity(windows.len() * terms.len());
+    for (window, lengths) in zip(windows, lengths.chunks_mut(rows * width)) {
+        sort_into_buckets(terms, *window, lengths, &mut picks);
+    }
     let mut points = adder.add_picks(&picks, &mut lengths)?;
     let mut lines: Vec<usize> = lengths.chunks(width).map(|row| row.iter().sum()).collect();
     append_columns(&mut points, &lengths, &mut lines, width, rows);
     adder.add_up(&mut points, &mut lines)?;
     let points: Vec<Affine<P>> = points.iter().map(|point| adder.affine(point)).collect();
     let mut points = points.as_slice();
-    let mut sums = Vec::with_capacity(2 * windows);
-    let (of_rows, of_columns) = lines.split_at_checked(windows * rows)?;
+    let mut sums = Vec::with_capacity(2 * windows.len());
+    let (of_rows, of_columns) = lines.split_at_checked(windows.len() * rows)?;
     for lengths in of_rows.chunks(rows).chain(of_columns.chunks(width)) {
         let (line, after) = points.split_at_checked(lengths.iter().sum())?;
         sums.push(weighted(line, lengths));
         points = after;
     }
-    let (of_rows, of_columns) = sums.split_at_checked(windows)?;
+    let (of_rows, of_columns) = sums.split_at_checked(windows.len())?;
     let both = of_rows.iter().zip(of_columns);
     Some(
-        both.map(|(rows, columns)| shifted(*rows, window / 2) + columns)
+        both.map(|(rows, columns)| shifted(*rows, bits / 2) + columns)
             .collect(),
     )
 }
@@ -115,41 +122,39 @@ pub fn shifted<P: SWCurveConfig>(mut point: Projective<P>, bits: usize) -> Proje
     point
 }
 
-/// The bases with their digits' signs, bucket after bucket. Counts the bases of each bucket.
-fn sorted(
-    terms: &[(Pick, Shifted)],
-    window: usize,
-    indices: Range<usize>,
+/// Appends the bases with their digits' signs to `picks`, bucket after bucket, and puts the size of
+/// each bucket into `lengths`. This is a counting sort, which reads each digit twice.
+fn sort_into_buckets(
+    terms: &[(Pick, Digits)],
+    window: Window,
     lengths: &mut [usize],
-) -> Vec<Pick> {
-    let buckets = lengths.len() / indices.len().max(1);
-    let mut found = Vec::with_capacity(terms.len() * indices.len());
-    for (number, index) in indices.enumerate() {
-        for (pick, half) in terms {
-            let digit = half.digit(window, index);
-            let bucket = number * buckets + digit.unsigned_abs() as usize;
-            if let Some(length) = lengths.get_mut(bucket).filter(|_| digit != 0) {
-                *length += 1;
-                found.push((bucket as u32, pick.signed(digit < 0)));
-            }
+    picks: &mut Vec<Pick>,
+) {
+    let mut places = vec![0u32; lengths.len()];
+    for (_, digits) in terms {
+        if let Some(count) = places.get_mut(digits.get(window).unsigned_abs() as usize) {
+            *count += 1;
         }
     }
-    let mut places: Vec<usize> = lengths
-        .iter()
-        .scan(0, |next, length| {
-            Some(std::mem::replace(next, *next + length))
-        })
-        .collect();
-    let mut picks = vec![Pick::default(); found.len()];
-    for (bucket, pick) in found {
-        if let Some(place) = places.get_mut(bucket as usize) {
-            if let Some(to) = picks.get_mut(*place) {
-                *to = pick;
-            }
+    // each count becomes the place of its bucket's next pick
+    let mut end = picks.len();
+    for (place, length) in zip(&mut places, lengths).skip(1) {
+        *length = std::mem::replace(place, end as u32) as usize;
+        end += *length;
+    }
+    picks.resize(end, Pick::default());
+    if let Some(of_zero) = places.first_mut() {
+        *of_zero = end as u32; // past the end, which leaves out the picks of the digit zero
+    }
+    for (pick, digits) in terms {
+        let digit = digits.get(window);
+        if let Some(place) = places.get_mut(digit.unsigned_abs() as usize)
+            && let Some(slot) = picks.get_mut(*place as usize)
+        {
+            *slot = pick.signed(digit < 0);
             *place += 1;
         }
     }
-    picks
 }
 
 /// Appends a second copy of the buckets' points, column after column.

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
     use crate::zk::prover::Prover;
     use crate::zk::verifier::verify_gnark;
-    use crate::zk::{proving_key, r1cs, setup};
+    use crate::zk::{r1cs, setup};
     use ark_bn254::Fr;
     use ark_ff::Field;
 
@@ -125,7 +125,7 @@ mod tests {
     fn stated() -> (Vec<u8>, Vec<Fr>, Vec<u8>) {
         let circuit = r1cs::tests::multiplier();
         let keys = setup::keys(&circuit, &[7; 32], None).unwrap();
-        let prover = Prover::new(&circuit, &proving_key::serialize(&keys).unwrap()).unwrap();
+        let prover = Prover::new(&circuit, &keys.serialize().unwrap()).unwrap();
         let (proof, publics) = prover.prove(&[1, 33, 3, 11].map(Fr::from), None).unwrap();
         let vk = &keys.vk;
         let mut key = [g1(&vk.alpha_g1), g1(&vk.alpha_g1), g2(&vk.beta_g2)].concat();

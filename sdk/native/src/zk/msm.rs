@@ -5,6 +5,9 @@
 //! multiplications an addition, against eleven for adding to a bucket in Jacobian coordinates
 //! (arkworks 0.5). Processors with AVX2 or AVX-512 add many pairs at a time (`simd_sums.rs`).
 
+use std::iter::zip;
+use std::ops::RangeInclusive;
+
 use ark_bn254::Fr;
 use ark_ec::short_weierstrass::{Affine, Projective};
 use ark_ec::{AffineRepr, CurveGroup};
@@ -13,10 +16,13 @@ use rayon::prelude::*;
 
 use super::affine::Plain;
 use super::buckets::{Adder, Pick, buckets, shifted, window_sums};
-use super::scalars::{BITS, Endomorphism, Half, Shifted, WINDOWS, halves};
+use super::digits::{BITS, Digits, Window, Windows};
+use super::scalars::{Endomorphism, Half, halves};
 #[cfg(target_arch = "x86_64")]
 use super::simd_sums::Table;
 
+/// Into how many windows a sum may divide its scalars.
+const WINDOW_COUNTS: RangeInclusive<usize> = 8..=42;
 /// Multiplications of an addition in a batch.
 const PAIRED: usize = 6;
 /// Multiplications that a bucket costs when it is added to its row and to its column.
@@ -38,19 +44,19 @@ impl Scalars {
         Self(cut.map(halves).collect())
     }
 
-    /// The scalars from this place on, followed by `others`.
-    pub fn rest_then(&self, place: usize, others: Self) -> Self {
-        Self([self.0.get(place..).unwrap_or_default(), &others.0].concat())
+    /// These scalars, followed by `others`.
+    pub fn followed_by(&self, others: Self) -> Self {
+        Self([self.0.as_slice(), &others.0].concat())
     }
 }
 
 /// The bases of one sum in a proof, without those that are the identity. For example, a wire that
 /// is on no row's right side has no base in B.
 pub struct Query<P: Endomorphism> {
-    /// Index of the wire or power that a base belongs to.
+    /// Index of the scalar that a base belongs to.
     places: Vec<u32>,
-    /// How many points it was given, with the identities.
-    given: u32,
+    /// The place of the next point that it is given.
+    next_place: u32,
     bases: Bases<P>,
 }
 
@@ -67,11 +73,11 @@ pub enum Bases<P: Endomorphism> {
 }
 
 impl<P: Endomorphism> Query<P> {
-    /// A query without bases, and with room for so many.
-    pub fn with_capacity(count: usize) -> Self {
+    /// A query without bases, and with room for `count`. The scalars before `first_place` get none.
+    pub fn new(first_place: usize, count: usize) -> Self {
         Self {
             places: Vec::with_capacity(count),
-            given: 0,
+            next_place: first_place as u32,
             bases: Bases::with_capacity(count),
         }
     }
@@ -80,10 +86,10 @@ impl<P: Endomorphism> Query<P> {
     pub fn extend(&mut self, mut points: Vec<Affine<P>>) {
         let kept = points
             .iter()
-            .zip(self.given..)
+            .zip(self.next_place..)
             .filter(|(p, _)| !p.is_zero());
         self.places.extend(kept.map(|(_, place)| place));
-        self.given += points.len() as u32;
+        self.next_place += points.len() as u32;
         points.retain(|point| !point.is_zero());
         self.bases.extend(&points);
     }
@@ -119,15 +125,18 @@ impl<P: Endomorphism> Bases<P> {
         }
     }
 
-    fn sum(&self, terms: &[(Pick, Half)], window: usize) -> Projective<P> {
-        let plainly = |bases: &[Affine<P>]| sum_by(&Plain(bases), terms, window);
+    /// The sum of the terms, whose picks may go on into the `extra` bases.
+    fn sum(&self, extra: &[Affine<P>], terms: &[(Pick, Half)], windows: Windows) -> Projective<P> {
+        let plainly = |bases: &[Affine<P>]| sum_by(&Plain { bases, extra }, terms, windows);
         let sum = match self {
             Self::Plain(bases) => plainly(bases),
             #[cfg(target_arch = "x86_64")]
-            Self::Avx2(table) => sum_by(table, terms, window).or_else(|| plainly(&table.affine())),
+            Self::Avx2(table) => {
+                sum_by(&table.adder(extra), terms, windows).or_else(|| plainly(&table.affine()))
+            }
             #[cfg(all(target_arch = "x86_64", feature = "avx512"))]
             Self::Avx512(table) => {
-                sum_by(table, terms, window).or_else(|| plainly(&table.affine()))
+                sum_by(&table.adder(extra), terms, windows).or_else(|| plainly(&table.affine()))
             }
         };
         sum.unwrap_or_default() // `Plain` works everywhere
@@ -135,16 +144,16 @@ impl<P: Endomorphism> Bases<P> {
 
     /// The sum of each bucket's picks; `lengths` says how many picks each bucket has.
     pub fn sums(&self, picks: &[Pick], lengths: &[usize]) -> Vec<Affine<P>> {
-        let plainly = |bases: &[Affine<P>]| sums_by(&Plain(bases), picks, lengths);
+        let plainly = |bases: &[Affine<P>]| sums_by(&Plain { bases, extra: &[] }, picks, lengths);
         let sums = match self {
             Self::Plain(bases) => plainly(bases),
             #[cfg(target_arch = "x86_64")]
             Self::Avx2(table) => {
-                sums_by(table, picks, lengths).or_else(|| plainly(&table.affine()))
+                sums_by(&table.adder(&[]), picks, lengths).or_else(|| plainly(&table.affine()))
             }
             #[cfg(all(target_arch = "x86_64", feature = "avx512"))]
             Self::Avx512(table) => {
-                sums_by(table, picks, lengths).or_else(|| plainly(&table.affine()))
+                sums_by(&table.adder(&[]), picks, lengths).or_else(|| plainly(&table.affine()))
             }
         };
         sums.unwrap_or_default() // `Plain` works everywhere
@@ -168,55 +177,110 @@ fn sums_by<P: Endomorphism, A: Adder<P>>(
 }
 
 /// The sum of a query's bases, each times the scalar at its place.
-/// Zeros, of which bit-wise gadgets leave many, cost nothing.
+///
+/// Zeros, of which bit-wise gadgets leave many, cost nothing. Bases with equal scalars are added
+/// first, and their sum is multiplied once. Such scalars are the ones of those gadgets, and the
+/// hashes that two paths of a tree share.
 pub fn multi_scalar_product<P: Endomorphism>(query: &Query<P>, scalars: &Scalars) -> Projective<P> {
-    let mut terms = Vec::with_capacity(2 * query.places.len());
-    for (base, place) in query.places.iter().enumerate() {
-        for (half, image) in scalars
-            .0
-            .get(*place as usize)
-            .into_iter()
-            .flatten()
-            .zip([false, true])
-        {
-            if !half.is_zero() {
-                terms.push((Pick::new(base, image), *half));
+    let factors = sort_factors(query, scalars);
+    let mut terms = Vec::with_capacity(2 * factors.len());
+    let (mut picks, mut lengths, mut shared_scalars) = (Vec::new(), Vec::new(), Vec::new());
+    for group in factors.chunk_by(Factor::has_same_scalar) {
+        match group {
+            [] => {}
+            [single] => terms.extend(split_term(single.base as usize, single.scalar)),
+            [first, ..] => {
+                picks.extend(
+                    group
+                        .iter()
+                        .map(|each| Pick::new(each.base as usize, false)),
+                );
+                lengths.push(group.len());
+                shared_scalars.push(first.scalar);
             }
         }
     }
-    let window = window_for(terms.iter().map(|(_, half)| half.bits()).sum());
-    query.bases.sum(&terms, window)
+    drop(factors);
+    let mut extra = Vec::with_capacity(shared_scalars.len());
+    for (sum, scalar) in zip(query.bases.sums(&picks, &lengths), shared_scalars) {
+        // opposite bases cancel, and no base may be the identity
+        if !sum.is_zero() {
+            terms.extend(split_term(query.places.len() + extra.len(), scalar));
+            extra.push(sum);
+        }
+    }
+    let windows = choose_windows(terms.iter().map(|(_, half)| half.bits()).sum());
+    query.bases.sum(&extra, &terms, windows)
+}
+
+/// A scalar that is not zero, and the index of its base.
+struct Factor<'a> {
+    /// The scalar's lowest bits, which are compared without following the reference.
+    key: u32,
+    base: u32,
+    scalar: &'a [Half; 2],
+}
+
+impl Factor<'_> {
+    fn has_same_scalar(&self, other: &Self) -> bool {
+        self.key == other.key && self.scalar == other.scalar
+    }
+}
+
+/// The factors of a sum, sorted so that equal scalars are neighbours. Another scalar with the same
+/// key may come between them, which only costs time.
+fn sort_factors<'a, P: Endomorphism>(query: &Query<P>, scalars: &'a Scalars) -> Vec<Factor<'a>> {
+    let mut factors = Vec::with_capacity(query.places.len());
+    for (place, base) in zip(&query.places, 0..) {
+        if let Some(scalar @ [first, second]) = scalars.0.get(*place as usize)
+            && !(first.is_zero() && second.is_zero())
+        {
+            let key = first.value() as u32;
+            factors.push(Factor { key, base, scalar });
+        }
+    }
+    factors.sort_unstable_by_key(|factor| factor.key);
+    factors
+}
+
+/// A base times a scalar, as terms of the base and of its image.
+fn split_term(base: usize, scalar: &[Half; 2]) -> impl Iterator<Item = (Pick, Half)> {
+    let picks = [false, true].map(|image| Pick::new(base, image));
+    zip(picks, *scalar).filter(|(_, half)| !half.is_zero())
 }
 
 /// None where the adder cannot work on this thread.
 fn sum_by<P: Endomorphism>(
     adder: &impl Adder<P>,
     terms: &[(Pick, Half)],
-    window: usize,
+    windows: Windows,
 ) -> Option<Projective<P>> {
-    let ready = |(pick, half): &(Pick, Half)| (*pick, Shifted::new(half, window));
-    let terms: Vec<(Pick, Shifted)> = terms.iter().map(ready).collect();
-    let windows = BITS.div_ceil(window);
+    let prepare = |(pick, half): &(Pick, Half)| (*pick, windows.digits(*half));
+    let terms: Vec<(Pick, Digits)> = terms.iter().map(prepare).collect();
+    let windows: Vec<Window> = (0..windows.count()).map(|i| windows.at(i)).collect();
     // small windows go together: an inversion serves all of their pairs
-    let together = (DIGITS_PER_TASK / terms.len().max(1)).clamp(1, windows);
-    let sums: Vec<Vec<Projective<P>>> = (0..windows.div_ceil(together))
-        .into_par_iter()
-        .map(|task| {
-            let first = task * together;
-            window_sums(adder, &terms, window, first..windows.min(first + together))
-        })
+    let together = (DIGITS_PER_TASK / terms.len().max(1)).max(1);
+    let sums: Vec<Vec<Projective<P>>> = windows
+        .par_chunks(together)
+        .map(|windows| window_sums(adder, &terms, windows))
         .collect::<Option<_>>()?;
-    let sums = sums.iter().flatten().rev();
-    Some(sums.fold(Projective::ZERO, |total, sum| shifted(total, window) + sum))
+    let add = |total, (window, sum): (&Window, _)| shifted(total, window.width) + sum;
+    let highest_first = zip(&windows, sums.concat()).rev();
+    Some(highest_first.fold(Projective::ZERO, add))
 }
 
-/// The window that costs least for scalars of so many bits in all.
-fn window_for(bits: usize) -> usize {
-    let cost = |c: &usize| {
-        let (buckets, lines) = (1 << (c - 1), 2 << (c / 2));
-        bits.div_ceil(*c) * PAIRED + BITS.div_ceil(*c) * (BUCKET * buckets + LINE * lines)
+/// The windows that cost least for scalars of so many bits in all.
+fn choose_windows(bits: usize) -> Windows {
+    let cost = |count: &usize| {
+        let windows = Windows::evenly(*count);
+        let of_buckets = |index| {
+            let width = windows.at(index).width;
+            BUCKET * (1 << (width - 1)) + LINE * (2 << (width / 2))
+        };
+        bits.div_ceil(BITS) * count * PAIRED + (0..*count).map(of_buckets).sum::<usize>()
     };
-    WINDOWS.min_by_key(cost).unwrap_or(*WINDOWS.start())
+    let count = WINDOW_COUNTS.min_by_key(cost);
+    Windows::evenly(count.unwrap_or(*WINDOW_COUNTS.end()))
 }
 
 #[cfg(test)]
@@ -235,7 +299,7 @@ mod tests {
     const SIZES: [usize; 14] = [0, 1, 2, 3, 31, 32, 33, 63, 64, 65, 127, 255, 257, 1_000];
 
     fn query<P: Endomorphism>(bases: &[Affine<P>]) -> Query<P> {
-        let mut query = Query::with_capacity(bases.len());
+        let mut query = Query::new(0, bases.len());
         for part in bases.chunks(100) {
             query.extend(part.to_vec());
         }
@@ -393,16 +457,18 @@ mod tests {
             let pick = |_| Pick::new(first + stream.gen_range(0..2), false).signed(stream.r#gen());
             picks.extend((0..*length).map(pick));
         }
-        let plain = sums_by(&Plain(&bases), &picks, &lengths).unwrap();
+        let (bases, extra) = (bases.as_slice(), &[]);
+        let plain = sums_by(&Plain { bases, extra }, &picks, &lengths).unwrap();
         assert!(plain.iter().filter(|sum| sum.is_zero()).count() > 60);
-        assert_eq!(sums_by(&table, &picks, &lengths), Some(plain));
+        assert_eq!(sums_by(&table.adder(extra), &picks, &lengths), Some(plain));
     }
 
     #[test]
     fn every_window_gives_the_same_sum() {
         let mut stream = stream();
         let bases = points::<g1::Config>(300, &mut stream);
-        for window in WINDOWS {
+        for windows in WINDOW_COUNTS.map(Windows::evenly) {
+            let window = windows.at(0).width;
             // digits at both ends, in the first window and in the second
             let end = 1u64 << (window - 1);
             let edges = [
@@ -430,10 +496,34 @@ mod tests {
                 })
                 .collect();
             let theirs = Projective::msm_unchecked(&bases, &scalars);
-            for bases in [Bases::new(&bases), Bases::Plain(bases.clone())] {
-                assert_eq!(bases.sum(&terms, window), theirs, "{window}");
+            let (bases, extra) = bases.split_at(200);
+            for bases in [Bases::new(bases), Bases::Plain(bases.to_vec())] {
+                assert_eq!(bases.sum(extra, &terms, windows), theirs, "{window}");
             }
         }
+    }
+
+    #[test]
+    fn equal_scalars_are_told_from_those_with_the_same_lowest_bits() {
+        fn check<P: Endomorphism>()
+        where
+            Projective<P>: VariableBaseMSM<MulBase = Affine<P>, ScalarField = Fr>,
+        {
+            let mut stream = stream();
+            let mut few = [7, 7 + (1 << 32), 7 + (1 << 100), 1u128 << 32]
+                .map(Fr::from)
+                .to_vec();
+            few.extend((0..60).map(|_| Fr::rand(&mut stream)));
+            let mut bases = points::<P>(200, &mut stream);
+            let draw = |index| few[stream.gen_range(0..if index < 50 { 4 } else { few.len() })];
+            let mut scalars: Vec<Fr> = (0..200).map(draw).collect();
+            // one group cancels, so the sums of the later groups move up
+            bases.extend([bases[0], -bases[0]]);
+            scalars.extend([Fr::from(3u64); 2]);
+            agrees(&bases, &scalars);
+        }
+        check::<g1::Config>();
+        check::<g2::Config>();
     }
 
     #[test]
@@ -442,8 +532,10 @@ mod tests {
         let bases = points::<g1::Config>(40, &mut stream);
         let random: Vec<Fr> = (0..50).map(|_| Fr::rand(&mut stream)).collect();
         let (first, second) = random.split_at(30);
-        let scalars = Scalars::new(first).rest_then(10, Scalars::new(second));
-        let ours = multi_scalar_product(&query(&bases), &scalars);
+        let scalars = Scalars::new(first).followed_by(Scalars::new(second));
+        let mut query = Query::new(10, bases.len());
+        query.extend(bases.clone());
+        let ours = multi_scalar_product(&query, &scalars);
         assert_eq!(ours, Projective::msm_unchecked(&bases, &random[10..]));
     }
 }

@@ -10,13 +10,14 @@ use ark_ec::short_weierstrass::{Affine, Projective};
 use rayon::prelude::*;
 
 use super::buckets::{Pick, shifted};
+use super::digits::Windows;
 use super::msm::Bases;
-use super::scalars::{BITS, Endomorphism, Shifted, halves};
+use super::scalars::{Endomorphism, halves};
 
 /// Bits of a digit.
 const WINDOW: usize = 8;
 /// Windows of half a scalar.
-const WINDOWS: usize = BITS.div_ceil(WINDOW);
+const WINDOWS: Windows = Windows::of_width(WINDOW);
 /// The largest digit. The table has no negative digits.
 const LARGEST: usize = 1 << (WINDOW - 1);
 /// Multiples that one task of the thread pool computes.
@@ -28,9 +29,9 @@ pub struct Multiples<P: Endomorphism>(Bases<P>);
 impl<P: Endomorphism> Multiples<P> {
     /// The table of a point, which must not be the identity.
     pub fn new(point: &Affine<P>) -> Self {
-        let mut table = Vec::with_capacity(WINDOWS * LARGEST);
+        let mut table = Vec::with_capacity(WINDOWS.count() * LARGEST);
         let mut once = Projective::from(*point);
-        for _ in 0..WINDOWS {
+        for _ in 0..WINDOWS.count() {
             let multiples = std::iter::successors(Some(once), |sum| Some(*sum + once));
             table.extend(multiples.take(LARGEST));
             once = shifted(once, WINDOW);
@@ -45,14 +46,14 @@ impl<P: Endomorphism> Multiples<P> {
     }
 
     fn some(&self, scalars: &[Fr]) -> Vec<Affine<P>> {
-        let mut picks = Vec::with_capacity(scalars.len() * 2 * WINDOWS);
+        let mut picks = Vec::with_capacity(scalars.len() * 2 * WINDOWS.count());
         let mut lengths = Vec::with_capacity(scalars.len());
         for scalar in scalars {
             let before = picks.len();
             for (half, image) in halves(scalar).iter().zip([false, true]) {
-                let half = Shifted::new(half, WINDOW);
-                for window in 0..WINDOWS {
-                    let digit = half.digit(WINDOW, window);
+                let digits = WINDOWS.digits(*half);
+                for window in 0..WINDOWS.count() {
+                    let digit = digits.get(WINDOWS.at(window));
                     if digit != 0 {
                         let place = window * LARGEST + digit.unsigned_abs() as usize - 1;
                         picks.push(Pick::new(place, image).signed(digit < 0));

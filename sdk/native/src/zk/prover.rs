@@ -9,9 +9,10 @@ use rayon::join;
 use super::blinding::{Purpose, Seed, draw_blinding};
 use super::msm::{Scalars, multi_scalar_product};
 use super::points::CheckedProof;
-use super::proving_key::Bases;
+use super::proving_key::{self, Bases, Form};
 use super::quotient;
 use super::r1cs::{Products, R1cs};
+use super::row_quotient;
 use super::verifier::check;
 use crate::edge::{Fault, Outcome};
 
@@ -19,20 +20,30 @@ use crate::edge::{Fault, Outcome};
 pub struct Prover {
     system: R1cs,
     bases: Bases,
-    /// The circuit's rows and one for each public wire, rounded up to a power of two.
-    rows: usize,
+    quotient: Quotient,
+}
+
+/// How a prover computes the scalars of its key's H.
+enum Quotient {
+    /// As coefficients.
+    Powers,
+    /// Over the rows in use, for which it keeps the rows' constants in A and B.
+    Rows([Vec<Fr>; 2]),
 }
 
 impl Prover {
     /// Reads a circuit and its key, which must fit it.
     pub fn new(r1cs: &[u8], pk: &[u8]) -> Outcome<Self> {
         let system = R1cs::parse(r1cs)?;
-        let rows = (system.constraints + system.instance()).next_power_of_two();
-        let bases = Bases::parse(pk, &system, rows)?;
+        let (bases, form) = proving_key::parse(pk, &system)?;
+        let quotient = match form {
+            Form::Powers => Quotient::Powers,
+            Form::Rows => Quotient::Rows(system.constants()),
+        };
         Ok(Self {
             system,
             bases,
-            rows,
+            quotient,
         })
     }
 
@@ -46,7 +57,7 @@ impl Prover {
     /// The proof is verified before it is handed out: a key that was damaged or made for another
     /// circuit shows here, not at an operator.
     pub fn prove(&self, wires: &[Fr], seed: Option<Seed>) -> Outcome<(Proof<Bn254>, Vec<Fr>)> {
-        let products = self.system.products(wires, self.rows)?;
+        let products = self.system.products(wires, self.system.rows_in_use())?;
         if let Some(row) = products.first_failing() {
             return Err(Fault::Unsatisfied(row));
         }
@@ -55,11 +66,19 @@ impl Prover {
             .ok_or_else(|| Fault::input("proving key: does not belong to the circuit"))
     }
 
-    /// Coefficients of (A B - C) / Z, where the rows x_i * 0 = 0 follow the circuit's own.
+    /// The scalars of H for (A B - C) / Z, where the rows x_i * 0 = 0 follow the circuit's own.
     fn quotient(&self, products: Products, public: &[Fr]) -> Option<Vec<Fr>> {
-        let Products { mut a, b, c } = products;
+        let Products { mut a, mut b, c } = products;
         a.extend_from_slice(public);
-        quotient::coefficients([a, b, c], self.rows, Fr::GENERATOR)
+        b.resize(a.len(), Fr::zero());
+        let rows = self.system.domain_size();
+        match &self.quotient {
+            Quotient::Powers => quotient::coefficients([a, b, c], rows, Fr::GENERATOR),
+            Quotient::Rows(constants) => {
+                drop(c); // the key holds its part, so free its memory before the transforms
+                row_quotient::scalars([a, b], constants, rows)
+            }
+        }
     }
 }
 
@@ -97,7 +116,6 @@ pub fn assemble(
     let (public, _) = wires
         .split_at_checked(key.vk.vk.gamma_abc_g1.len())
         .ok_or_else(|| Fault::input("witness: no wires"))?;
-    let instance = public.len();
     let scalars = Scalars::new(wires);
     let ((b, l_h), a) = join(
         || {
@@ -105,7 +123,7 @@ pub fn assemble(
                 || multi_scalar_product(&key.b_g2, &scalars),
                 || {
                     let h = Scalars::new(&h(public)?);
-                    let scalars = scalars.rest_then(instance, h);
+                    let scalars = scalars.followed_by(h);
                     Some(multi_scalar_product(&key.l_h, &scalars))
                 },
             )

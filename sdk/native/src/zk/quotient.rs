@@ -4,7 +4,7 @@
 //! power of two. A B has twice their degree, so it is computed on a coset g w^j of the rows w^j.
 
 use ark_bn254::Fr;
-use ark_ff::Field;
+use ark_ff::{AdditiveGroup, Field};
 use ark_poly::{EvaluationDomain, Radix2EvaluationDomain};
 use rayon::join;
 
@@ -29,6 +29,32 @@ pub fn coefficients(sides: [Vec<Fr>; 3], rows: usize, g: Fr) -> Option<Vec<Fr>> 
         return Some(all);
     }
     plain_coefficients(sides, rows, g)
+}
+
+/// The values of x A' and x B', each on as many rows as its list has. None as for `values`.
+pub fn derivatives(sides: [&[Fr]; 2], rows: usize) -> Option<[Vec<Fr>; 2]> {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(derivatives) = simd_quotient::derivatives(sides, rows) {
+        return Some(derivatives);
+    }
+    plain_derivatives(sides, rows)
+}
+
+/// `derivatives` by arkworks' FFTs.
+pub fn plain_derivatives([a, b]: [&[Fr]; 2], rows: usize) -> Option<[Vec<Fr>; 2]> {
+    let domain = Domain::new(rows)?;
+    let differentiate = |values: &[Fr]| {
+        let mut numbers = domain.ifft(values);
+        let mut exponent = Fr::ZERO;
+        for coefficient in &mut numbers {
+            *coefficient *= exponent;
+            exponent += Fr::ONE;
+        }
+        domain.fft_in_place(&mut numbers);
+        numbers.truncate(values.len());
+        numbers
+    };
+    Some(join(|| differentiate(a), || differentiate(b)).into())
 }
 
 /// `values` by arkworks' FFTs.

@@ -87,6 +87,13 @@ impl Matrix {
     pub fn numbers(&self) -> &[usize] {
         &self.0
     }
+
+    /// The value of each row, from those of all combinations, in a list with at least this capacity.
+    fn spread(&self, values: &[Fr], capacity: usize) -> Vec<Fr> {
+        let mut rows = Vec::with_capacity(capacity.max(self.0.len()));
+        rows.extend(self.0.iter().filter_map(|number| values.get(*number)));
+        rows
+    }
 }
 
 /// A constraint system: for each row, (A w) (B w) = C w.
@@ -214,6 +221,30 @@ impl R1cs {
         numbers.map(|number| self.combinations.terms(*number))
     }
 
+    /// The coefficient of the constant wire in each row of A and of B.
+    pub fn constants(&self) -> [Vec<Fr>; 2] {
+        let constant = |terms: &[(u32, Fr)]| {
+            let of_constant = terms.iter().filter(|(wire, _)| *wire == 0);
+            of_constant.map(|(_, coefficient)| coefficient).sum()
+        };
+        let all: Vec<Fr> = self.combinations().map(constant).collect();
+        [&self.a, &self.b].map(|matrix| matrix.spread(&all, 0))
+    }
+
+    /// For each of the first `count` wires, its coefficients in a matrix times their rows' weights.
+    pub fn column_sums(&self, matrix: &Matrix, weights: &[Fr], count: usize) -> Vec<Fr> {
+        let mut sums = vec![Fr::ZERO; count];
+        let rows = self.rows(matrix).zip(weights);
+        for (row, weight) in rows.filter(|(_, weight)| **weight != Fr::ZERO) {
+            for (wire, coefficient) in row {
+                if let Some(sum) = sums.get_mut(*wire as usize) {
+                    *sum += *weight * coefficient;
+                }
+            }
+        }
+        sums
+    }
+
     /// The terms of all linear combinations. Several rows may share one.
     pub fn combinations(&self) -> impl Iterator<Item = &[(u32, Fr)]> {
         (0..self.combinations.ends.len()).map(|number| self.combinations.terms(number))
@@ -229,6 +260,17 @@ impl R1cs {
         1 + self.publics()
     }
 
+    /// The circuit's rows, and the rows x_i * 0 = 0 that follow them: one for each wire of the
+    /// instance. Without those, a key would not bind a public input that no row uses.
+    pub fn rows_in_use(&self) -> usize {
+        self.constraints + self.instance()
+    }
+
+    /// The rows in use, padded to a power of two.
+    pub fn domain_size(&self) -> usize {
+        self.rows_in_use().next_power_of_two()
+    }
+
     /// Computes both sides of every row; `room` is how many elements each list has space for.
     pub fn products(&self, wires: &[Fr], room: usize) -> Outcome<Products> {
         wires_fit(wires, self.wires)?;
@@ -237,15 +279,10 @@ impl R1cs {
             .with_min_len(PER_TASK)
             .map(|number| self.combinations.value(number, wires))
             .collect();
-        let column = |matrix: &Matrix| {
-            let mut values = Vec::with_capacity(room.max(self.constraints));
-            values.extend(matrix.0.iter().filter_map(|number| all.get(*number)));
-            values
-        };
         Ok(Products {
-            a: column(&self.a),
-            b: column(&self.b),
-            c: column(&self.c),
+            a: self.a.spread(&all, room),
+            b: self.b.spread(&all, room),
+            c: self.c.spread(&all, room),
         })
     }
 }
@@ -280,6 +317,13 @@ pub mod tests {
 
     /// The bytes of a system without labels. `shape` is (wires, outputs, inputs, private inputs).
     pub fn file(shape: [u32; 4], rows: &[Row<'_>]) -> Vec<u8> {
+        let term = |(wire, coefficient): &(u32, u64)| (*wire, Fr::from(*coefficient));
+        let row = |row: &Row<'_>| row.map(|terms| terms.iter().map(term).collect());
+        file_over_field(shape, &rows.iter().map(row).collect::<Vec<_>>())
+    }
+
+    /// As `file`, with any coefficients.
+    pub fn file_over_field(shape: [u32; 4], rows: &[[Vec<(u32, Fr)>; 3]]) -> Vec<u8> {
         let mut header = (field::SIZE as u32).to_le_bytes().to_vec();
         header.extend(field::modulus_le());
         shape.iter().for_each(|x| header.extend(x.to_le_bytes()));
@@ -288,9 +332,9 @@ pub mod tests {
         let mut body = Vec::new();
         for combination in rows.iter().flatten() {
             body.extend((combination.len() as u32).to_le_bytes());
-            for (wire, coefficient) in *combination {
+            for (wire, coefficient) in combination {
                 body.extend(wire.to_le_bytes());
-                field::write_le(&Fr::from(*coefficient), &mut body);
+                field::write_le(coefficient, &mut body);
             }
         }
         let labels: Vec<u8> = (0..u64::from(shape[0]))

@@ -1,32 +1,25 @@
-//! Scalars cut in two for the curves' endomorphism, and their signed digits.
+//! Scalars cut in two for the curves' endomorphism.
 //!
 //! Multiplying x by a cube root of one takes a point to its multiple by lambda (Gallant, Lambert
 //! and Vanstone, CRYPTO 2001), in G1 and in G2 alike. So k P = k1 P + k2 (lambda P) with k1 and k2
 //! of half as many bits: twice the points, half the windows, and half as much work on buckets.
 
-use std::ops::RangeInclusive;
+use std::num::Wrapping;
 
 use ark_bn254::{Fr, g1, g2};
 use ark_ec::scalar_mul::glv::GLVConfig;
 use ark_ec::short_weierstrass::{Affine, SWCurveConfig};
-use ark_ff::{BigInt, BigInteger, BigInteger256, MontFp, PrimeField, Zero};
+use ark_ff::{BigInt, BigInteger, BigInteger256, PrimeField, Zero};
 
 #[cfg(not(target_arch = "x86_64"))]
 use super::inverse::Invertible as Coordinate;
 #[cfg(target_arch = "x86_64")]
 use super::simd_field::Vectorized as Coordinate;
 
-/// The halves are below 2^127, so with digits from -2^(c-1) to 2^(c-1) - 1 this many bits hold
-/// them.
-pub const BITS: usize = 129;
-/// How many bits a digit may have.
-pub const WINDOWS: RangeInclusive<usize> = 3..=15;
-
-/// The eigenvalue that arkworks has for G2. Its square is arkworks' eigenvalue for G1.
-const LAMBDA: Fr = MontFp!("4407920970296243842393367215006156084916469457145843978461");
 /// (LONG, SHORT) and (-SHORT, OTHER) are short vectors (x, y) with x + lambda y = 0.
-const SHORT: Fr = MontFp!("9931322734385697763");
-const OTHER: Fr = MontFp!("147946756881789319000765030803803410728");
+const SHORT: Wrapping<u128> = Wrapping(9931322734385697763);
+const OTHER: Wrapping<u128> = Wrapping(147946756881789319000765030803803410728);
+const LONG: Wrapping<u128> = Wrapping(OTHER.0 + SHORT.0);
 /// OTHER and SHORT times 2^256 / r, rounded down.
 const OTHER_BY_R: BigInteger256 = BigInt!("782660544089080853078787955015628534157");
 const SHORT_BY_R: BigInteger256 = BigInt!("52538187511802934231");
@@ -52,115 +45,67 @@ impl Endomorphism for g2::Config {
     }
 }
 
-/// Half of a scalar: a number below 2^127 and its sign.
-#[derive(Clone, Copy, Default)]
-pub struct Half {
-    magnitude: u128,
-    negative: bool,
-}
+/// Half of a scalar: an integer whose magnitude is below 1.25 times 2^126.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct Half(i128);
 
 impl Half {
-    /// The half for a field element within 2^127 of zero.
-    fn of(element: Fr) -> Self {
-        let low = |bits: BigInteger256| {
-            let [first, second, ..] = bits.0;
-            u128::from(first) | (u128::from(second) << 64)
-        };
-        let (up, down) = (element.into_bigint(), (-element).into_bigint());
-        if up <= down {
-            Self {
-                magnitude: low(up),
-                negative: false,
-            }
-        } else {
-            Self {
-                magnitude: low(down),
-                negative: true,
-            }
-        }
+    /// The integer.
+    pub fn value(self) -> i128 {
+        self.0
     }
 
-    /// Whether the number is zero.
-    pub fn is_zero(&self) -> bool {
-        self.magnitude == 0
+    /// Whether the integer is zero.
+    pub fn is_zero(self) -> bool {
+        self.0 == 0
     }
 
-    /// How many bits the number has.
-    pub fn bits(&self) -> usize {
-        (u128::BITS - self.magnitude.leading_zeros()) as usize
+    /// How many bits its magnitude has.
+    pub fn bits(self) -> usize {
+        (u128::BITS - self.0.unsigned_abs().leading_zeros()) as usize
     }
 }
 
 /// k1 and k2 with k = k1 + lambda k2; a scalar below 2^64 is its own k1.
 ///
-/// Of the lattice's points near (k, 0) any will do: rounding down costs a bit at most.
+/// (k1, k2) is (k, 0) less a nearby point of the lattice. That point's two coefficients are rounded
+/// quotients, which are off by less than 1/2 + r / 2^256 < 0.7. So both halves are below
+/// 0.7 (LONG + SHORT), and arithmetic modulo 2^128 gives them exactly.
 pub fn halves(scalar: &Fr) -> [Half; 2] {
     if scalar.is_zero() {
         return [Half::default(); 2];
     }
-    let bits = scalar.into_bigint();
-    if let [small, 0, 0, 0] = bits.0 {
-        let (magnitude, negative) = (u128::from(small), false);
-        let first = Half {
-            magnitude,
-            negative,
-        };
-        return [first, Half::default()];
+    let number = scalar.into_bigint();
+    if let [small, 0, 0, 0] = number.0 {
+        return [Half(small.into()), Half::default()];
     }
-    let rounded = |by_r: &BigInteger256| Fr::from_bigint(bits.mul_high(by_r)).unwrap_or_default();
-    let (long, short) = (rounded(&OTHER_BY_R), rounded(&SHORT_BY_R));
+    let [long, short] = [OTHER_BY_R, SHORT_BY_R].map(|by_r| {
+        let (fraction, integer) = number.mul(&by_r);
+        low_bits(integer) + Wrapping(fraction.get_bit(255).into())
+    });
+    let first = low_bits(number) - long * LONG - short * SHORT;
     let second = short * OTHER - long * SHORT;
-    let first = *scalar - LAMBDA * second;
-    [Half::of(first), Half::of(second)]
+    [first, second].map(|half| Half(half.0.cast_signed()))
 }
 
-/// A half ready to be read digit by digit.
-#[derive(Clone, Copy)]
-pub struct Shifted {
-    limbs: [u64; 3],
-    negative: bool,
-}
-
-impl Shifted {
-    /// The half plus 2^(c-1) in every window, so that a digit is its window's bits less 2^(c-1) and
-    /// no carry runs from one window to the next.
-    pub fn new(half: &Half, window: usize) -> Self {
-        let mut limbs = [half.magnitude as u64, (half.magnitude >> 64) as u64, 0];
-        for index in 0..BITS.div_ceil(window) {
-            let place = (index + 1) * window - 1;
-            let mut carry = 1u64 << (place % 64);
-            for limb in limbs.iter_mut().skip(place / 64) {
-                let (added, over) = limb.overflowing_add(carry);
-                *limb = added;
-                carry = u64::from(over);
-            }
-        }
-        Self {
-            limbs,
-            negative: half.negative,
-        }
-    }
-
-    /// The digit of this window, from -2^(c-1) to 2^(c-1).
-    pub fn digit(&self, window: usize, index: usize) -> i32 {
-        let place = index * window;
-        let at = |limb: usize| self.limbs.get(limb).copied().unwrap_or(0);
-        let low = at(place / 64) >> (place % 64);
-        // two shifts, as one by 64 would be none
-        let high = (at(place / 64 + 1) << 1) << (63 - place % 64);
-        let bits = (low | high) & ((1 << window) - 1);
-        let digit = bits as i32 - (1 << (window - 1));
-        if self.negative { -digit } else { digit }
-    }
+/// The number modulo 2^128.
+fn low_bits(BigInt([first, second, ..]): BigInteger256) -> Wrapping<u128> {
+    Wrapping(u128::from(first) | u128::from(second) << 64)
 }
 
 #[cfg(test)]
 pub mod tests {
     use super::*;
     use ark_ec::{AffineRepr, CurveGroup};
-    use ark_ff::{AdditiveGroup, Field, UniformRand};
+    use ark_ff::{AdditiveGroup, Field, MontFp, UniformRand};
+    use num_bigint::BigUint;
     use rand::SeedableRng;
     use rand_chacha::ChaCha20Rng;
+
+    /// The eigenvalue that arkworks has for G2. Its square is arkworks' eigenvalue for G1.
+    const LAMBDA: Fr = MontFp!("4407920970296243842393367215006156084916469457145843978461");
+    /// The bounds of a half.
+    pub const LONGEST_HALVES: [Half; 2] = [Half(5 << 124), Half(-5 << 124)];
 
     /// Other random numbers in each run. A test that fails prints their seed, and SEED=n plays it
     /// again.
@@ -173,7 +118,8 @@ pub mod tests {
 
     /// Scalars where something may go wrong, then `count` random scalars.
     pub fn scalars(count: usize, stream: &mut ChaCha20Rng) -> Vec<Fr> {
-        let near = [LAMBDA, LAMBDA.double(), SHORT, OTHER, LAMBDA * SHORT];
+        let (short, other) = (Fr::from(SHORT.0), Fr::from(OTHER.0));
+        let near = [LAMBDA, LAMBDA.double(), short, other, LAMBDA * short];
         let powers = (0..254).map(|power| Fr::from(2u64).pow([power]));
         let mut scalars: Vec<Fr> = [Fr::ZERO, Fr::ONE, Fr::from(2u64)].into();
         scalars.extend(near);
@@ -184,46 +130,28 @@ pub mod tests {
         scalars
     }
 
-    /// The half as a field element.
-    pub fn value(half: &Half) -> Fr {
-        let magnitude = Fr::from(half.magnitude);
-        if half.negative { -magnitude } else { magnitude }
-    }
-
     #[test]
     fn halves_make_up_the_scalar_and_are_short() {
+        let limit = LONGEST_HALVES[0].0;
         for scalar in scalars(5_000, &mut stream()) {
-            let [first, second] = halves(&scalar);
-            assert_eq!(value(&first) + LAMBDA * value(&second), scalar);
-            assert!(first.bits() <= 127 && second.bits() <= 127, "{scalar}");
+            let [first, second] = halves(&scalar).map(Half::value);
+            assert_eq!(Fr::from(first) + LAMBDA * Fr::from(second), scalar);
+            assert!(first.abs() < limit && second.abs() < limit, "{scalar}");
         }
-        for small in [1, 2, u64::MAX] {
-            let [first, second] = halves(&Fr::from(small));
-            assert_eq!(first.magnitude, u128::from(small));
-            assert!(second.is_zero());
+        for small in [1, 2, u64::MAX.into()] {
+            assert_eq!(halves(&Fr::from(small)).map(Half::value), [small, 0]);
         }
     }
 
     #[test]
-    fn digits_make_up_the_half_again() {
-        let longest = |negative| Half {
-            magnitude: (1 << 127) - 1,
-            negative,
-        };
-        let mut all = vec![longest(false), longest(true)];
-        all.extend(scalars(50, &mut stream()).iter().flat_map(halves));
-        for window in WINDOWS {
-            for half in &all {
-                let shifted = Shifted::new(half, window);
-                let mut sum = Fr::ZERO;
-                for index in (0..BITS.div_ceil(window)).rev() {
-                    let digit = shifted.digit(window, index);
-                    assert!(digit.unsigned_abs() <= 1 << (window - 1));
-                    sum = sum * Fr::from(1u64 << window) + Fr::from(digit);
-                }
-                assert_eq!(sum, value(half), "{window}");
-            }
-        }
+    fn the_constants_give_the_bound_of_the_halves() {
+        let [long, short, other] = [LONG, SHORT, OTHER].map(|number| BigUint::from(number.0));
+        let r = BigUint::from(Fr::MODULUS);
+        assert_eq!(&long * &other + &short * &short, r);
+        assert_eq!((&other << 256) / &r, OTHER_BY_R.into());
+        assert_eq!((&short << 256) / &r, SHORT_BY_R.into());
+        assert!(r * 5u32 < BigUint::from(1u32) << 256);
+        assert!((LONG + SHORT).0 / 10 * 7 + 7 < LONGEST_HALVES[0].0.cast_unsigned());
     }
 
     #[test]

@@ -2,15 +2,17 @@
 
 use ark_bn254::{Bn254, Fr, G1Affine, G2Affine};
 use ark_ec::{AffineRepr, CurveGroup};
-use ark_ff::{AdditiveGroup, Field, PrimeField, Zero};
-use ark_groth16::{ProvingKey, VerifyingKey};
+use ark_ff::{Field, PrimeField, Zero};
+use ark_groth16::VerifyingKey;
 use ark_poly::{EvaluationDomain, GeneralEvaluationDomain};
 use bitcoin::hashes::{Hash, sha256};
 use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha20Rng;
 
 use super::multiples::Multiples;
-use super::r1cs::{Matrix, R1cs};
+use super::proving_key::RowKey;
+use super::r1cs::R1cs;
+use super::row_quotient::Weights;
 use crate::edge::{Fault, Outcome};
 
 /// Tells these draws from other uses of the same seed.
@@ -71,47 +73,39 @@ pub fn secrets(circuit: Digest, seed: &[u8]) -> Outcome<(Secrets, ChaCha20Rng)> 
 }
 
 /// The values of all wires' polynomials (u, v and w in the paper) at the secret tau.
-struct Wires {
-    domain: GeneralEvaluationDomain<Fr>,
-    tau: Fr,
-    a: Vec<Fr>,
-    b: Vec<Fr>,
-    c: Vec<Fr>,
+pub struct Wires {
+    /// The rows.
+    pub domain: GeneralEvaluationDomain<Fr>,
+    /// The secret point, which is not a row.
+    pub tau: Fr,
+    /// The value of each row's Lagrange polynomial.
+    pub lagrange: Vec<Fr>,
+    /// u of each wire.
+    pub a: Vec<Fr>,
+    /// v of each wire.
+    pub b: Vec<Fr>,
+    /// w of each wire.
+    pub c: Vec<Fr>,
 }
 
 impl Wires {
     /// Draws tau from the stream. Computes the values of the first `count` wires.
     fn new(system: &R1cs, stream: &mut ChaCha20Rng, count: usize) -> Outcome<Self> {
-        let (instance, constraints) = (system.instance(), system.constraints);
-        let domain = GeneralEvaluationDomain::<Fr>::new(constraints + instance)
+        let domain = GeneralEvaluationDomain::<Fr>::new(system.rows_in_use())
             .ok_or_else(|| Fault::input("setup: too many constraints"))?;
         let tau = domain.sample_element_outside_domain(stream);
-        let at_tau = domain.evaluate_all_lagrange_coefficients(tau);
-        let sums = |matrix: &Matrix| {
-            let mut sums = vec![Fr::ZERO; count];
-            for (row, value) in system.rows(matrix).zip(&at_tau) {
-                for (wire, coefficient) in row {
-                    if let Some(sum) = sums.get_mut(*wire as usize) {
-                        *sum += *value * coefficient;
-                    }
-                }
-            }
-            sums
-        };
-        let mut a = sums(&system.a);
-        // The rows x_i * 0 = 0 follow the circuit's own, one for each public wire and one for the
-        // constant. Without them a key would not bind a public input that no row uses.
-        for (sum, value) in a
-            .iter_mut()
-            .zip(at_tau.iter().skip(constraints))
-            .take(instance)
-        {
+        let lagrange = domain.evaluate_all_lagrange_coefficients(tau);
+        let [mut a, b, c] = [&system.a, &system.b, &system.c]
+            .map(|matrix| system.column_sums(matrix, &lagrange, count));
+        // the rows x_i * 0 = 0 follow the circuit's own
+        let added_rows = lagrange.iter().skip(system.constraints);
+        for (sum, value) in a.iter_mut().zip(added_rows).take(system.instance()) {
             *sum += value;
         }
-        let (b, c) = (sums(&system.b), sums(&system.c));
         Ok(Self {
             domain,
             tau,
+            lagrange,
             a,
             b,
             c,
@@ -127,28 +121,31 @@ impl Wires {
 }
 
 /// Makes the keys of a circuit.
-pub fn keys(raw: &[u8], seed: &[u8], known: Option<Digest>) -> Outcome<ProvingKey<Bn254>> {
+pub fn keys(raw: &[u8], seed: &[u8], known: Option<Digest>) -> Outcome<RowKey> {
     let system = R1cs::parse(raw)?;
     let (drawn, mut stream) = secrets(digest(raw, known), seed)?;
     let wires = Wires::new(&system, &mut stream, system.wires)?;
     let joined = wires.joined(&drawn);
-    let hidden = joined.get(system.instance()..).unwrap_or_default();
+    let Weights {
+        wires: mut l,
+        rows: mut h,
+    } = Weights::new(&system, &wires);
+    // for the other wires, the verifying key has this part
+    for (sum, value) in l.iter_mut().zip(&joined).skip(system.instance()) {
+        *sum += value;
+    }
     let by_delta = inverse(drawn.delta)?;
-    let hidden: Vec<Fr> = hidden.iter().map(|value| by_delta * value).collect();
-    let first = wires.domain.evaluate_vanishing_polynomial(wires.tau) * by_delta;
-    let powers = std::iter::successors(Some(first), |power| Some(wires.tau * power));
-    let powers: Vec<Fr> = powers.take(wires.domain.size() - 1).collect();
+    for value in l.iter_mut().chain(&mut h) {
+        *value *= by_delta;
+    }
     let one = Multiples::new(&G1Affine::generator());
     let two = Multiples::new(&G2Affine::generator());
-    Ok(ProvingKey {
+    Ok(RowKey {
         vk: shown(&system, &drawn, &joined)?,
-        beta_g1: (G1Affine::generator() * drawn.beta).into_affine(),
-        delta_g1: (G1Affine::generator() * drawn.delta).into_affine(),
-        a_query: one.by(&wires.a),
-        b_g1_query: one.by(&wires.b),
-        b_g2_query: two.by(&wires.b),
-        h_query: one.by(&powers),
-        l_query: one.by(&hidden),
+        a: one.by(&wires.a),
+        b_g2: two.by(&wires.b),
+        h: one.by(&h),
+        l: one.by(&l),
     })
 }
 
@@ -188,76 +185,7 @@ fn inverse(secret: Fr) -> Outcome<Fr> {
 mod tests {
     use super::*;
     use crate::zk::points::serialize;
-    use crate::zk::proving_key;
     use crate::zk::r1cs::tests::{Row, file, multiplier};
-    use ark_bn254::{G1Projective, G2Projective};
-    use ark_ec::PrimeGroup;
-    use ark_groth16::Groth16;
-    use ark_relations::gr1cs::{
-        ConstraintSynthesizer, ConstraintSystemRef, LinearCombination, SynthesisError, Variable,
-    };
-    use ark_relations::lc;
-
-    /// Passes a parsed system to arkworks: each row once, in order.
-    ///
-    /// arkworks' reduction adds the rows x_i * 0 = 0 by itself, one per public input and one for
-    /// the constant; without them a key would not bind a public input that no row uses.
-    struct Restated<'a>(&'a R1cs);
-
-    impl ConstraintSynthesizer<Fr> for Restated<'_> {
-        fn generate_constraints(self, cs: ConstraintSystemRef<Fr>) -> Result<(), SynthesisError> {
-            let unassigned = || Err(SynthesisError::AssignmentMissing);
-            for _ in 1..self.0.instance() {
-                let _ = cs.new_input_variable(unassigned)?;
-            }
-            for _ in self.0.instance()..self.0.wires {
-                let _ = cs.new_witness_variable(unassigned)?;
-            }
-            let instance = self.0.instance();
-            let combination = |terms: &[(u32, Fr)]| {
-                let variable = |wire: u32| match wire as usize {
-                    0 => Variable::One,
-                    wire if wire < instance => Variable::instance(wire),
-                    wire => Variable::witness(wire - instance),
-                };
-                let terms = terms.iter().map(|(wire, x)| (*x, variable(*wire)));
-                let sum: LinearCombination<Fr> = lc!();
-                terms.fold(sum, |mut sum, term| {
-                    sum.0.push(term);
-                    sum
-                })
-            };
-            let [a, b, c] = [&self.0.a, &self.0.b, &self.0.c].map(|each| self.0.rows(each));
-            for ((a, b), c) in a.zip(b).zip(c) {
-                cs.enforce_r1cs_constraint(
-                    || combination(a),
-                    || combination(b),
-                    || combination(c),
-                )?;
-            }
-            Ok(())
-        }
-    }
-
-    #[test]
-    fn keys_are_those_that_arkworks_makes() {
-        let row: Row<'_> = [&[(2, 1), (0, 5)], &[(3, 7), (1, 2)], &[(1, 1), (2, 3)]];
-        for circuit in [multiplier(), file([4, 1, 0, 2], &[row; 300])] {
-            let system = R1cs::parse(&circuit).unwrap();
-            let (drawn, mut stream) = secrets(digest(&circuit, None), &[5; 32]).unwrap();
-            let theirs = Groth16::<Bn254>::generate_parameters_with_qap(
-                Restated(&system),
-                drawn.alpha,
-                drawn.beta,
-                drawn.gamma,
-                drawn.delta,
-                G1Projective::generator(),
-                G2Projective::generator(),
-                &mut stream,
-            );
-            assert!(keys(&circuit, &[5; 32], None).unwrap() == theirs.unwrap());
-        }
-    }
 
     fn made(threads: usize, seed: u8) -> Vec<u8> {
         let row: Row<'_> = [&[(2, 1), (0, 5)], &[(3, 7)], &[(1, 1), (2, 3)]];
@@ -265,7 +193,7 @@ mod tests {
         let circuit = file([4, 1, 0, 2], &rows);
         let pool = rayon::ThreadPoolBuilder::new().num_threads(threads).build();
         let keys = pool.unwrap().install(|| keys(&circuit, &[seed; 32], None));
-        proving_key::serialize(&keys.unwrap()).unwrap()
+        keys.unwrap().serialize().unwrap()
     }
 
     #[test]

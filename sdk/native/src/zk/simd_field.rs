@@ -29,8 +29,8 @@ use super::simd_modulus::{BASE_FIELD, Modulus};
 pub use super::simd_modulus::{BITS, LIMBS};
 use super::simd_vectors::Instructions;
 
-/// Lanes of the widest vector.
-const MOST_LANES: usize = 8;
+/// Lanes of the widest `Elements`: three vectors of AVX-512.
+pub const MOST_LANES: usize = 3 * 8;
 /// An element's lowest limb is a multiple of 2^-UNIT.
 pub const UNIT: i32 = BITS * LIMBS as i32;
 
@@ -104,6 +104,10 @@ impl<I: Instructions> Kernel<I> {
 
     /// None where the processor lacks the instructions, or this thread rounds in another way.
     pub fn over(field: &Modulus) -> Option<Self> {
+        #[cfg(test)]
+        if I::WIDTH > tests::WIDEST_VECTOR.get() {
+            return None;
+        }
         let simd = I::detect().filter(|_| rounds_to_nearest())?;
         // hidden from the compiler, which would make each vector anew wherever it is used
         let vector = |value: f64| black_box(I::vector(|_| value));
@@ -496,6 +500,12 @@ pub trait Elements<I: Instructions>: Copy {
     fn times(&self, other: &Self, k: &Kernel<I>, to: &mut Self);
     /// Puts the product with itself in place of `to`.
     fn square(&self, k: &Kernel<I>, to: &mut Self);
+    /// Puts the product with elements of the base field in place of `to`.
+    fn times_base(&self, other: &Base<I>, k: &Kernel<I>, to: &mut Self);
+    /// Expands the fraction `self / denominator` so that its denominator is in the base field, where
+    /// inverses are cheaper. Puts the new denominator in place of `to`; it is zero only if the old
+    /// one is.
+    fn expand(&mut self, denominator: &Self, k: &Kernel<I>, to: &mut Base<I>);
     /// The sum, which must not be a factor of a product.
     fn plus(&self, other: &Self, k: &Kernel<I>) -> Self;
     /// The difference, which may be a factor of a product if both elements are reduced.
@@ -610,6 +620,16 @@ impl<I: Instructions> Elements<I> for Base<I> {
     }
 
     #[inline(always)]
+    fn times_base(&self, other: &Self, k: &Kernel<I>, to: &mut Self) {
+        self.times(other, k, to);
+    }
+
+    #[inline(always)]
+    fn expand(&mut self, denominator: &Self, _: &Kernel<I>, to: &mut Self) {
+        *to = *denominator;
+    }
+
+    #[inline(always)]
     fn plus(&self, other: &Self, k: &Kernel<I>) -> Self {
         Self(sum(k, &self.0, &other.0))
     }
@@ -625,35 +645,13 @@ impl<I: Instructions> Elements<I> for Base<I> {
     }
 }
 
-/// A vector of elements of the extension by i with i^2 = -1: real parts, then imaginary parts.
+/// Three vectors of elements of the extension by i with i^2 = -1: real parts, then imaginary parts.
 #[derive(Clone, Copy)]
-pub struct Extension<I: Instructions>([Packed<1, I>; 2]);
-
-/// Packed side by side, so that their products are worked on together.
-#[inline(always)]
-fn beside<const N: usize, V: Zeroable + Copy>(all: [&[[V; 1]; LIMBS]; N]) -> [[V; N]; LIMBS] {
-    let mut packed = zero();
-    for n in 0..N {
-        for i in 0..LIMBS {
-            packed[i][n] = all[n][i][0];
-        }
-    }
-    packed
-}
-
-/// The n-th of the elements that `beside` packed.
-#[inline(always)]
-fn apart<const N: usize, V: Zeroable + Copy>(all: &[[V; N]; LIMBS], n: usize) -> [[V; 1]; LIMBS] {
-    let mut one = zero();
-    for i in 0..LIMBS {
-        one[i] = [all[i][n]];
-    }
-    one
-}
+pub struct Extension<I: Instructions>([Packed<3, I>; 2]);
 
 impl<I: Instructions> Elements<I> for Extension<I> {
     type Field = Fq2;
-    const LANES: usize = I::WIDTH;
+    const LANES: usize = Base::<I>::LANES;
 
     #[inline(always)]
     fn zero() -> Self {
@@ -702,24 +700,43 @@ impl<I: Instructions> Elements<I> for Extension<I> {
     fn times(&self, other: &Self, k: &Kernel<I>, to: &mut Self) {
         let ([a, b], [c, d]) = (&self.0, &other.0);
         let (ab, cd) = (reduced(k, sum(k, a, b)), reduced(k, sum(k, c, d)));
-        let mut products = zero();
-        multiply::<3, false, I>(k, &beside([a, b, &ab]), &beside([c, d, &cd]), &mut products);
-        let (ac, bd) = (apart(&products, 0), apart(&products, 1));
-        let real = difference(k, &ac, &bd);
-        let other = difference(k, &apart(&products, 2), &sum(k, &ac, &bd));
-        *to = Self([reduced(k, real), reduced(k, other)]);
+        let [mut ac, mut bd] = [zero(); 2];
+        let [real, imaginary] = &mut to.0;
+        multiply::<3, false, I>(k, a, c, &mut ac);
+        multiply::<3, false, I>(k, b, d, &mut bd);
+        multiply::<3, false, I>(k, &ab, &cd, imaginary);
+        *real = reduced(k, difference(k, &ac, &bd));
+        *imaginary = reduced(k, difference(k, imaginary, &sum(k, &ac, &bd)));
     }
 
     /// (a + b) (a - b) and 2 a b.
     #[inline(always)]
     fn square(&self, k: &Kernel<I>, to: &mut Self) {
-        let [a, b] = &self.0;
-        let (sum_of, difference_of) = (sum(k, a, b), difference(k, a, b));
-        let (s, d) = (reduced(k, sum_of), reduced(k, difference_of));
-        let mut products = zero();
-        multiply::<2, false, I>(k, &beside([&s, a]), &beside([&d, b]), &mut products);
-        let half = apart(&products, 1);
-        *to = Self([apart(&products, 0), reduced(k, sum(k, &half, &half))]);
+        let ([a, b], [real, imaginary]) = (&self.0, &mut to.0);
+        let (plus, minus) = (reduced(k, sum(k, a, b)), reduced(k, difference(k, a, b)));
+        multiply::<3, false, I>(k, &plus, &minus, real);
+        multiply::<3, false, I>(k, a, b, imaginary);
+        *imaginary = reduced(k, sum(k, imaginary, imaginary));
+    }
+
+    #[inline(always)]
+    fn times_base(&self, other: &Base<I>, k: &Kernel<I>, to: &mut Self) {
+        for (part, to) in self.0.iter().zip(&mut to.0) {
+            multiply::<3, false, I>(k, part, &other.0, to);
+        }
+    }
+
+    /// Expands by the conjugate: (c + d i) (c - d i) is the norm c^2 + d^2.
+    #[inline(always)]
+    fn expand(&mut self, denominator: &Self, k: &Kernel<I>, to: &mut Base<I>) {
+        let [c, d] = &denominator.0;
+        let [mut cc, mut dd] = [zero(); 2];
+        multiply::<3, true, I>(k, c, c, &mut cc);
+        multiply::<3, true, I>(k, d, d, &mut dd);
+        to.0 = reduced(k, sum(k, &cc, &dd));
+        let conjugate = Self([*c, difference(k, &zero(), d)]);
+        let numerator = *self;
+        numerator.times(&conjugate, k, self);
     }
 
     #[inline(always)]
@@ -756,6 +773,12 @@ pub mod tests {
     use ark_ff::{Field, UniformRand};
     use rand::Rng;
     use rand::seq::SliceRandom;
+    use std::cell::Cell;
+
+    thread_local! {
+        /// This thread gets no kernel with more lanes, as on a processor without those instructions.
+        pub static WIDEST_VECTOR: Cell<usize> = const { Cell::new(usize::MAX) };
+    }
 
     /// Limbs as a factor may have them: often at their ends, where sums are largest. The number is
     /// at most `most_of_p` hundredths of p.
@@ -797,7 +820,7 @@ pub mod tests {
     /// Each operation is that of the plain field, in every lane.
     fn agrees<I: Instructions, E: Elements<I>>(k: &Kernel<I>, draw: impl Fn() -> Stored<E::Field>)
     where
-        E::Field: UniformRand,
+        E::Field: UniformRand + Field<BasePrimeField = Fq>,
     {
         let all: [Vec<Stored<E::Field>>; 2] = from_fn(|_| (0..E::LANES).map(|_| draw()).collect());
         let [x, y] = all.each_ref().map(|ones| E::read(k, |lane| &ones[lane]));
@@ -833,6 +856,21 @@ pub mod tests {
         check("sum", same.minus_reduced(&x.plus(&y, k), k), &|x, y| {
             x - y - x - y
         });
+        // the expanded fraction equals x / y: its numerator times y is x times its denominator
+        let (mut numerator, mut denominator, mut scaled) = (x, Base::zero(), E::zero());
+        numerator.expand(&y, k, &mut denominator);
+        x.times_base(&denominator, k, &mut scaled);
+        let lanes = ones(k, &numerator).into_iter().zip(ones(k, &scaled));
+        for (lane, ((numerator, scaled), denominator)) in
+            lanes.zip(ones(k, &denominator)).enumerate()
+        {
+            let (x, y) = (plain[0][lane], plain[1][lane]);
+            let denominator = Fq::from_stored(&denominator);
+            let expected = x.mul_by_base_prime_field(&denominator);
+            assert_eq!(denominator == Fq::ZERO, y == E::Field::ZERO);
+            assert_eq!(E::Field::from_stored(&scaled), expected);
+            assert_eq!(E::Field::from_stored(&numerator) * y, expected);
+        }
         let signed = x.signed(k, |lane| if lane % 2 == 0 { 1.0 } else { -1.0 });
         for (lane, one) in ones(k, &signed).iter().enumerate() {
             let x = plain[0][lane];
@@ -848,6 +886,7 @@ pub mod tests {
             return;
         };
         let stream = std::cell::RefCell::new(stream());
+        agrees::<I, Extension<I>>(&k, || [Limbs::default(); 2]);
         for _ in 0..3_000 {
             agrees::<I, Base<I>>(&k, || drawn(&mut *stream.borrow_mut(), 104));
             agrees::<I, Base<I>>(&k, || Fq::rand(&mut *stream.borrow_mut()).stored());

@@ -13,6 +13,8 @@
 
 #![allow(clippy::indexing_slicing, clippy::needless_range_loop)] // all lengths follow from n
 
+use std::iter::repeat;
+
 use ark_bn254::Fr;
 use ark_ff::{AdditiveGroup, FftField, Field};
 use pulp::bytemuck::cast_slice_mut;
@@ -60,6 +62,17 @@ pub fn coefficients(sides: [&[Fr]; 3], rows: usize, g: Fr) -> Option<Vec<Fr>> {
     })
 }
 
+/// x A' and x B' at the points w^j, from the values of A and B there. None as for `values`.
+pub fn derivatives(sides: [&[Fr]; 2], rows: usize) -> Option<[Vec<Fr>; 2]> {
+    rayon::scope(|_| {
+        #[cfg(feature = "avx512")]
+        if let Some(fft) = Fft::<pulp::x86::V4>::new(rows) {
+            return fft.derivatives(sides);
+        }
+        Fft::<pulp::x86::V3>::new(rows)?.derivatives(sides)
+    })
+}
+
 /// Transforms of one size.
 struct Fft<I: Instructions> {
     k: Kernel<I>,
@@ -101,7 +114,8 @@ impl<I: Instructions> Fft<I> {
     fn values(&self, [a, b, c]: [&[Fr]; 3], g: Fr) -> Option<Vec<Fr>> {
         let shift = self.shift(g)?;
         let (mut product, c) = join(|| self.product(a, b, &shift), || self.moved(c, &shift));
-        self.subtract(&mut product, c);
+        self.subtract(&mut product, c.iter());
+        drop(c);
         Some(self.unpacked(&product, |group, lane| group * Self::LANES + lane))
     }
 
@@ -130,8 +144,39 @@ impl<I: Instructions> Fft<I> {
                 c
             },
         );
-        self.subtract(&mut product, c);
+        self.subtract(&mut product, c.iter());
+        drop(c);
         Some(self.unpacked(&product, |group, lane| (n - self.exponent(group, lane)) % n))
+    }
+
+    /// x d/dx multiplies the coefficient of x^k by k, as a move to a coset multiplies it by g^k.
+    fn derivatives(&self, [a, b]: [&[Fr]; 2]) -> Option<[Vec<Fr>; 2]> {
+        let by_n = Fr::from(self.rows as u64).inverse()?;
+        let factors = self.exponents_times(by_n);
+        let differentiate = |values: &[Fr]| {
+            let groups = self.moved(values, &factors);
+            let in_use = &groups[..values.len().div_ceil(Self::LANES)];
+            let mut derivative = self.unpacked(in_use, |group, lane| group * Self::LANES + lane);
+            derivative.truncate(values.len());
+            derivative
+        };
+        Some(join(|| differentiate(a), || differentiate(b)).into())
+    }
+
+    /// k times `factor`, where `split` leaves the coefficient of x^k. As in `powers`, each bit of a
+    /// group's index adds to its exponents.
+    fn exponents_times(&self, factor: Fr) -> Vec<Group<I>> {
+        let multiple = |group, lane| factor * Fr::from(self.exponent(group, lane) as u64);
+        let count = self.rows / Self::LANES;
+        let mut groups = Vec::with_capacity(count);
+        groups.push(self.group(|lane| multiple(0, lane)));
+        while groups.len() < count {
+            let known = groups.len();
+            let minus_step = -multiple(known, 0);
+            groups.extend_from_within(..);
+            self.subtract(&mut groups[known..], repeat(&self.group(|_| minus_step)));
+        }
+        groups
     }
 
     /// The values of A B on the coset.
@@ -141,7 +186,8 @@ impl<I: Instructions> Fft<I> {
         a
     }
 
-    /// A polynomial's values on the coset, from those on the rows.
+    /// From a polynomial's values on the rows, those of the polynomial whose coefficients are n
+    /// `shift` times as large. With `Self::shift`, these are its values on the coset.
     fn moved(&self, values: &[Fr], shift: &[Group<I>]) -> Vec<Group<I>> {
         let mut groups = self.packed(values, |row| (self.rows - row) % self.rows);
         self.split(&mut groups);
@@ -298,12 +344,12 @@ impl<I: Instructions> Fft<I> {
         self.scale(groups, |_| &factor);
     }
 
-    fn subtract(&self, groups: &mut [Group<I>], others: Vec<Group<I>>) {
+    fn subtract<'a>(&self, groups: &mut [Group<I>], others: impl Iterator<Item = &'a Group<I>>) {
         let k = &self.k;
         k.simd.run(
             #[inline(always)]
             || {
-                for (group, other) in groups.iter_mut().zip(&others) {
+                for (group, other) in groups.iter_mut().zip(others) {
                     *group = reduced(k, difference(k, group, other));
                 }
             },
@@ -335,7 +381,7 @@ impl<I: Instructions> Fft<I> {
 
     /// The elements, each at the place for its group and lane.
     fn unpacked(&self, groups: &[Group<I>], place: impl Fn(usize, usize) -> usize) -> Vec<Fr> {
-        let mut elements = vec![Fr::ZERO; self.rows];
+        let mut elements = vec![Fr::ZERO; groups.len() * Self::LANES];
         self.k.simd.run(
             #[inline(always)]
             || {
@@ -364,6 +410,10 @@ mod tests {
             return assert!(I::detect().is_none() || rows < (N * I::WIDTH).pow(2));
         };
         let odd = Fr::get_root_of_unity(2 * rows as u64).unwrap();
+        for pair in [[sides[0], sides[1]], [sides[2], sides[0]]] {
+            let plain = quotient::plain_derivatives(pair, rows);
+            assert!(plain.is_some() && fft.derivatives(pair) == plain, "{rows}");
+        }
         let copies = || sides.map(<[Fr]>::to_vec);
         for g in [Fr::GENERATOR, odd] {
             let plain = quotient::plain_values(copies(), rows, g);
@@ -377,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn both_quotients_equal_the_plain_ones() {
+    fn all_transforms_equal_the_plain_ones() {
         let mut stream = stream();
         // also those whose limbs, in the vectors' form, are all at their ends
         let mut edges = scalars(0, &mut stream);

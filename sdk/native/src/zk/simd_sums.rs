@@ -4,7 +4,7 @@
 
 use std::mem::swap;
 
-use ark_bn254::g1;
+use ark_bn254::{Fq, g1};
 use ark_ec::short_weierstrass::{Affine, Projective};
 use ark_ec::{AffineRepr, CurveConfig, CurveGroup};
 use ark_ff::Zero;
@@ -14,7 +14,9 @@ use rayon::prelude::*;
 use super::buckets::{Adder, FEWEST_PAIRS, Pick, pairs};
 use super::inverse::invert;
 use super::scalars::Endomorphism;
-use super::simd_field::{Elements, Kernel, Stored, Vectorized, rounds_to_nearest};
+use super::simd_field::{
+    Base, Elements, Kernel, MOST_LANES, Stored, Vectorized, rounds_to_nearest,
+};
 use super::simd_vectors::Instructions;
 
 /// Pairs of G1 that share an inversion: the intermediate values of more pairs would not fit into a
@@ -35,6 +37,14 @@ type Point<P> = [One<P>; 2];
 #[repr(align(64))]
 struct Row<P: Endomorphism>([One<P>; 3]);
 
+/// Converts points, none of which is the identity.
+fn to_rows<P: Endomorphism>(points: &[Affine<P>]) -> impl IndexedParallelIterator<Item = Row<P>> {
+    let row = |point: &Affine<P>| {
+        Row([point.x, P::image(point).x, point.y].map(|element| element.stored()))
+    };
+    points.par_iter().with_min_len(POINTS_PER_TASK).map(row)
+}
+
 /// Points of a key.
 pub struct Table<P: Endomorphism, I: Instructions> {
     /// Boxed, as its vectors want 32 or 64 bytes of alignment, and Python's objects, which hold provers,
@@ -52,11 +62,13 @@ impl<P: Endomorphism, I: Instructions> Table<P, I> {
 
     /// Appends points, none of which is the identity.
     pub fn extend(&mut self, points: &[Affine<P>]) {
-        let row = |point: &Affine<P>| {
-            Row([point.x, P::image(point).x, point.y].map(|element| element.stored()))
-        };
-        let points = points.par_iter().with_min_len(POINTS_PER_TASK);
-        self.rows.par_extend(points.map(row));
+        self.rows.par_extend(to_rows(points));
+    }
+
+    /// An adder of the table's points and of `extra` ones, none of which is the identity.
+    pub fn adder(&self, extra: &[Affine<P>]) -> TableAdder<'_, P, I> {
+        let extra = to_rows(extra).collect();
+        TableAdder { table: self, extra }
     }
 
     /// The points in arkworks' form.
@@ -108,7 +120,7 @@ impl<P: Endomorphism, I: Instructions> Table<P, I> {
         points: &impl Points<P>,
         first: usize,
         lengths: &mut [usize],
-        work: &mut Work<Many<P, I>>,
+        work: &mut Work<I, Many<P, I>>,
         sums: &mut Vec<Point<P>>,
     ) {
         let total = lengths.iter().map(|length| length.div_ceil(2)).sum();
@@ -119,10 +131,10 @@ impl<P: Endomorphism, I: Instructions> Table<P, I> {
         let (mut from, mut to) = (first, 0);
         for length in lengths.iter_mut() {
             let count = *length / 2;
-            pairs.extend((0..count).map(|pair| Pair {
-                from: (from + 2 * pair) as u32,
-                to: (to + pair) as u32,
-            }));
+            for pair in 0..count {
+                let (from, to) = ((from + 2 * pair) as u32, (to + pair) as u32);
+                pairs.push(Pair { from, to });
+            }
             (from, to) = (from + 2 * count, to + count);
             if *length % 2 == 1 {
                 sums[to] = signed(points, from);
@@ -191,9 +203,10 @@ fn affine<P: Endomorphism>([x, y]: &Point<P>) -> Affine<P> {
 }
 
 /// A point in memory, with the sign by which its y is yet to be multiplied.
-struct Signed<'a, P: Endomorphism> {
-    x: &'a One<P>,
-    y: &'a One<P>,
+#[derive(Clone, Copy)]
+struct Signed<'a, T> {
+    x: &'a T,
+    y: &'a T,
     sign: f64,
 }
 
@@ -202,20 +215,26 @@ trait Points<P: Endomorphism> {
     /// Whether some points have the sign -1.
     const SIGNED: bool;
 
-    fn at(&self, place: usize) -> Signed<'_, P>;
+    fn at(&self, place: usize) -> Signed<'_, One<P>>;
     /// Prefetches a point, if there is one at that place.
     fn prefetch(&self, simd: impl Instructions, place: usize);
 }
 
-struct Picked<'a, P: Endomorphism>(&'a [Row<P>], &'a [Pick]);
+struct Picked<'a, P: Endomorphism> {
+    rows: &'a [Row<P>],
+    extra: &'a [Row<P>],
+    picks: &'a [Pick],
+}
 
 impl<P: Endomorphism> Points<P> for Picked<'_, P> {
     const SIGNED: bool = true;
 
     #[inline(always)]
-    fn at(&self, place: usize) -> Signed<'_, P> {
-        let pick = self.1[place];
-        let Row(row) = &self.0[pick.base()];
+    fn at(&self, place: usize) -> Signed<'_, One<P>> {
+        let pick = self.picks[place];
+        let Some(Row(row)) = pick.base(self.rows, self.extra) else {
+            unreachable!("picks are counted from these rows");
+        };
         Signed {
             x: &row[usize::from(pick.image())],
             y: &row[2],
@@ -225,7 +244,9 @@ impl<P: Endomorphism> Points<P> for Picked<'_, P> {
 
     #[inline(always)]
     fn prefetch(&self, simd: impl Instructions, place: usize) {
-        if let Some(row) = self.1.get(place).and_then(|pick| self.0.get(pick.base())) {
+        if let Some(pick) = self.picks.get(place)
+            && let Some(row) = pick.base(self.rows, self.extra)
+        {
             simd.prefetch(row);
         }
     }
@@ -235,7 +256,7 @@ impl<P: Endomorphism> Points<P> for &[Point<P>] {
     const SIGNED: bool = false;
 
     #[inline(always)]
-    fn at(&self, place: usize) -> Signed<'_, P> {
+    fn at(&self, place: usize) -> Signed<'_, One<P>> {
         let [x, y] = &self[place];
         Signed { x, y, sign: 1.0 }
     }
@@ -265,7 +286,7 @@ struct Pair {
 #[inline(always)]
 fn coordinates<P: Endomorphism, I: Instructions, S: Points<P>>(
     k: &Kernel<I>,
-    points: &[Signed<'_, P>],
+    points: &[Signed<'_, One<P>>],
 ) -> [Many<P, I>; 2] {
     let points = &points[..Many::<P, I>::LANES];
     let x = Many::<P, I>::read(
@@ -293,7 +314,7 @@ fn coordinates<P: Endomorphism, I: Instructions, S: Points<P>>(
 }
 
 /// What is kept of a group until the slopes are known: the first points, the sum of both x, and the
-/// difference of both y.
+/// numerator of the slope.
 #[derive(Clone, Copy)]
 struct Line<E> {
     x: E,
@@ -303,14 +324,14 @@ struct Line<E> {
 }
 
 /// Buffers for additions, which are reused.
-struct Work<E> {
+struct Work<I: Instructions, E> {
     lines: Vec<Line<E>>,
     /// A tree of products: node i is the product of nodes 2 i and 2 i + 1, and the leaves come
     /// last. Inversion then replaces each node by its inverse.
-    tree: Vec<E>,
+    tree: Vec<Base<I>>,
 }
 
-impl<E> Default for Work<E> {
+impl<I: Instructions, E> Default for Work<I, E> {
     fn default() -> Self {
         Self {
             lines: Vec::new(),
@@ -319,12 +340,12 @@ impl<E> Default for Work<E> {
     }
 }
 
-impl<E: Copy> Work<E> {
-    fn room(&mut self, groups: usize, zero: E) -> (&mut [Line<E>], &mut [E]) {
+impl<I: Instructions, E: Elements<I>> Work<I, E> {
+    fn room(&mut self, groups: usize) -> (&mut [Line<E>], &mut [Base<I>]) {
         if self.lines.len() < groups {
-            let [x, y, both, rise] = [zero; 4];
+            let [x, y, both, rise] = [E::zero(); 4];
             self.lines.resize(groups, Line { x, y, both, rise });
-            self.tree.resize(2 * groups, zero);
+            self.tree.resize(2 * groups, Base::zero());
         }
         (&mut self.lines[..groups], &mut self.tree[..2 * groups])
     }
@@ -337,7 +358,7 @@ struct Addition<'a, P: Endomorphism, I: Instructions, S> {
     points: &'a S,
     pairs: &'a [Pair],
     sums: &'a mut [Point<P>],
-    work: &'a mut Work<Many<P, I>>,
+    work: &'a mut Work<I, Many<P, I>>,
 }
 
 impl<P: Endomorphism, I: Instructions, S: Points<P>> NullaryFnOnce for Addition<'_, P, I, S> {
@@ -348,20 +369,22 @@ impl<P: Endomorphism, I: Instructions, S: Points<P>> NullaryFnOnce for Addition<
         let (k, points, lanes) = (self.kernel, self.points, Many::<P, I>::LANES);
         let zero = Many::<P, I>::zero();
         let groups = self.pairs.len().div_ceil(lanes);
-        let (lines, tree) = self.work.room(groups, zero);
-        let (mut firsts, mut seconds) = (Vec::new(), Vec::new());
+        let (lines, tree) = self.work.room(groups);
+        let [mut firsts, mut seconds] = [[points.at(0); MOST_LANES]; 2];
         for (index, pairs) in self.pairs.chunks(lanes).enumerate() {
-            // lanes that are left over repeat the last pair
-            let places = (0..lanes).map(|lane| pairs[lane.min(pairs.len() - 1)].from as usize);
-            firsts.clear();
-            firsts.extend(places.clone().map(|place| points.at(place)));
-            seconds.clear();
-            seconds.extend(places.map(|place| points.at(place + 1)));
-            let [x, y] = coordinates::<P, I, S>(k, &firsts);
+            for lane in 0..lanes {
+                // lanes that are left over repeat the last pair
+                let place = pairs[lane.min(pairs.len() - 1)].from as usize;
+                firsts[lane] = points.at(place);
+                seconds[lane] = points.at(place + 1);
+            }
+            let line = &mut lines[index];
+            [line.x, line.y] = coordinates::<P, I, S>(k, &firsts);
             let [x2, y2] = coordinates::<P, I, S>(k, &seconds);
-            tree[groups + index] = x2.minus(&x, k);
-            let (both, rise) = (x.plus(&x2, k), y2.minus(&y, k));
-            lines[index] = Line { x, y, both, rise };
+            line.both = line.x.plus(&x2, k);
+            line.rise = y2.minus(&line.y, k);
+            let run = x2.minus(&line.x, k);
+            line.rise.expand(&run, k, &mut tree[groups + index]);
         }
         inverted(k, tree)?;
         // the points of the next addition are prefetched, a few before each product
@@ -375,7 +398,7 @@ impl<P: Endomorphism, I: Instructions, S: Points<P>> NullaryFnOnce for Addition<
         for (index, pairs) in self.pairs.chunks(lanes).enumerate() {
             let line = &lines[index];
             prefetch();
-            line.rise.times(&tree[groups + index], k, &mut slope);
+            line.rise.times_base(&tree[groups + index], k, &mut slope);
             prefetch();
             slope.square(k, &mut x);
             let x = x.minus_reduced(&line.both, k);
@@ -403,17 +426,14 @@ impl<P: Endomorphism, I: Instructions, S: Points<P>> NullaryFnOnce for Addition<
 ///
 /// In a tree, no product waits for the one before it.
 #[inline(always)]
-pub fn inverted<I: Instructions, E: Elements<I>>(
-    k: &Kernel<I>,
-    tree: &mut [E],
-) -> Result<(), Vec<bool>> {
+pub fn inverted<I: Instructions>(k: &Kernel<I>, tree: &mut [Base<I>]) -> Result<(), Vec<bool>> {
     let leaves = tree.len() / 2;
     for node in (1..leaves).rev() {
         let (above, below) = tree.split_at_mut(2 * node);
         below[0].times(&below[1], k, &mut above[node]);
     }
     tree[1] = lanes_inverted(k, &tree[1])?;
-    let mut inverse_of_left = E::zero();
+    let mut inverse_of_left = Base::zero();
     for node in 1..leaves {
         let (above, below) = tree.split_at_mut(2 * node);
         let (left, right) = below.split_at_mut(1);
@@ -426,18 +446,18 @@ pub fn inverted<I: Instructions, E: Elements<I>>(
 
 /// The inverse in each lane; or for each lane whether it is zero, if any is.
 #[inline(never)]
-fn lanes_inverted<I: Instructions, E: Elements<I>>(
+fn lanes_inverted<I: Instructions>(
     k: &Kernel<I>,
-    elements: &E,
-) -> Result<E, Vec<bool>> {
-    let mut lanes = vec![E::Field::zero(); E::LANES];
-    elements.write(k, |lane, one| lanes[lane] = E::Field::from_stored(&one));
+    elements: &Base<I>,
+) -> Result<Base<I>, Vec<bool>> {
+    let mut lanes = vec![Fq::zero(); Base::<I>::LANES];
+    elements.write(k, |lane, one| lanes[lane] = Fq::from_stored(&one));
     if lanes.iter().any(Zero::is_zero) {
         return Err(lanes.iter().map(Zero::is_zero).collect());
     }
     invert(&mut lanes);
-    let ones: Vec<_> = lanes.iter().map(E::Field::stored).collect();
-    Ok(E::read(k, |lane| &ones[lane]))
+    let ones: Vec<_> = lanes.iter().map(Fq::stored).collect();
+    Ok(Base::read(k, |lane| &ones[lane]))
 }
 
 /// As `Addition`, for any points. Returns the places of the sums that are the identity.
@@ -459,15 +479,22 @@ fn add_plainly<P: Endomorphism>(
     identities
 }
 
-impl<P: Endomorphism, I: Instructions> Adder<P> for Table<P, I> {
+/// A table, and further bases whose places follow the table's.
+pub struct TableAdder<'a, P: Endomorphism, I: Instructions> {
+    table: &'a Table<P, I>,
+    extra: Vec<Row<P>>,
+}
+
+impl<P: Endomorphism, I: Instructions> Adder<P> for TableAdder<'_, P, I> {
     type Point = Point<P>;
 
     fn add_picks(&self, picks: &[Pick], lengths: &mut [usize]) -> Option<Vec<Point<P>>> {
-        self.summed(Picked(&self.rows, picks), lengths)
+        let (rows, extra) = (&self.table.rows, &self.extra);
+        self.table.summed(Picked { rows, extra, picks }, lengths)
     }
 
     fn add_up(&self, points: &mut Vec<Point<P>>, lengths: &mut [usize]) -> Option<()> {
-        *points = self.summed(points.as_slice(), lengths)?;
+        *points = self.table.summed(points.as_slice(), lengths)?;
         Some(())
     }
 

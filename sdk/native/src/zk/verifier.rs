@@ -197,7 +197,7 @@ mod tests {
     use crate::zk::points::{parse_proof, serialize};
     use crate::zk::prover::Prover;
     use crate::zk::scalars::tests::stream;
-    use crate::zk::{proving_key, r1cs, setup};
+    use crate::zk::{r1cs, setup};
     use ark_bn254::G1Affine;
     use ark_ec::AffineRepr;
     use ark_groth16::{Groth16, PreparedVerifyingKey, Proof, prepare_verifying_key};
@@ -207,7 +207,7 @@ mod tests {
     fn statement(left: u64, right: u64) -> Statement {
         let circuit = r1cs::tests::multiplier();
         let keys = setup::keys(&circuit, &[7; 32], None).unwrap();
-        let prover = Prover::new(&circuit, &proving_key::serialize(&keys).unwrap()).unwrap();
+        let prover = Prover::new(&circuit, &keys.serialize().unwrap()).unwrap();
         let wires = [1, left * right, left, right].map(Fr::from);
         let (proof, publics) = prover.prove(&wires, None).unwrap();
         Statement {

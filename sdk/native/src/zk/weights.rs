@@ -29,7 +29,7 @@ pub fn weights(count: usize) -> Vec<Fr> {
 }
 
 fn query<P: Endomorphism>(points: &[Affine<P>]) -> Query<P> {
-    let mut query = Query::with_capacity(points.len());
+    let mut query = Query::new(0, points.len());
     query.extend(points.to_vec());
     query
 }

@@ -193,13 +193,15 @@ fn points<P: Endomorphism>(
     Ok(())
 }
 
-/// The query of these sections, each with its number of points.
+/// The query of these sections, each with its number of points, for the scalars from `first_place` on.
 fn query<P: Endomorphism>(
+    first_place: usize,
     sections: &[(Part<'_>, usize)],
     (point, size): (Point<P>, usize),
 ) -> Outcome<Query<P>> {
     let room = sections.iter().map(|(section, _)| section.left() / size);
-    let mut query = Query::with_capacity(room.sum::<usize>().min(MAX_WIRES + 2 * MAX_CONSTRAINTS));
+    let room = room.sum::<usize>().min(MAX_WIRES + 2 * MAX_CONSTRAINTS);
+    let mut query = Query::new(first_place, room);
     for section in sections {
         points(*section, (point, size), |points| query.extend(points))?;
     }
@@ -246,9 +248,9 @@ impl Zkey {
             let l_h = [section(8, wires - instance)?, section(9, header.domain)?];
             Ok(Bases {
                 vk: vk.into(),
-                a: query(&[section(5, wires)?], of_g1)?,
-                b_g2: query(&[section(7, wires)?], (g2, G2_SIZE))?,
-                l_h: query(&l_h, of_g1)?,
+                a: query(0, &[section(5, wires)?], of_g1)?,
+                b_g2: query(0, &[section(7, wires)?], (g2, G2_SIZE))?,
+                l_h: query(instance, &l_h, of_g1)?,
             })
         };
         let (bases, matrices) = join(bases, || Matrices::read(sections.required(4)?, &header));

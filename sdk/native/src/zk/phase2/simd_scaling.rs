@@ -9,13 +9,15 @@ use ark_bn254::{Fq, Fr, G1Affine, g1};
 use pulp::NullaryFnOnce;
 use zeroize::Zeroizing;
 
-use crate::zk::scalars::{BITS, Endomorphism, Shifted, halves};
+use crate::zk::digits::Windows;
+use crate::zk::scalars::{Endomorphism, halves};
 use crate::zk::simd_field::{Base, Elements, Kernel, Vectorized, rounds_to_nearest};
 use crate::zk::simd_sums::inverted;
 use crate::zk::simd_vectors::Instructions;
 
 /// Bits of a digit.
 const WINDOW: usize = 4;
+const WINDOWS: Windows = Windows::of_width(WINDOW);
 
 /// x and y of a group of points, one point in each lane.
 type Group<I> = [Base<I>; 2];
@@ -69,10 +71,10 @@ pub fn scaled<I: Instructions>(points: &[G1Affine], by: &Fr) -> Option<Vec<G1Aff
 
 /// The digits of both halves in turn, the highest first.
 fn digits(number: &Fr) -> Zeroizing<Vec<i32>> {
-    let both = halves(number).map(|half| Shifted::new(&half, WINDOW));
-    let mut digits = Zeroizing::new(Vec::with_capacity(2 * BITS.div_ceil(WINDOW)));
-    for window in (0..BITS.div_ceil(WINDOW)).rev() {
-        digits.extend(both.map(|half| half.digit(WINDOW, window)));
+    let both = halves(number).map(|half| WINDOWS.digits(half));
+    let mut digits = Zeroizing::new(Vec::with_capacity(2 * WINDOWS.count()));
+    for window in (0..WINDOWS.count()).rev() {
+        digits.extend(both.map(|half| half.get(WINDOWS.at(window))));
     }
     digits
 }

@@ -11,12 +11,14 @@ use ark_ff::AdditiveGroup;
 use rayon::prelude::*;
 
 use crate::zk::buckets::{Pick, shifted};
+use crate::zk::digits::{BITS, Digits, Windows};
 use crate::zk::msm::Bases;
 use crate::zk::r1cs::{Matrix, R1cs};
-use crate::zk::scalars::{BITS, Endomorphism, Shifted, halves};
+use crate::zk::scalars::{Endomorphism, halves};
 
 /// Bits of a digit.
 const WINDOW: usize = 6;
+const WINDOWS: Windows = Windows::of_width(WINDOW);
 /// Terms that one task of the thread pool adds.
 const PER_TASK: usize = 1 << 13;
 
@@ -30,7 +32,7 @@ struct Term {
     table: usize,
     image: bool,
     negative: bool,
-    digits: Shifted,
+    digits: Digits,
     /// Higher windows have the digit zero.
     windows: usize,
 }
@@ -94,7 +96,7 @@ fn prepared<P: Endomorphism>(rows: &[Row<'_, P>]) -> (Vec<Term>, Vec<Affine<P>>)
                     table: table.len(),
                     image,
                     negative,
-                    digits: Shifted::new(half, WINDOW),
+                    digits: WINDOWS.digits(*half),
                     windows: BITS.min(half.bits() + 2).div_ceil(WINDOW),
                 });
             }
@@ -117,7 +119,7 @@ fn some<P: Endomorphism>(rows: &[Row<'_, P>]) -> Vec<(u32, Projective<P>)> {
         for window in (0..windows).rev() {
             let before = picks.len();
             for term in own.iter().filter(|term| window < term.windows) {
-                let digit = term.digits.digit(WINDOW, window);
+                let digit = term.digits.get(WINDOWS.at(window));
                 if digit != 0 {
                     let place = term.table + digit.unsigned_abs() as usize - 1;
                     picks.push(Pick::new(place, term.image).signed((digit < 0) != term.negative));
