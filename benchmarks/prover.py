@@ -1,17 +1,23 @@
 """Races our prover with gnark's, rapidsnark's and arkworks', on real circuits in one run.
 
     python benchmarks/prover.py                      all circuits of real_circuits.py
-    python benchmarks/prover.py swap sha256          only these
+    python benchmarks/prover.py swap sha256 v3       only these
     python benchmarks/prover.py --sizes 10 14        a made-up, dense chain of 2^10 and 2^14 rows
     python benchmarks/prover.py --before ../old      beside another checkout, too
 
 Each prover has a process of its own. They take turns, so that other load on the machine affects all
 of them. Times are medians in ms: wall time, and CPU time of all threads. Ratios are a prover's time
-divided by ours. `prove` is one proof with the key loaded, after a first one. `command` is a whole
-run of `grail zk prove` and of rapidsnark's command, from the files to the files.
+divided by ours. The rows of a circuit are:
+
+- `setup`: a whole process that makes our key from a seed, once.
+- `seed`: one proof with that key loaded, after a first one.
+- `zkey`: the same with a key in a ceremony's form, in the same turns. gnark's time is in both rows.
+- `verify`: the verification of a proof.
+- `command`: a whole run of `grail zk prove` and of rapidsnark's command, from files to files.
 
 All get the witness. Ours also reads it from its bytes, and verifies its proof before it returns it.
-gnark checks the rows. This script verifies each proof. gnark has its own key; the others share one.
+gnark checks the rows. This script verifies each proof. gnark has its own key; the others share the
+zkey.
 """
 
 from __future__ import annotations
@@ -37,7 +43,12 @@ from grail.zk import groth16, snarkjs
 
 OURS, BEFORE, GNARK, ARK, RAPIDSNARK = "ours", "before", "gnark", "arkworks", "rapidsnark"
 
+SEED, ZKEY = "seed", "zkey"
+OWN_PROVER = HERE / "own_prover.py"
+
 Command = Sequence[str | Path]
+Entrant = tuple[str, str]
+"""A kind of key, and a prover's name."""
 
 
 @dataclass(frozen=True)
@@ -71,7 +82,7 @@ def repeats_for(power: int) -> int:
     return max(3, 15 - 3 * max(0, power - 12))
 
 
-def medians(runs: dict[str, list[Sequence[float]]]) -> dict[str, Spent]:
+def medians[Name](runs: dict[Name, list[Sequence[float]]]) -> dict[Name, Spent]:
     """The median wall and CPU time of each prover."""
     return {name: Spent.median([run[:2] for run in each]) for name, each in runs.items()}
 
@@ -88,7 +99,7 @@ def built(makers: dict[str, Callable[[], Command]]) -> dict[str, Command]:
 
 
 def race(r1cs: bytes, wtns: bytes, folder: Path, before: Path | None) -> Iterator[Row]:
-    """The times of proving, of verifying and of the whole command, for one circuit."""
+    """The times of our setup, of proving, of verifying and of the command, for one circuit."""
     circuit, witness = folder / "circuit.r1cs", folder / "witness.wtns"
     proof, public = folder / "proof.json", folder / "public.json"
     circuit.write_bytes(r1cs)
@@ -104,15 +115,27 @@ def race(r1cs: bytes, wtns: bytes, folder: Path, before: Path | None) -> Iterato
     def gnark() -> Command:
         return [peers.gnark(), "prove", circuit, peers.key(peers.gnark(), r1cs), witness]
 
-    loaded = {name: [*run, HERE / "own_prover.py", key, witness] for name, run in pythons.items()}
+    seed_keys = {name: folder / f"{name}.pk" for name in pythons}
+    setups = {
+        name: peers.whole_run(*python, OWN_PROVER, "setup", circuit, seed_keys[name])
+        for name, python in pythons.items()
+    }
+    yield Row(
+        "setup",
+        medians({name: [run] for name, run in setups.items()}),
+        {name: peak for name, (*_, peak) in setups.items()},
+    )
+    entrants: dict[Entrant, Command] = {}
+    for name, python in pythons.items():
+        entrants[SEED, name] = [*python, OWN_PROVER, SEED, circuit, seed_keys[name], witness]
+        entrants[ZKEY, name] = [*python, OWN_PROVER, ZKEY, key, witness]
     others = {
         GNARK: gnark,
         RAPIDSNARK: lambda: [peers.rapidsnark(), key, witness],
         ARK: lambda: [peers.arkworks(), "prove", key, witness],
     }
-    yield from in_turns(
-        {**loaded, **built(others)}, repeats, partial(check, vk=vk, publics=publics)
-    )
+    entrants |= {(ZKEY, name): command for name, command in built(others).items()}
+    yield from in_turns(entrants, repeats, partial(check, vk=vk, publics=publics))
     files: Command = ["--zkey", key, "--wtns", witness, "--out", proof, "--public", public]
     grail = [Path(sys.executable).with_name("grail"), "zk", "prove", *files]
     theirs = {RAPIDSNARK: lambda: [peers.rapidsnark(command=True), key, witness, proof, public]}
@@ -126,30 +149,42 @@ def race(r1cs: bytes, wtns: bytes, folder: Path, before: Path | None) -> Iterato
 
 
 def in_turns(
-    commands: dict[str, Command], repeats: int, verify: Callable[..., None]
-) -> tuple[Row, Row]:
-    """The times of proving and of verifying, with the keys loaded."""
-    proving: dict[str, list[Sequence[float]]] = defaultdict(list)
+    commands: dict[Entrant, Command], repeats: int, verify: Callable[..., None]
+) -> tuple[Row, Row, Row]:
+    """The times of proving with each kind of key, and of verifying, with the keys loaded."""
+    proving: dict[Entrant, list[Sequence[float]]] = defaultdict(list)
     verifying: dict[str, list[Sequence[float]]] = defaultdict(list)
     with ExitStack() as stack:
-        provers = {name: stack.enter_context(peers.running(*run)) for name, run in commands.items()}
+        provers = {each: stack.enter_context(peers.running(*run)) for each, run in commands.items()}
         for turn in range(repeats + 1):
-            for name, prover in provers.items():
+            for (kind, name), prover in provers.items():
                 answer = prover.prove()
                 verify(name, answer["proof"], prover.about)
                 if turn:
-                    proving[name].append(answer["run"])
-                if turn and "verified" in answer:
+                    proving[kind, name].append(answer["run"])
+                if turn and kind == ZKEY and "verified" in answer:
                     verifying[name].append(answer["verified"])
-        peaks = {name: prover.peak for name, prover in provers.items()}
-    return Row("prove", medians(proving), peaks), Row("verify", medians(verifying))
+        peaks = {entrant: prover.peak for entrant, prover in provers.items()}
+    spent = medians(proving)
+
+    def make_row(kind: str) -> Row:
+        entrants = {name: (key, name) for key, name in spent if key == kind or name == GNARK}
+        return Row(
+            kind,
+            {name: spent[entrant] for name, entrant in entrants.items()},
+            {name: peaks[entrant] for name, entrant in entrants.items()},
+        )
+
+    return make_row(SEED), make_row(ZKEY), Row("verify", medians(verifying))
 
 
 def check(name: str, proof: Any, about: dict[str, Any], vk: bytes, publics: Sequence[int]) -> None:
-    """Verify a prover's proof. Raises: ProofInvalid."""
+    """Verify a prover's proof, by its own key if it names one. Raises: ProofInvalid."""
+    if "vk" in about:
+        vk = bytes.fromhex(about["vk"])
     if name == GNARK:
         values = [public.to_bytes(32, "big") for public in publics]
-        native.gnark_verify(bytes.fromhex(about["vk"]), values, bytes.fromhex(proof))
+        native.gnark_verify(vk, values, bytes.fromhex(proof))
     elif name != RAPIDSNARK:
         groth16.verify(vk, publics, bytes.fromhex(proof))
     else:
@@ -160,17 +195,18 @@ def check(name: str, proof: Any, about: dict[str, Any], vk: bytes, publics: Sequ
 
 def main() -> None:
     """Print a table, circuit by circuit."""
-    from real_circuits import CIRCUITS, dense
+    from real_circuits import CIRCUITS, FURTHER_CIRCUITS, dense
 
+    known = CIRCUITS | FURTHER_CIRCUITS
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("circuits", nargs="*", help=f"some of {', '.join(CIRCUITS)}")
+    parser.add_argument("circuits", nargs="*", help=f"some of {', '.join(known)}")
     parser.add_argument("--sizes", type=int, nargs="+", default=(), help="powers of two")
     parser.add_argument("--before", type=Path, help="another checkout, with its crate built")
     given = parser.parse_args()
-    if unknown := set(given.circuits) - set(CIRCUITS):
-        parser.error(f"got {', '.join(sorted(unknown))}, expected some of {', '.join(CIRCUITS)}")
+    if unknown := set(given.circuits) - set(known):
+        parser.error(f"got {', '.join(sorted(unknown))}, expected some of {', '.join(known)}")
     names = given.circuits or ([] if given.sizes else CIRCUITS)
-    makers = {name: CIRCUITS[name] for name in names}
+    makers = {name: known[name] for name in names}
     makers |= {f"dense 2^{power}": partial(dense, power) for power in given.sizes}
     print(HEAD, flush=True)
     for name, make in makers.items():

@@ -91,6 +91,21 @@ def map_write() -> Circuit:
     return found[-1]
 
 
+def v3_swap() -> Circuit:
+    """A swap within one range of the gallery's Uniswap v3."""
+    from opening import load_class
+
+    with grail.local(4, 3, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        gold, usd = (alice.issue(10**13, name).token for name in ("GOLD", "USD"))
+        pool_class = load_class("uniswap_v3")
+        pool = alice.deploy(pool_class(token0=gold, token1=usd, root=2**96, fee=3_000, spacing=60))
+        alice.use(pool.mint(-6_000, 6_000, 10**11))
+        with recorded() as found:
+            alice.swap(pool, gold, 10**6)
+    return found[-1]
+
+
 def circom(name: str, inputs: dict[str, Any]) -> Circuit:
     """A circuit of `circom/`, compiled once. Raises: Missing, Failed."""
     kept = [CACHE / f"circom-{name}.{kind}" for kind in ("r1cs", "wtns")]
@@ -153,3 +168,6 @@ CIRCUITS: dict[str, Callable[[], Circuit]] = {
     "sha256x8": partial(sha256, 3584),
 }
 """The real circuits, from the smallest to the largest."""
+
+FURTHER_CIRCUITS: dict[str, Callable[[], Circuit]] = {"v3": v3_swap}
+"""Circuits that are raced only if they are named, because they take long to compile."""

@@ -28,14 +28,13 @@ sys.path[:0] = [
 
 from drivers.circuits import described
 from generators.order_facts import facts_of, transaction
+from own_prover import SEED, load_prover
 from reference import Failed, Missing, Snarkjs, powers_of_tau
 
 from grail import native
 from grail.apps.pool.rules import Pool
 from grail.zk import groth16, snarkjs
 from grail.zk.r1cs import Constraint, R1cs
-
-SEED = b"benchmark of the prover".ljust(32, b".")
 
 
 @dataclass(frozen=True)
@@ -118,9 +117,7 @@ def compare(
     if wtns is None:
         raise ValueError("a witness, or a program that makes one, is needed")
     witness = wtns
-    # the prover needs a program; this one has the right number of wires and does nothing
-    idle = _idle_program(native.r1cs_info(r1cs).wires)
-    prover, ours["load"] = measured(1, lambda: groth16.Prover(r1cs, keys.pk, idle))
+    prover, ours["load"] = measured(1, lambda: load_prover(r1cs, keys.pk))
     prover.prove_witness(witness)
     proved, ours["prove"] = measured(repeats, lambda: prover.prove_witness(witness))
     proof, publics = proved
@@ -165,15 +162,6 @@ def _reference(
         "prove": Spent.median(theirs["runs"]),
         "verify": Spent.median(check["runs"]),
     }
-
-
-def _idle_program(wires: int) -> bytes:
-    return (
-        b"GWP1"
-        + struct.pack("<II", 0, 1)
-        + (1).to_bytes(32, "little")
-        + struct.pack(f"<II{wires}I", 0, wires, *bytes(wires))
-    )
 
 
 def chain(rows: int) -> tuple[bytes, bytes, list[int]]:

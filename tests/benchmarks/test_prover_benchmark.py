@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -12,7 +14,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "benchmarks"))
 
 import peers
-from prover import ARK, OURS, RAPIDSNARK, Row, check, repeats_for
+from prover import ARK, OURS, OWN_PROVER, RAPIDSNARK, SEED, ZKEY, Row, check, in_turns, repeats_for
 from reference import Failed, Missing
 from steps import Spent, chain
 
@@ -75,6 +77,26 @@ def test_a_false_proof_of_another_prover_is_no_time() -> None:
         check(name, proof, {}, key.vk, proved.publics)
         with pytest.raises(ProofInvalid):
             check(name, proof, {}, key.vk, [proved.publics[0] + 1])
+
+
+def test_both_kinds_of_key_are_raced_and_their_proofs_verified(tmp_path: Path) -> None:
+    circuit, zkey, witness = (
+        MULTIPLIER / name for name in ("circuit.r1cs", "circuit.zkey", "witness.wtns")
+    )
+    own_prover, seed_key = [sys.executable, OWN_PROVER], tmp_path / "seed.pk"
+    subprocess.run([*own_prover, "setup", circuit, seed_key], check=True)
+    commands = {
+        (SEED, OURS): [*own_prover, SEED, circuit, seed_key, witness],
+        (ZKEY, OURS): [*own_prover, ZKEY, zkey, witness],
+    }
+    key = snarkjs.Zkey(zkey.read_bytes())
+    verify = partial(check, vk=key.vk, publics=key.prove(witness.read_bytes()).publics)
+    rows = in_turns(commands, 1, verify)
+    assert [(row.what, *row.spent) for row in rows] == [
+        (SEED, OURS),
+        (ZKEY, OURS),
+        ("verify", OURS),
+    ]
 
 
 def test_without_sources_rapidsnark_is_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
