@@ -115,6 +115,34 @@ def find_duplicated_classes(copier: ClassCopier) -> dict[type, FunctionType | No
     }
 
 
+def find_shared_rules(copier: DeepClassCopier) -> Iterator[str]:
+    """Yield the members that the app uses and that follow the program, such as `Right.fee`.
+
+    They belong to classes that have no copy: exceptions, an `IntFlag`, and a library's subclasses.
+    """
+    objects = *copier.shared, *copier.snapshots.values()
+    shared = (value if isinstance(value, type) else type(value) for value in objects)
+    classes = dict.fromkeys(
+        base
+        for kind in (*shared, *copier.exception_classes)
+        if copier.copy_of(kind) is kind and not issubclass(kind, Held)
+        for base in kind.__mro__
+        if copier.is_user_module(base.__module__) and is_python_class(base)
+    )
+    for kind in classes:
+        for name, member in vars(kind).items():
+            if name in copier.attribute_names and _follows_program(member, copier.is_user_module):
+                yield f"{kind.__name__}.{name}"
+
+
+def _follows_program(member: object, is_user_module: Callable[[str], bool]) -> bool:
+    """Return whether a class's member is a constant, or a function that reads one."""
+    function = source.unwrap_function(member)
+    if function is None:
+        return _is_constant(member) and not isinstance(member, Enum)
+    return any(_reads_data(value) for value, _ in _walk_reachable([function], is_user_module))
+
+
 def _is_duplicated(copier: ClassCopier, value: object) -> bool:
     if not isinstance(value, type) or issubclass(value, Held):
         return False
@@ -122,7 +150,9 @@ def _is_duplicated(copier: ClassCopier, value: object) -> bool:
 
 
 def _reads_data(value: object) -> bool:
-    if not isinstance(value, FunctionType) or source.is_generated(value):
+    if not isinstance(value, FunctionType):
+        return False
+    if source.is_generated(value) or value.__name__ == "__repr__":  # a dataclass wraps this one
         return False
     return any(_is_constant(used_value) for used_value in source.iter_referenced_values(value))
 
@@ -186,6 +216,7 @@ class DeepClassCopier(ClassCopier):
     ) -> None:
         """`attributes` and `strings` are those in the code of the app's functions."""
         super().__init__(bases, constants)
+        self.attribute_names = {name for name in attributes if not is_reserved(name)}
         self._strings = sorted(strings)
         # A string may be for `getattr`.
         self._names = sorted(name for name in attributes | strings if not is_reserved(name))
@@ -196,6 +227,14 @@ class DeepClassCopier(ClassCopier):
         """The copies of libraries' objects, by the `id` of their originals."""
         self.uncopyable: list[object] = []
         """The objects of libraries that can change, but have no copy."""
+        self.exception_classes: list[type] = []
+        """They are never copied, since the program must be able to catch them."""
+
+    def of(self, value: Any) -> Any:
+        """Return the copy of a value, and note each class of exceptions."""
+        if isinstance(value, type) and issubclass(value, Exception):
+            self.exception_classes.append(value)
+        return super().of(value)
 
     def _prepare_imports(self, old: FunctionType, new_globals: dict[str, Any]) -> None:
         if summarize_bytecode(old.__code__).imports:  # a function keeps its first built-ins

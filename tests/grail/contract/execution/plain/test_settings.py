@@ -7,7 +7,8 @@ import sys
 from collections import ChainMap, OrderedDict, UserDict, defaultdict, deque
 from collections.abc import Mapping
 from contextvars import ContextVar
-from enum import Enum, Flag
+from enum import Enum, Flag, IntFlag
+from fractions import Fraction
 from functools import partial
 from os import environ
 from types import ModuleType, SimpleNamespace
@@ -248,6 +249,67 @@ def test_a_setting_that_cannot_be_copied_is_rejected_and_a_constant_works():
         alice.deploy(define_shop(lambda: CURRENT_FEE.get()))
     fee = CURRENT_FEE.get()
     assert measure_fee(alice, alice.deploy(define_shop(lambda: fee))) == 30
+
+
+BASE_FEE = 30
+
+
+class TooCheapError(Exception):
+    minimum = 30
+
+
+class Tier(IntFlag):
+    GOLD = 1
+
+    def get_fee(self):
+        return BASE_FEE
+
+    def get_points(self):
+        return 30
+
+
+class Named(Enum):
+    def get_fee(self):
+        return BASE_FEE
+
+
+class Plan(Named):
+    BASIC = "basic"
+
+    def get_fee(self):
+        return super().get_fee() + 0
+
+
+class Rate(Fraction):
+    def get_fee(self):
+        return BASE_FEE
+
+
+RATE = Rate(1, 3)
+
+
+@pytest.mark.parametrize(
+    ("read_fee", "member"),
+    [
+        (lambda: TooCheapError.minimum, "TooCheapError.minimum"),
+        (lambda: Tier.GOLD.get_fee(), "Tier.get_fee"),
+        (lambda: Plan.BASIC.get_fee(), "Plan.get_fee"),
+        (lambda: RATE.get_fee(), "Rate.get_fee"),
+    ],
+)
+def test_a_rule_in_a_class_that_cannot_be_copied_is_rejected(read_fee, member):
+    with pytest.raises(InvalidInput, match=member):
+        grail.simulate().wallet("alice").deploy(define_shop(read_fee))
+
+
+def test_such_a_class_may_have_rules_without_constants_and_the_hint_works(monkeypatch):
+    def get_fee(_tier):
+        return BASE_FEE
+
+    alice = grail.simulate().wallet("alice")
+    shop = alice.deploy(define_shop(lambda: get_fee(Tier.GOLD) + Tier.GOLD.get_points()))
+    monkeypatch.setitem(globals(), "BASE_FEE", 500)
+    assert measure_fee(alice, shop) == 60
 
 
 def test_a_dump_has_only_the_variables_that_the_code_names(monkeypatch, tmp_path):
