@@ -57,4 +57,5 @@ def check_packages(net, http):
     assert result["replaced-transactions"] == []
 
     replacement = spend(coin, TxOut(50_000, ANYONE))
-    assert set(submit(replacement).json()["replaced-transactions"]) == txids
+    new_child = spend(replacement.outpoint(0), TxOut(40_000, ANYONE))
+    assert set(submit(replacement, new_child).json()["replaced-transactions"]) == txids
