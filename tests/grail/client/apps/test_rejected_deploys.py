@@ -164,6 +164,7 @@ import grail
 from grail import Owner
 
 class Callee(grail.PooledApp):
+    apps_may_read = True
     count: grail.U64 = 0
 
     @grail.action

@@ -119,7 +119,9 @@ def test_a_cell_that_the_amount_parser_reads_keeps_its_value(sim, cell):
 
     actual = attempt(lambda: read_cells(sim, [cell, "1,000.5"])[0])
     expected = attempt(lambda: sim.parse_units(f"{cell} USD"))
-    assert actual == expected or expected < 0
+    # A decimal comma contradicts the point in the other row, so the column is rejected.
+    has_decimal_comma = re.fullmatch(r"[^.,]*,[^.,]*", cell) and actual < 0
+    assert actual == expected or expected < 0 or has_decimal_comma
 
 
 def test_rounding_reports_the_exact_remainder(sim, capsys):
