@@ -149,6 +149,13 @@ class Layout:
         ]
 
     @cached_property
+    def message_records(self) -> list[Any]:
+        """The author's classes of the signed messages that the app takes, and of their records."""
+        forms = (type_.form for type_ in self._types if isinstance(type_, messages.MessageType))
+        records = (getattr(form, "RECORD", None) for form in iter_nested_types(forms))
+        return [record for record in records if record not in (None, tuple)]
+
+    @cached_property
     def enums(self) -> frozenset[type]:
         """The enums whose members may be symbolic in a method, including those of other apps."""
         own_enums = frozenset(type_.ENUM for type_ in self.forms if hasattr(type_, "ENUM"))

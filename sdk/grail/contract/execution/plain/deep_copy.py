@@ -79,7 +79,7 @@ def copy_app_classes(
     strings = {text for bytecode in bytecodes for text in bytecode.constants if type(text) is str}
     deep = DeepClassCopier(bases, constants, attributes, strings)
     deep.owner_names = shallow.owner_names
-    deep.of(roots)
+    deep.of((*roots, *layout.message_records))
     return shallow, deep
 
 
@@ -195,7 +195,9 @@ def _iter_referents(value: Any, is_user_module: Callable[[str], bool]) -> Iterat
     elif not is_table(value) or not is_plain_data(value):  # a long table of numbers leads nowhere
         if isinstance(value, Enum) or is_user_module(type(value).__module__):
             yield from (type(value), *source.get_instance_attributes(value).values())
-        if find_origin(type(value).__module__) not in SDK:
+        if isinstance(value, Enum):
+            yield value._value_
+        elif find_origin(type(value).__module__) not in SDK:
             yield from classify_value(value, is_user_module).parts
 
 
@@ -360,10 +362,12 @@ class DeepClassCopier(ClassCopier):
     def _copy_plain_enum(self, old: type[Enum]) -> type:
         members = {name: self.of(member._value_) for name, member in old.__members__.items()}
         if id(old) not in self._copies:  # a method of a value may have named it
-            make_enum: Any = partial(Enum, type=str if issubclass(old, str) else None)
+            options = {"type": str if issubclass(old, str) else None, "module": old.__module__}
+            base: Any = Enum
             if issubclass(old, Flag):
-                make_enum = partial(Flag, boundary=vars(old)["_boundary_"])
-            self._fill_enum(old, make_enum(old.__name__, members, module=old.__module__))
+                base = Flag
+                options["boundary"] = vars(old)["_boundary_"]
+            self._fill_enum(old, base(old.__name__, members, **options))
         new: type = self._copies[id(old)]
         return new
 

@@ -203,6 +203,40 @@ def test_methods_get_nested_messages_and_tuples_of_prices(sim):
     use_messages_and_prices(sim)
 
 
+def test_a_messages_methods_keep_the_constants_of_the_deploy(sim):
+    rate = 2
+
+    class Size(Enum):
+        LARGE = 1
+
+        def get_fee(self):
+            return rate
+
+    class Item(NamedTuple):
+        size: Size
+
+        def get_fee(self):
+            return 10 * rate + self.size.get_fee() if self.size is Size.LARGE else 0
+
+    class Ticket(NamedTuple):
+        item: Item
+
+    class Counter(PooledApp):
+        key: PublicKey
+        fee: U64 = 0
+
+        @action
+        def fill(self, tx, ticket: Signed[Ticket]):
+            ticket.require_signed(self.key)
+            self.fee = ticket.item.get_fee()
+
+    alice = sim.wallet("alice")
+    app = alice.deploy(Counter(key=alice.public_key(Counter)))
+    rate = 5
+    alice.use(app.fill(alice.sign(app, Ticket(Item(Size.LARGE)))))
+    assert app.state.fee == 22
+
+
 @pytest.mark.nightly
 def test_a_network_agrees(sim):
     use_messages_and_prices(sim)
