@@ -80,6 +80,7 @@ NOT_MADE = {
     "Store": "the same",
     "Outbox": "a folder of `Sent` records, which are made",
     "OutgoingFolder": "a folder of `Outgoing` records, which are made",
+    "MultipartFolder": "a folder of `MultipartRecord`s, which are made",
     "PreparedStore": "a folder of `Unsigned` and `FirstLimits` records, which are made",
     "VisitorStore": "what it writes is others' bytes, as they are",
     "Health": "its JSON is a report for monitors, and nothing here reads it",
