@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,6 @@ from grail.connection.connection import connect
 from grail.errors import Unavailable
 from grail.storage.network_file import find
 from grail_devnet.aws.kms_keys import KmsKey
-from grail_devnet.cli import lifecycle
 from grail_devnet.devnet import Devnet
 from grail_devnet.image.changed import copied
 from grail_devnet.network.impostor import CHANGED
@@ -105,6 +105,7 @@ def test_a_devnet_without_zkbtc_is_not_stopped_for_an_upgrade():
 
 
 def test_a_failed_upgrade_starts_a_running_devnet_again(monkeypatch):
+    lifecycle = import_module("grail_devnet.cli.lifecycle")  # in its package, the name is a `Typer`
     run_manager = lifecycle.run_manager
 
     def fail_to_upgrade(name, *options, **display):
