@@ -75,7 +75,7 @@ def _find_user_modules() -> dict[ModuleType, Path]:
     for name, module in [*sys.modules.items()]:
         file = getattr(module, "__dict__", {}).get("__file__")
         is_source = isinstance(module, ModuleType) and isinstance(file, str) and file[-3:] == ".py"
-        if not is_source or module.__name__ != name or name.startswith("grail."):
+        if not is_source or module.__name__ != name or name.startswith("grail.examples"):
             continue
         if find_origin(name, file) is Origin.AUTHOR:
             modules[module] = Path(str(file))

@@ -53,7 +53,7 @@ OTHER_PURPOSES = {
     "contract/datatypes/declarations/type_hints.py": {"grail"},
     "verification/objects.py": {"grail"},
     # The gallery counts as an author's code, but every worker can import it.
-    "studies/workers.py": {"grail."},
+    "studies/workers.py": {"grail.examples"},
 }
 
 
