@@ -148,6 +148,7 @@ ROOT = Path(grail.__file__).parents[2]
 TEXT = re.compile(r"str\((exc|error|refusal|cause)\w*\)|.*\.(message|detail|hint|args\[0\])")
 SEARCHES = {"startswith", "endswith", "partition", "rpartition", "find", "removeprefix", "replace"}
 ALLOWED = {
+    "payments/multipart/sending.py": "removes a hint's advice for one transaction, and decides nothing",
     "zk/refusal_kinds.py": "decodes the messages of descriptions",
     "thefts/attempt.py": "Bitcoin Core has one code for all rejections",
     "contract/execution/traced/refusals.py": "Python's own ValueError of list.index",
