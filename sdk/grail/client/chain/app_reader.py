@@ -263,6 +263,10 @@ class AppReader:
             if peer in self._others
         }
 
+    def _get_peer(self, contract: Contract) -> AppReader:
+        """Return an app that a field names. `now` must have found it."""
+        return self._others[contract]
+
     async def open_others(self, visits: Iterator[int] | None = None) -> None:
         """Fetch the missing descriptions of the apps that this app names, at any depth."""
         visits = visits or count()
@@ -535,15 +539,9 @@ class AppReader:
     def _view_coins_after(self, planned: Planned) -> list[CoinView]:
         """The users' guarded coins after a planned action, with query results as fields."""
         views = self.views(planned.app)
-        built = planned.built
         nft = self.contract.nft
         coins = views.after(planned.outcome)[1:]
-        assert built.spell is not None  # every action has one
-        outputs = [
-            Coin(built.tx.outpoint(vout), built.tx.outputs[vout], charms)
-            for vout, charms in enumerate(built.spell.outs)
-            if nft in charms
-        ]
+        outputs = planned.list_made_coins(self.contract)
         views_by_serial = {serial_of(view): view for view in map(views.of, outputs)}
         main_utxos = [coin for coin in outputs if kind_of(coin.charms[nft]) == 0]
         if len(main_utxos) != 1:
@@ -595,7 +593,7 @@ class AppReader:
             private |= method.types[name].inputs(name, price, self.reader)
         foreign = dict[str, Coin]()
         for name, (field_index, handle) in arguments.foreign.items():
-            peer = self._others[follow_route(self.now(), (field_index,)).contract]
+            peer = self._get_peer(follow_route(self.now(), (field_index,)).contract)
             class_names = [coin_class.name for coin_class in peer.description.coins]
             kind = class_names.index(cast(ForeignCoinType, method.types[name]).coin)
             coin = foreign[name] = peer._resolve_coin_handle(replace(handle, kind=kind))  # noqa: SLF001 -- the same class

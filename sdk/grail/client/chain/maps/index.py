@@ -7,8 +7,9 @@ file is a cache. It names a coin of the pool, whose txid fixes all earlier state
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -23,6 +24,7 @@ from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import kind_of
 from grail.storage.store import APPS
 from grail.types import OutPoint
+from grail.wallet.tx_stages import list_stages
 
 SAVE_RATIO = 16
 """The index is saved when the writes since the last saving are 1 in this many of its entries. So
@@ -82,13 +84,12 @@ class MapIndex:
         state = None if start is None else self._read_state(session, start)
         for coin in coins:
             previous_state, state = state, self._read_state(session, coin)
-            # Another app's read repeats the state with its journal. Applied again, the writes could
-            # move keys to other slots. An action with an equal state has equal roots too.
-            for shape, row in () if state == previous_state else self._journal.read(state):
-                if isinstance(shape, MapShape):
-                    key_count = len(shape.keys)
-                    trees[shape.name].put(row[:key_count], row[key_count:])
-                    self._unsaved_writes += 1
+            states = previous_state, *self._list_passed_states(session, coin), state
+            for before, after in pairwise(states):
+                # Another app's read repeats the state with its journal. Applied again, the writes
+                # could move keys to other slots. An action with an equal state has equal roots too.
+                if after is not None and after != before:
+                    self._apply_journal(trees, after)
             # A later write could cover up an entry that the deployer has hidden in a first root.
             is_first = next(reversed(self._checkpoints)) is None
             if is_first or coin in (last_confirmed, coins[-1]):
@@ -98,6 +99,28 @@ class MapIndex:
             self._checkpoints[coin] = [tree.mark for tree in self._trees]
             if coin == last_confirmed:
                 self._save_if_due(session, coin)
+
+    def _apply_journal(self, trees: Mapping[str, Tree], state: list[Any]) -> None:
+        for shape, row in self._journal.read(state):
+            if isinstance(shape, MapShape):
+                key_count = len(shape.keys)
+                trees[shape.name].put(row[:key_count], row[key_count:])
+                self._unsaved_writes += 1
+
+    def _list_passed_states(self, session: Session, coin: OutPoint) -> list[list[Any]]:
+        """Return the main UTXO's states between the stages of this coin's transaction.
+
+        Each action replaces the journal, so the writes of earlier stages are only in these.
+        """
+        if (tx := session.ledger.ever_seen(coin.txid)) is None:
+            raise self._make_missing_history_error()
+        states = (
+            charms.get(self._contract.nft)
+            for stage in list_stages(session.ledger, tx)
+            for outpoint, charms in zip(stage.outpoints, stage.spell.outs, strict=True)
+            if outpoint.txid != coin.txid
+        )
+        return [state for state in states if state is not None and kind_of(state) == 0]
 
     def _read_state(self, session: Session, coin: OutPoint) -> list[Any]:
         state: list[Any] | None = charms_at(session, coin).get(self._contract.nft)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import accumulate
 from typing import Any, Protocol, cast
 
 from grail import codec
@@ -16,6 +17,7 @@ from grail.client.async_app import JUST_MOVED, AsyncDeployedApp
 from grail.client.chain.apps.callees import check_callee_output_cost
 from grail.client.chain.metrics.chain_state import capture_changes
 from grail.client.chain.missed_limits import find_cause
+from grail.client.chain.together.after_steps import show_after_steps
 from grail.client.guards.call_risks import AcceptedRisks
 from grail.client.guards.first_quote import FirstQuoteLimit
 from grail.client.guards.rising_numbers import check_rises
@@ -32,7 +34,7 @@ from grail.client.guards.trade_limits import (
     stale,
 )
 from grail.client.metrics.changes import attach_metric_changes
-from grail.client.together.checks import OWN_OUTPUT_HINT, evaluate_links
+from grail.client.together.checks import NO_CREDIT_HINT, OWN_OUTPUT_HINT, evaluate_links
 from grail.client.together.linked import RESULT, Formula, Source
 from grail.client.together.receipts import (
     Gain,
@@ -41,12 +43,15 @@ from grail.client.together.receipts import (
     add_carrier_sats,
     total,
 )
+from grail.client.together.stages import StepReach, place_step
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.measure import recording
 from grail.draft.app_call import AppCall, Planned, draft_app_calls
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import Purse
+from grail.draft.other_apps import follow_route
+from grail.draft.stages import draft_in_stages
 from grail.errors import GrailError, InsufficientFunds
 from grail.payments.coin_selection import exclude_at_risk
 from grail.payments.operation import Operation
@@ -115,11 +120,12 @@ def _draft_calls(
 
 
 def plan_steps_on_credit(
-    wallet: Payer, steps: Sequence[Step], *, in_block: bool = False
+    wallet: Payer, steps: Sequence[Step], *, in_block: bool = False, after: Sequence[Planned] = ()
 ) -> list[Planned]:
-    """Plan each step by itself, as if the wallet could pay for it.
+    """Plan each step by itself, as if the wallet could pay for it, and give it its stage.
 
-    With `in_block`, the apps are as the newest block left them. Raises as `wallet.use` does.
+    With `in_block`, the apps are as the newest block left them. `after` has the plans of the
+    block's earlier steps, to which no link may refer. Raises as `wallet.use` does.
     """
     session = wallet.session
     plans = list[Planned]()
@@ -137,7 +143,8 @@ def plan_steps_on_credit(
             return source.extract_from_result(app.result_of(planned))
         return int(app.views(planned.app).gets(planned).get(source.token, 0))
 
-    for step in steps:
+    def plan_step(step: Step, sees_earlier: bool) -> tuple[Planned, StepReach]:
+        app = show_after_steps(step.app, [*after, *plans]) if sees_earlier else step.app
         sizer = None if in_block else step.sizer
         arguments = step.arguments if sizer is None else sizer.resize(read_step_output)
         private = dict(arguments.private)
@@ -145,27 +152,49 @@ def plan_steps_on_credit(
             step.app.name, step.method, step.links, read_step_output
         ).items():
             private[name] = value - cast(Integer, step.method.types[name]).range.start
-        main_utxo = step.app.pool_in_block() if in_block else None
-        call = step.app.prepared(step.method, replace(arguments, private=private), main_utxo)
-        plans += _draft_calls(session, [call], funding, credit=True, first_input=first_input)
-        if sizer is not None:
-            sizer.check_plan(plans[-1])
+        main_utxo = app.pool_in_block() if in_block else None
+        call = app.prepared(step.method, replace(arguments, private=private), main_utxo)
+        [planned] = _draft_calls(session, [call], funding, credit=True, first_input=first_input)
+        return planned, _find_reach(planned)
+
+    reaches = [*map(_find_reach, after)]
+    for step in steps:
+        calls_apps = step.method.has_requests or bool(step.method.routes)
+        planned, reach = place_step(
+            reaches, step.app.contract, partial(plan_step, step), calls_apps=calls_apps
+        )
+        plans.append(replace(planned, stage=reach.stage))
+        reaches.append(reach)
+        if step.sizer is not None and not in_block:
+            step.sizer.check_plan(plans[-1])
     return plans
+
+
+def _find_reach(planned: Planned) -> StepReach:
+    calls = planned.list_calls()
+    uses = ((call.app, use) for call in calls for use in call.outcome.way.links.uses)
+    name = planned.app.shown(planned.app.contract.token)
+    return StepReach(
+        f"{planned.app.description.name if '/' in name else name} {planned.asked.method.name}",
+        frozenset(call.app.contract for call in calls),
+        frozenset(follow_route(app, use.route).contract for app, use in uses if not use.method),
+        deploys=any(call.app.pool is None for call in calls),
+        fills_orders=bool(planned.asked.escrows),
+        stage=planned.stage,
+    )
 
 
 def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse) -> list[Planned]:
     """Plan the one transaction of all steps. Raises the errors of `wallet.use`."""
     plans = plan_steps_on_credit(wallet, steps)
-    calls = [
-        replace(step.app.prepared(step.method, step.arguments), asked=separate_plan.asked)
-        for step, separate_plan in zip(steps, plans, strict=True)
-    ]
     try:
-        plans = _draft_calls(wallet.session, calls, funding, credit=False)
+        plans = _draft_funded(wallet.session, steps, plans, funding)
     except InsufficientFunds as exc:
         add_shortfall_hint(exc, wallet.labels.denomination)
         text = wallet.labels.named(str(exc.args[0]))
         hint = OWN_OUTPUT_HINT if _spends_own_output(plans) else exc.hint
+        if _borrows_across_stages(wallet, plans, exc.token):
+            hint = NO_CREDIT_HINT
         raise InsufficientFunds(
             f"all steps together: {text}", hint=hint, token=exc.token, missing=exc.missing
         ).with_code(exc.error_code, **exc.details) from None
@@ -179,6 +208,29 @@ def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse
         message = f"{step.app.name} {step.method.name} refers to a new app, whose id has changed"
         raise stale(message, "another id", "the id of its step", "run the same block again")
     return plans
+
+
+def _draft_funded(
+    session: Session, steps: Sequence[Step], plans: Sequence[Planned], funding: Purse
+) -> list[Planned]:
+    """Draft one transaction of steps whose plans on credit are these."""
+    stages: list[list[AppCall]] = [[] for _ in range(plans[-1].stage + 1)]
+    for index, (step, plan) in enumerate(zip(steps, plans, strict=True)):
+        app = show_after_steps(step.app, plans[:index]) if plan.stage else step.app
+        call = app.prepared(step.method, step.arguments)
+        stages[plan.stage].append(replace(call, asked=plan.asked))
+    if len(stages) == 1:
+        return _draft_calls(session, stages[0], funding, credit=False)
+    return draft_in_stages(stages, funding, simulated=session.apps.token.simulated)
+
+
+def _borrows_across_stages(wallet: Payer, plans: Sequence[Planned], token: str | None) -> bool:
+    """Whether an earlier stage pays more of a token, by its name, than all stages together."""
+    balances = [0] * (plans[-1].stage + 1)
+    for plan in plans:
+        flows = {wallet.labels.show(app): units for app, units in plan.flows.items()}
+        balances[plan.stage] += plan.sats if token in {None, "sats"} else flows.get(str(token), 0)
+    return min(accumulate(balances)) < min(sum(balances), 0)
 
 
 def _spends_own_output(plans: Sequence[Planned]) -> bool:
@@ -216,8 +268,8 @@ def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quot
         quote = Quoted.of(plan, step.app.views(plan.app))
         quotes.append((step.app.name, quote if step.sizer is None else omit_results(quote)))
     quote = sum_quotes(quotes)
-    main_outpoints = {
-        plan.app.contract.nft: plan.app.pool.outpoint for plan in plans if plan.app.pool
+    main_outpoints = {  # only an app's first step spends a main UTXO that is on the chain
+        plan.app.contract.nft: plan.app.pool.outpoint for plan in reversed(plans) if plan.app.pool
     }
     return replace(quote, sender=plans[0].sender, pools=main_outpoints)
 
