@@ -27,12 +27,13 @@ def check_chain(whole: SpellCase) -> list[tuple[StageLayout, TxStage]]:
     )
     user_inputs = [whole.prevouts[index] for index in input_indexes]
     user_outputs = [whole.outputs[index] for index in output_indexes]
-    _check_listed_apps(whole, stage_list)
-    _check_unguarded(whole, (*user_inputs, *user_outputs))
     stages = iter_stages(whole.tx, whole.spell, whole.prevouts, whole.record, whole.network)
     pairs = list(zip(stage_list.layouts, stages, strict=True))
+    _check_listed_apps(whole, stage_list)
+    _check_unguarded(whole, (*user_inputs, *user_outputs))
     for layout, stage in pairs:
         _check_no_credit(layout, stage)
+    for layout in stage_list.layouts:
         _check_purse_unpaid(layout)
     _check_remainder(pairs[-1][1].outputs[-1], user_inputs, user_outputs)
     return pairs
