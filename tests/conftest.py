@@ -67,7 +67,7 @@ collect_ignore = ["released/records"]
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
     """Load the plugins that have options: `pytest_configure` is too late for those."""
-    pluginmanager.import_plugin("harness.cpu_report")
+    pluginmanager.import_plugin("harness.time_recorder")
     pluginmanager.import_plugin("harness.tiers")
     pluginmanager.import_plugin("harness.times")
     pluginmanager.import_plugin("harness.seeding")

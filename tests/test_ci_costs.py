@@ -1,15 +1,13 @@
-"""CI reports its CPU time, and leaves out only the work that it may."""
+"""CI records its CPU time, and leaves out only the work that it may."""
 
 import json
 import os
 import shutil
 import subprocess
 import sys
-from collections import Counter
 from pathlib import Path
 
 import pytest
-from harness.cpu_report import format_report
 from harness.rotation import rotate
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -103,32 +101,13 @@ def test_each_rotating_case_is_in_one_third(monkeypatch):
         list_cases_in_ci("3")
 
 
-def test_the_cpu_report_sorts_files_and_sums_the_cheap_ones():
-    *rows, total = format_report(Counter(a=1, b=28, c=90, d=1), budget_minutes=3)
-    assert [float(row.split()[0]) for row in rows] == [90, 28, 2]
-    assert "2.0 minutes, within" in total
-
-
-def test_an_exceeded_budget_is_printed_and_fails_nothing(tmp_path):
-    (tmp_path / "test_costly.py").write_text(
-        "import os\ndef test_child(): os.times = lambda: os.times_result((0, 0, 600, 0, 0))\n"
-    )
-    env = os.environ | {"PYTHONPATH": str(ROOT / "tests/support")}
-    env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
-    command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "-pharness.cpu_report"]
-    command.append("--cpu-budget=9")
-    output = subprocess.check_output(command, cwd=tmp_path, env=env, text=True)
-    assert " s  test_costly.py\n" in output
-    assert "10.0 minutes, OVER" in output
-
-
 def test_a_run_replaces_the_recorded_times_with_those_of_its_workers(tmp_path):
     (tmp_path / "test_moves.py").write_text("import os\ndef test_it(): os.chdir('/')\n")
     (tmp_path / "times.jsonl").write_text("an earlier run\n")
     env = os.environ | {"PYTHONPATH": str(ROOT / "tests/support")}
     env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
     command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "--record-times=times.jsonl"]
-    command += ["-pharness.cpu_report", "-pharness.times", "--costliest-first=heavy"]
+    command += ["-pharness.time_recorder", "-pharness.times", "--costliest-first=heavy"]
     subprocess.run([*command, "--dist=loadfile"], cwd=tmp_path, env=env, check=True)
     assert json.loads((tmp_path / "times.jsonl").read_text())["test"] == "test_moves.py::test_it"
 
@@ -136,16 +115,16 @@ def test_a_run_replaces_the_recorded_times_with_those_of_its_workers(tmp_path):
 def test_a_workers_last_test_is_not_charged_for_the_end_of_shared_fixtures(tmp_path):
     (tmp_path / "test_last.py").write_text(
         "import pytest\n"
-        "from harness import cpu_report\n"
+        "from harness import time_recorder\n"
         "@pytest.fixture(scope='session')\n"
         "def devnet():\n"
         "    yield\n"
-        "    read = cpu_report.read_cpu_seconds\n"
-        "    cpu_report.read_cpu_seconds = lambda: read() + 600\n"
+        "    read = time_recorder.read_cpu_seconds\n"
+        "    time_recorder.read_cpu_seconds = lambda: read() + 600\n"
         "def test_it(devnet): pass\n"
     )
     env = os.environ | {"PYTHONPATH": str(ROOT / "tests/support")}
     env["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
-    command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "-pharness.cpu_report"]
+    command = [sys.executable, "-m", "pytest", "-pxdist", "-n1", "-pharness.time_recorder"]
     subprocess.run([*command, "--record-times=times.jsonl"], cwd=tmp_path, env=env, check=True)
     assert json.loads((tmp_path / "times.jsonl").read_text())["seconds"] < 600

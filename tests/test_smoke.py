@@ -1,4 +1,4 @@
-"""`make smoke` and CI's spare time, on a project of stand-in tests."""
+"""`make smoke`, on a project of stand-in tests."""
 
 import subprocess
 import sys
@@ -7,19 +7,16 @@ from pathlib import Path
 
 import pytest
 import smoke_files
-import spare_time
 from smoke import run_smoke
 from smoke_files import SmokeFiles
-from spare_time import compute_spare_seconds, fill_spare_time, order_files
 
 pytestmark = pytest.mark.usefixtures("interruptible_children")
 
 SUPPORT = Path(__file__).resolve().parent / "support"
-HOUR = 3_600
 
 SETTINGS = """
 [pytest]
-addopts = -p harness.cpu_report -p harness.seeding -p harness.smoke_cases
+addopts = -p harness.time_recorder -p harness.seeding -p harness.smoke_cases
 markers =
     nightly
     containers
@@ -31,8 +28,6 @@ import os, pathlib, signal, pytest
 def log(text):
     with open("ran", "a") as file:
         print(text, file=file)
-def count_runs(text):
-    return pathlib.Path("ran").read_text().split().count(text)
 """
 
 HANGS = """
@@ -46,7 +41,7 @@ HANGS = """
 
 
 class StopWhenHanging(threading.Event):
-    """Stands for a Ctrl-C or a deadline that comes while a test hangs."""
+    """Stands for a Ctrl-C that comes while a test hangs."""
 
     def __init__(self, root):
         super().__init__()
@@ -87,10 +82,6 @@ class Project:
     def smoke(self, *words, seed=1, commit="first", stop=None):
         smoke = SmokeFiles(self.root, seed, stop or threading.Event())
         return run_smoke(smoke, words, commit=commit, workers=1), self.take_log()
-
-    def fill(self, seconds=HOUR, stop=None):
-        smoke = SmokeFiles(self.root, 1, stop or threading.Event())
-        return fill_spare_time(smoke, seconds, commit="first", workers=1), self.take_log()
 
 
 @pytest.fixture
@@ -168,57 +159,6 @@ def test_a_missing_engine_and_a_skip_are_named(project, monkeypatch, capsys):
     assert "skipped in tests/test_a.py: no tool" in output
     monkeypatch.setenv("REQUIRE", "engine")
     assert project.smoke("box") == (1, [])
-
-
-def test_spare_time_begins_with_containers_and_installs_nothing(project, monkeypatch, capsys):
-    monkeypatch.setattr(spare_time, "INSTALL_TOOLS", ["tests/test_tools.py"])
-    project.add("a")
-    project.add("tools")
-    project.add("box", mark="containers")
-    assert project.fill() == (0, ["box", "a"])
-    assert "not run: tests/test_tools.py" in capsys.readouterr().out
-    project.write_script(".ci/engine", "exit 1")
-    assert project.fill() == (0, ["a"])
-    assert "not run: tests/containers/test_box.py" in capsys.readouterr().out
-
-
-@pytest.mark.parametrize(
-    ("body", "code"),
-    [
-        ("assert count_runs('a') == 2", 0),
-        (
-            "assert count_runs('a') == 2\n@pytest.mark.nightly\ndef test_b(): 1 / (2 - count_runs('a'))",
-            0,
-        ),
-        ("assert False", 1),
-        ("os._exit(1)", 1),
-    ],
-    ids=["once", "another test each time", "twice", "two crashes"],
-)
-def test_spare_time_fails_only_on_a_failure_that_repeats(project, capsys, body, code):
-    project.add("a", body)
-    assert project.fill() == (code, ["a", "a"])
-    assert ("not twice in the same test: tests/test_a.py" in capsys.readouterr().out) == (not code)
-
-
-def test_spare_time_names_what_it_stopped_and_does_not_fail(project, capsys):
-    project.add("box", HANGS, mark="containers")
-    project.write("hang", "")
-    assert project.fill(stop=StopWhenHanging(project.root)) == (0, ["box", "cleaned"])
-    assert "not finished: tests/containers/test_box.py" in capsys.readouterr().out
-    assert project.fill(seconds=0.5)[0] == 0
-    assert "1 not run or not finished" in capsys.readouterr().out
-
-
-def test_spare_time_starts_before_minute_65_and_ends_by_minute_75():
-    assert 10 * 60 < compute_spare_seconds(64 * 60) < 11 * 60
-    assert compute_spare_seconds(65 * 60) == 0
-
-
-def test_each_file_is_first_on_some_commit():
-    files = ["a", "b", "c", "tests/containers/box"]
-    orders = {"".join(order_files(files, f"commit {number}")) for number in range(30)}
-    assert orders == {f"tests/containers/box{rest}" for rest in ("abc", "bca", "cab")}
 
 
 def test_the_seed_fixes_all_random_inputs_and_a_failure_prints_it(project, monkeypatch):

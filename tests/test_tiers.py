@@ -138,7 +138,7 @@ def test_ci_requires_the_vectors_where_they_are(tmp_path, has_vectors):
     (scripts := tmp_path / "clone" / ".ci").mkdir(parents=True)
     shutil.copy(ROOT / ".ci" / "run", scripts)
     (scripts / "setup").symlink_to(shutil.which("true"))
-    (scripts.parent / "Makefile").write_text("test test-slow test-spare:\n\t@echo $$REQUIRE\n")
+    (scripts.parent / "Makefile").write_text("test test-slow:\n\t@echo $$REQUIRE\n")
     if has_vectors:
         (tmp_path / "shared" / "vectors").mkdir(parents=True)
     shown = subprocess.check_output([scripts / "run"], env={"PATH": os.environ["PATH"]}, text=True)

@@ -19,7 +19,7 @@ from harness.seeds import make_seed_variables
 from harness.smoke_cases import MARKS
 
 SEED = 1
-"""The seed of CI and the default of `make smoke`, so that CI meets no input that nobody has tried."""
+"""The default of `make smoke`, so that its runs are comparable."""
 
 SCALE = "0.001"
 PYTEST = (sys.executable, "-m", "pytest", "-q", "--one-case", "-m", MARKS)
@@ -37,7 +37,6 @@ CLEAN_UP_SECONDS = 45
 class FileReport:
     counts: Counter
     """How many tests have `passed`, have `failed` and were `skipped`."""
-    failed_tests: frozenset
     skip_reasons: frozenset
 
 
@@ -118,18 +117,16 @@ class SmokeFiles:
         """Return the outcomes of a file's last run. After a crash there are none."""
         path = self.get_log(file).with_suffix(".xml")
         counts = Counter()
-        failed_tests = set()
         skip_reasons = set()
         for case in ET.parse(path).iter("testcase") if path.exists() else ():
             if {"failure", "error"} & {child.tag for child in case}:
                 counts["failed"] += 1
-                failed_tests.add(case.get("name"))
             elif (skip := case.find("skipped")) is not None:
                 counts["skipped"] += 1
                 skip_reasons.add(skip.get("message"))
             else:
                 counts["passed"] += 1
-        return FileReport(counts, frozenset(failed_tests), frozenset(skip_reasons))
+        return FileReport(counts, frozenset(skip_reasons))
 
     def describe_tests(self, files):
         """Return a line for each reason of a skip in these files, and one with their counts."""
