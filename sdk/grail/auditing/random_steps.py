@@ -495,7 +495,8 @@ class StepGenerator:
             [ref] = generator._choose_coins([chain.layout.number(kinds[0])], other, [])  # noqa: SLF001
             return OtherCoinRef(field, ref)
         if isinstance(type_, type) and issubclass(type_, AppId):
-            return self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
+            token = self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
+            return self.chain.make_argument(type_, token)
         if type_ is Hash:  # often a hash that the app has stored
             stored_hashes = self.index_map_numbers(state).get(Hash, ())
             return name_hash(self.random.choice((*HASHES, *stored_hashes, *stored_hashes)))

@@ -32,6 +32,7 @@ from grail.contract.audit.steps import (
     AuditState,
     OtherDeployment,
     OtherState,
+    ScriptedReply,
     StepInput,
     StepResult,
 )
@@ -132,16 +133,18 @@ class ChainOfApps(AuditChain):
             chain.named[self.owner] = self.owner
         return chains
 
-    def build_context(self, state: AuditState) -> CallContext:
+    def build_context(
+        self, state: AuditState, replies: Sequence[ScriptedReply] = (), /
+    ) -> CallContext:
         """Return what the app finds beside its own coins."""
         apps = {}
         for field, (chain, other) in state.others.items():
             context = chain.build_context(other)
             assert context is not None
             apps[field] = ResolvedApp(chain.plain, other.main_utxo, other.maps, (0, 0), context)
-        unknown_apps = (
-            WorstCaseApps(self.tokens[-len(OTHER_TOKENS) :]) if self.layout.is_open else None
-        )
+        unknown_apps = None
+        if self.layout.is_open:
+            unknown_apps = WorstCaseApps(self.tokens[-len(OTHER_TOKENS) :], replies)
         return CallContext(self.token, self.owner, state.waiting, apps, unknown_apps)
 
     def build_initial_state(self, step: StepInput) -> AuditState:
@@ -190,6 +193,7 @@ class ChainOfApps(AuditChain):
         result = super()._settle_call(step, sender, state, tx)
         result.state.waiting = remove_collected_payments(state.waiting, tx.collected)
         result.sent = tx.payments(self.token)
+        result.interface_calls = tx.interface_calls
         for field, _, inner in (call for call in tx.called if call.field):
             chain, other = state.other(field)
             assert isinstance(chain, ChainOfApps)

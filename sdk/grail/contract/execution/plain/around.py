@@ -54,6 +54,14 @@ class InterfaceReply(NamedTuple):
     gets: Mapping[int | None, int]
 
 
+class InterfaceCall(NamedTuple):
+    """A finished call through an interface. `callee` is the number of the app's own token."""
+
+    callee: int
+    request: InterfaceRequest
+    reply: InterfaceReply
+
+
 CalleeStub = Callable[[InterfaceRequest], InterfaceReply]
 """Stands in for a callee whose class is not at hand."""
 

@@ -24,6 +24,7 @@ from grail.contract.datatypes.declarations.app_values import make_app_id_class
 from grail.contract.datatypes.values import Id, Text, Token, misused
 from grail.contract.execution.plain import numbers
 from grail.contract.execution.plain.around import (
+    InterfaceCall,
     InterfaceReply,
     InterfaceRequest,
     NestedCall,
@@ -81,9 +82,9 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
         raise Refusal(rules.DUPLICATE_BOUND.format(call_text))
     for key, bound in zip(keys, bounds, strict=True):
         min_amounts[key] = int(numbers.to_u64(bound.amount)) * (-1 if bound.is_maximum else 1)
-    reply = _execute_request(
-        tx, pending, InterfaceRequest(signature, list(pending.given.values()), min_amounts)
-    )
+    request = InterfaceRequest(signature, list(pending.given.values()), min_amounts)
+    reply = _execute_request(tx, pending, request)
+    tx.interface_calls = [*tx.interface_calls, InterfaceCall(pending.app.number, request, reply)]
     for token, units in reply.gets.items():
         if units and token not in min_amounts:
             token_name = "sats" if token is None else tx.types[Token].read(token)
