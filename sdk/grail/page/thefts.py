@@ -1,20 +1,25 @@
-"""The forms that try a theft, and the view of an app that a theft has destroyed."""
+"""The forms that try a theft, and the notices of what a theft has taken."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from urllib.parse import quote
 
-from grail.bitcoin.tx import Tx
-from grail.client.app_results import find_spent_coins
+from grail.client.chain.stolen_funds import PublishedTheft, find_thefts, sum_funds
+from grail.client.overview.units import ViewUnits
+from grail.client.results.reserves import Reserves
 from grail.display import Html, amount, tag
-from grail.markup import join
+from grail.errors import InvalidInput
+from grail.page.amounts import render_holdings
 from grail.page.api.thefts import list_local_deposits
 from grail.page.api.values import format_app_id
 from grail.page.forms import render_form, render_form_output, render_select
 from grail.page.transactions import render_tx_link
+from grail.payments.balance_change import SATS
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
+from grail.thefts.app_drain import list_funded_coins
 from grail.thefts.attempt import HALF, NO_PROOF
 from grail.web.site import facts, section
 
@@ -26,28 +31,55 @@ def render_theft_form(app_id: str) -> Html:
     return _render_fold("Simulate a theft", "the app's funds", form)
 
 
-def render_zkbtc_theft_forms(session: Session) -> Html:
-    """Render folded forms that try to take the vault's bitcoin, and a deposit's zkBTC."""
+def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
+    """Render folded forms in which a wallet tries to take the vault's bitcoin, and a deposit."""
     app_id = format_app_id(session.zkbtc)
-    deposits = [
-        (str(pending.coin.outpoint), f"{amount(pending.sats)} of {owner}")
-        for owner, pending in list_local_deposits(session)
-    ]
-    deposit_form = tag("p", "No deposit is waiting. Make one in a wallet's Peg tab.")
+    deposits, advice = _list_stealable_deposits(session, thief)
+    deposit_form = tag("p", advice)
     if deposits:
         fields = (
             render_select("deposit", "Deposit", deposits),
             render_select("how", "Take", (("", "all of it"), (HALF, "half of it"))),
         )
         deposit_form = _render_form("steal-deposit", app_id, fields, output="stolen")
-    # A successful theft spends the deposit, so its result must outlive the form.
-    deposit_part = tag(
-        "div", tag("div", deposit_form), render_form_output(id="stolen"), class_="padded"
+    vault_form = tag(
+        "p", "The vault is empty. Make a deposit in a wallet's Peg tab, and peg it in."
     )
-    return join(
-        _render_fold("Simulate a theft", "the vault's bitcoin", _render_form("steal", app_id, ())),
+    if session.vault():
+        vault_form = _render_form("steal", app_id, (), output="drained")
+    vault_part = _add_lasting_output(vault_form, "drained")
+    deposit_part = _add_lasting_output(deposit_form, "stolen")
+    return tag(
+        "div",
+        _render_fold("Simulate a theft", "the vault's bitcoin", vault_part),
         _render_fold("Simulate the theft of a deposit", "a deposit's zkBTC", deposit_part),
+        data_has_position="",  # the script then names the acting wallet in each update
     )
+
+
+def _list_stealable_deposits(session: Session, thief: str) -> tuple[list[tuple[str, str]], str]:
+    """Return the choices of the deposit's form, and what to do if there are none."""
+    choices = []
+    advice = "No other wallet has a waiting deposit. Make one in another wallet's Peg tab."
+    required_depth = session.network.k
+    for owner, pending in list_local_deposits(session):
+        if owner == thief:
+            continue
+        if (blocks := required_depth - pending.confirmations) > 0:
+            advice = (
+                f"The deposit of {owner} is not final yet. Mine {blocks} more "
+                f"block{'s' * (blocks != 1)} first."
+            )
+            continue
+        with suppress(InvalidInput):
+            pending.check_served(session.ledger.height + 1)
+            choices.append((str(pending.coin.outpoint), f"{amount(pending.sats)} of {owner}"))
+    return choices, advice
+
+
+def _add_lasting_output(form: Html, output: str) -> Html:
+    """A successful theft may leave nothing to steal, so its result must outlive the form."""
+    return tag("div", tag("div", form), render_form_output(id=output), class_="padded")
 
 
 def _render_form(name: str, app_id: str, fields: Sequence[Html], output: str = "") -> Html:
@@ -67,27 +99,58 @@ def _render_fold(title: str, loot: str, form: Html) -> Html:
     )
 
 
-def find_destroying_tx(session: Session, contract: Contract) -> Tx | None:
-    """Return the invalid transaction that has spent an app's main UTXO, if there is one."""
-    ledger = session.ledger
-    if ledger.holders(contract.nft):
-        return None
-    for tx in ledger.newest():
-        verdict = ledger.verdict(tx.txid)
-        is_invalid = verdict is not None and verdict.refusal is not None and not verdict.unknown
-        if is_invalid and any(
-            contract.nft in coin.charms for coin in find_spent_coins(session, tx).values()
-        ):
-            return tx
-    return None
-
-
-def render_destroyed_app(tx: Tx) -> Html:
-    """Render the section that replaces the state of an app which `tx` has destroyed."""
+def render_destroyed_app(session: Session, contract: Contract, units: ViewUnits) -> Html:
+    """Render the section that replaces the state of an app which a theft has destroyed."""
+    theft, *_ = find_thefts(session, contract)
     notice = (
-        "This app is empty: a theft worked. A quorum of operators signed a transaction that "
-        "spent its coin against its rules. Wallets treat that transaction's tokens as void, so "
-        "the app's state and tokens are lost."
+        "A theft worked, and has destroyed this app. A quorum of operators signed a transaction "
+        "that spent its coin against its rules. Wallets treat that transaction's tokens and "
+        "states as void, so no action can run any more."
     )
-    rows = facts(("holds", "nothing"), ("emptied by", render_tx_link(tx.txid)))
+    stranded = sum_funds(list_funded_coins(session.ledger, contract), session.labels)
+    rows = facts(
+        ("lost", render_holdings(units, theft.lost)),
+        ("locked for ever", render_holdings(units, stranded)),
+        ("destroyed by", render_tx_link(theft.txid)),
+    )
     return section("state", tag("p", notice, class_="alarm"), rows)
+
+
+def render_app_losses(session: Session, contract: Contract, units: ViewUnits) -> str:
+    """Render the thefts that an app has survived, or nothing."""
+    rows = [
+        row
+        for theft in find_thefts(session, contract)
+        for row in (
+            ("lost", render_holdings(units, theft.lost)),
+            ("in", render_tx_link(theft.txid)),
+        )
+    ]
+    notice = "A theft worked: the operators signed a transaction against this app's rules."
+    return section("losses", tag("p", notice, class_="alarm"), facts(*rows)) if rows else ""
+
+
+def render_vault_losses(session: Session, reserves: Reserves) -> str:
+    """Render what thefts have taken of the vault and of deposits, or nothing."""
+    notices = []
+    if (shortfall := reserves.supply - reserves.vault) > 0:
+        notices.append(
+            f"zkBTC is not fully backed: {amount(shortfall)} are missing from the vault. Not all "
+            "holders can peg out."
+        )
+    rows = [
+        (_describe_vault_loss(theft), render_tx_link(theft.txid))
+        for theft in find_thefts(session, session.zkbtc)
+    ]
+    if rows:
+        notices.append("A theft worked: the operators signed a transaction against zkBTC's rules.")
+    if not notices:
+        return ""
+    return section("losses", tag("p", " ".join(notices), class_="alarm"), facts(*rows))
+
+
+def _describe_vault_loss(theft: PublishedTheft) -> str:
+    if not theft.deposit_sats:
+        return f"the vault lost {amount(theft.lost.get(SATS, 0))}"
+    share = "no" if theft.is_void else "too little"
+    return f"a deposit of {amount(theft.deposit_sats)} got {share} zkBTC"

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import grail
-from grail.errors import InvalidInput, NodeError
+from grail.errors import InsufficientFunds, InvalidInput, NodeError
 from grail.node.node import VERIFY_ERROR, VERIFY_REJECTED, WARMING_UP
 from grail.thefts.attempt import SILENT, Theft
 from grail.thefts.gates import GATES, find_gate_index
@@ -194,3 +194,67 @@ def test_the_sats_of_an_app_without_tokens_can_be_stolen() -> None:
             assert bob.balance().sats == before + 50_000 - theft.receipt.fee
         assert theft.broken_rules == ["ProofInvalid"]
         assert "✓</b> proof valid" not in theft._repr_html_()
+
+
+@pytest.mark.parametrize("how", ["", "half"])
+def test_taking_ones_own_deposit_is_not_a_theft(world: World, how: str) -> None:
+    with pytest.raises(InvalidInput, match="belongs to alice"):
+        world.alice.steal(world.loot["deposit"], how)
+    assert len(world.alice.deposits()) == 1
+
+
+def test_taking_ones_own_coins_is_not_a_theft(world: World) -> None:
+    with pytest.raises(InvalidInput, match="belong to alice"):
+        world.alice.steal(world.alice)
+
+
+@pytest.mark.parametrize("blocks", [0, 2])
+def test_a_theft_of_a_new_deposit_names_the_missing_blocks(world: World, blocks: int) -> None:
+    with world.net.undo():
+        deposit = world.alice.deposit(50_000)
+        for _ in range(blocks):
+            world.net.mine()
+        with pytest.raises(InvalidInput) as rejection:
+            world.mallory.steal(deposit)
+        assert f"net.mine({6 - blocks})" in rejection.value.hint
+        world.net.mine(6 - blocks)
+        assert world.mallory.steal(deposit).rule == "RowPayee"
+
+
+def test_a_theft_of_an_unconfirmed_app_asks_for_a_block(world: World) -> None:
+    with world.net.undo():
+        pool = world.alice.create_pool(world.net.zkbtc, 50_000, "TOK", 50_000, name="NEW").pool
+        with pytest.raises(InvalidInput, match="block"):
+            world.mallory.steal(pool)
+
+
+def test_void_tokens_are_not_called_the_thiefs(world: World) -> None:
+    with world.net.undo():
+        world.net.corrupt(3)
+        effect = world.mallory.steal(world.loot["pool"]).effect
+        assert "void" in effect
+        assert "TOK" not in effect
+        with pytest.raises(InvalidInput, match="theft"):
+            world.net.app("POOL").state  # noqa: B018
+    with world.net.undo(), world.net.without("ProofInvalid"):
+        effect = world.mallory.steal(world.loot["pool"]).effect
+        assert "500,000 TOK" in effect
+        assert "void" not in effect
+
+
+def test_a_robbed_vault_says_what_is_missing(world: World) -> None:
+    with world.net.undo():
+        backing = world.net.books().vault
+        world.net.corrupt(3)
+        world.mallory.steal(world.loot["pool"])  # it leaves sats at the pool's address
+        assert world.mallory.steal(world.net.zkbtc).succeeded
+        world.net.mine()
+        books = world.net.books()
+        assert books.vault == 100_000
+        assert f"{books.supply - 100_000:,} sats are missing" in str(books)
+        with pytest.raises(InsufficientFunds) as rejection:
+            world.alice.peg_out(backing // 2)
+        assert rejection.value.error_code == "vault_short"
+        assert "block" not in rejection.value.hint
+        assert world.mallory.steal(world.net.zkbtc).succeeded, "a small vault can be robbed too"
+        assert world.net.books().vault == 0

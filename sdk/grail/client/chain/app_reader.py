@@ -28,6 +28,7 @@ from grail.client.arguments.app_arguments import ArgumentReader, Arguments, Coin
 from grail.client.chain.apps import opening, owners, related_apps
 from grail.client.chain.maps.index import load_trees_at
 from grail.client.chain.prices.feeds import StoredPrices
+from grail.client.chain.stolen_funds import is_destroyed
 from grail.contract.app_class.call import STATE
 from grail.contract.compiled.description import Description, ExecutionPath, Method, Outcome
 from grail.contract.datatypes.abi.composites import ForeignCoinType
@@ -195,6 +196,12 @@ class AppReader:
             scripts = self.session.ledger.record.guarded(self.contract, self.session.network)
             if hint := hints.format_missing_bundles_hint(self.session, scripts):
                 raise InvalidInput(f"this machine cannot find {self.name}'s main UTXO", hint=hint)
+            if is_destroyed(self.session, self.contract):
+                raise InvalidInput(
+                    f"a theft has destroyed {self.name}: a quorum signed a transaction that spent "
+                    "its main UTXO against its rules",
+                    hint="use another app: no action of this one can run any more",
+                )
             raise InvalidInput(
                 f"{self.name} is not on this network",
                 hint="deploy it here: it belongs to another network, or its deployment was undone",

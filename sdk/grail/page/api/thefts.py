@@ -41,7 +41,8 @@ class Check(Struct):
 class Theft(Struct):
     """The result of an attempted theft. `checks` ends with the first that failed.
 
-    It omits the checks that the theft breaks, but that the operators skipped.
+    It omits the checks that the theft breaks, but that the operators skipped. If it has succeeded,
+    `effect` says what the thief has gained.
     """
 
     summary: str
@@ -49,6 +50,7 @@ class Theft(Struct):
     rule: str
     why: str
     checks: list[Check]
+    effect: str = ""
 
 
 def list_local_deposits(session: Session) -> list[tuple[str, PendingDeposit]]:
@@ -84,4 +86,4 @@ async def steal(call: ApiCall, body: Thief) -> Theft:
     path = theft._path  # noqa: SLF001 -- not a part of the Python API
     checks = [Check(gate.name, gate.asks, gate != path.failed, gate.label) for gate in path.reached]
     summary = theft._title()  # noqa: SLF001
-    return Theft(summary, theft.succeeded, theft.rule, theft.why, checks)
+    return Theft(summary, theft.succeeded, theft.rule, theft.why, checks, theft.effect)
