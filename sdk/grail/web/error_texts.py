@@ -279,8 +279,15 @@ def _describe_needed_amount(error: GrailError, reader: Reader, text: ErrorText) 
 def _describe_small_peg_out(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
     fee = amount(int(error.details["fee"]))
     minimum = reader.format_amount(error.details["minimum"], "zkBTC")
-    message = f"Too little would be left after the miners' fee of {fee}."
-    return ErrorText(text.title, message, f"peg out about {minimum} or more")
+    message = f"This amount is too small for the miners' fee of {fee}."
+    return ErrorText(text.title, message, f"peg out {minimum} or more")
+
+
+def _describe_short_vault(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+    maximum = int(error.details["maximum"])
+    message = f"A theft has left only {amount(maximum)} in the vault that backs zkBTC."
+    hint = f"peg out {reader.format_amount(maximum, 'zkBTC')} instead" if maximum else text.hint
+    return ErrorText(text.title, message, hint)
 
 
 def _describe_reused_key(_error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
@@ -313,6 +320,7 @@ _DESCRIBERS: Final[Mapping[str, Callable[[GrailError, Reader, ErrorText], ErrorT
     "no_route": _describe_no_route,
     "amount_needed": _describe_needed_amount,
     "peg_out_too_small": _describe_small_peg_out,
+    "vault_short": _describe_short_vault,
     "key_reused": _describe_reused_key,
     "conflict": _describe_conflict,
     "chain_full": _describe_full_chain,

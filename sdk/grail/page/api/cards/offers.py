@@ -10,7 +10,6 @@ from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, structs
 
-from grail.apps.zkbtc.peg_out_parts import check_total_fee
 from grail.client.chain.max_amount.whole_balance import WholeBalance
 from grail.client.chain.peg_outs import draft_peg_outs
 from grail.client.liquidity.prices import format_significant
@@ -19,7 +18,7 @@ from grail.client.liquidity.terms import LiquidityTerms
 from grail.display import amount
 from grail.display.key_figures import disambiguate_figure
 from grail.draft.assembled import Assembled
-from grail.draft.fee_limit import SHARE
+from grail.draft.fee_limit import SHARE, FeeLimit
 from grail.errors import InvalidInput
 from grail.page.api import actions, liquidity_calls, orders, pending, swaps, wallets
 from grail.page.api.balance_rows import Row, make_reader
@@ -122,14 +121,14 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     wallet = open_local_wallet(call.session, body.wallet)
     payee = wallet.script if body.to is None else call.session.payee(body.to)
     units = wallets.read_peg_out_amount(wallet, body)
-    burn, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate)
+    fee_limit = FeeLimit(body.fee_limit)
+    burn, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate, fee_limit)
     if units == MAX:
         balance = WholeBalance(wallet, call.session.zkbtc.token, _NO_INTENT)
         call.warnings.extend(filter(None, [balance.describe_remainder()]))
     body = structs.replace(body, amount=str(burn), sats=UNSET)
     # The fee comes out of the payout, so only `fee_limit` binds it if another wallet is paid.
     # That limit replaces the default one, so it must not allow more.
-    check_total_fee(drafts, burn, body.fee_limit)
     fee = sum(draft.fee for draft in drafts)
     allowed_fee = burn // SHARE if body.fee_limit is None else body.fee_limit
     body = structs.replace(body, fee_limit=min(fee + fee // FEE_MARGIN_DIVISOR, allowed_fee))
