@@ -142,7 +142,7 @@ class StepGenerator:
         """The actions that users call if this is the app in another app's field."""
         self._defaults = defaults_of(chain.app)
         self._collects = chain.layout.code.uses("collect")
-        self._may_own = self._collects or chain.layout.code.uses("call")
+        self._may_own = self._collects or chain.layout.code.uses("call") or chain.layout.has_swaps
         number = chain.layout.number
 
         def own_coins(type_: object) -> Sequence[Any]:

@@ -13,12 +13,14 @@ __lazy_modules__ = NON_STANDARD_MODULES
 import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import partial
 from numbers import Integral
 from typing import Any
 
 from grail.calls.missing_arguments import ValueKind, describe_skipped
+from grail.client.adapters.naming import AdaptedExchange, strip_adapter_note
 from grail.client.apps.amount_declarations import Declarations
 from grail.client.apps.messages import read_signed_message
 from grail.client.arguments.amount_checks import (
@@ -179,14 +181,17 @@ class ArgumentReader:
         read_state: Callable[[], tuple[Sequence[int], int]] = lambda: ((), 0),
         get_declarations: Callable[[], Declarations] = dict,
         price_backend: FeedBackend | None = None,
+        resolve_exchange: Callable[[int], int] | None = None,
     ) -> None:
         """`script_of` returns the script of a payee, or of an app's `Contract`.
 
         `register_script` learns the script of each owner in a signed message. `is_only_token` is
-        true for a token that is known to be no app's. See `AmountTokens` for the keywords.
+        true for a token that is known to be no app's. `resolve_exchange` returns the number of an
+        exchange's adapter. See `AmountTokens` for the other keywords.
         """
         self._register_script = register_script
         self._is_only_token = is_only_token
+        self._resolve_exchange = resolve_exchange
         self.amounts = AmountTokens(description, labels, list_tokens, read_state, get_declarations)
         self.prices = PriceFeed(self.amounts, price_backend or NoPrices())
         self._description = description
@@ -356,6 +361,21 @@ class ArgumentReader:
             problem = f"got the token {self._labels.show(token)}"
             raise InvalidInput(f"{problem}, expected an app", hint=hint)
         return self.token(given)
+
+    def exchange(self, given: Any) -> int:
+        """Return the stored number of a `grail.Exchange`: that of its adapter, if it needs one."""
+        if isinstance(given, AdaptedExchange):
+            given = given.adapter
+        elif type(given) is str:
+            given = strip_adapter_note(given)
+        number = self.app(given)
+        return number if self._resolve_exchange is None else self._resolve_exchange(number)
+
+    def without_adapters(self) -> ArgumentReader:
+        """Return a reader that leaves exchanges as they are, for a deploy that adapts them."""
+        reader = copy(self)
+        reader._resolve_exchange = None  # noqa: SLF001 -- the same class
+        return reader
 
     def units(self, text: AmountText) -> int:
         """Return the smallest units of an amount such as `1.5 USD`."""

@@ -6,7 +6,6 @@ from grail.runtime.lazy_imports import NON_STANDARD_MODULES
 
 __lazy_modules__ = NON_STANDARD_MODULES
 
-import warnings
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -19,6 +18,8 @@ from typing import Any, Protocol
 import anyio
 
 from grail.calls.open_payments import tracks_payments
+from grail.client.adapters.arguments import iter_exchange_arguments
+from grail.client.adapters.naming import EXCHANGE_FIELD
 from grail.client.apps.amount_declarations import read_declarations
 from grail.client.apps.record_defaults import store_record_defaults
 from grail.client.arguments.app_arguments import Arguments
@@ -45,22 +46,23 @@ from grail.client.async_app import (
     AsyncDeployedApp,
     Preview,
 )
+from grail.client.chain.adapters import choose_adapter_class, needs_adapter, open_exchange
 from grail.client.chain.app_escrows import take_back
-from grail.client.chain.apps import children, local_trust, own_tokens, related_apps
+from grail.client.chain.apps import children, known_adapters, local_trust, own_tokens, related_apps
 from grail.client.chain.apps.outdated_handles import record_deployed_class, release_name
+from grail.client.chain.apps.uploading import NOWHERE, NewApp, upload_new_apps
 from grail.client.chain.exchanges.markets import list_markets
-from grail.client.chain.find_app import store_return_types
-from grail.client.chain.keys import sending
+from grail.client.chain.find_app import find_app, store_return_types
 from grail.client.chain.maps.owner_scripts import store_owner_scripts
+from grail.client.chain.multipart_deploys import (
+    AdapterTerms,
+    DeployTerms,
+    MultipartDeploy,
+    drop_replaced_deploys,
+)
 from grail.client.chain.name_holders import NameGiver, check_name, find_replaced_holder
 from grail.client.chain.orders.chosen_desks import read_desk_orders
 from grail.client.chain.orders.desk_reader import ChainDeskReader
-from grail.client.chain.own_token_deploys import (
-    DeployTerms,
-    NewApp,
-    OwnTokenDeploy,
-    drop_replaced_deploys,
-)
 from grail.client.chain.tracing.rule_lines import store_rule_lines
 from grail.client.guards import old_handles
 from grail.client.guards.names import NameKind
@@ -75,11 +77,13 @@ from grail.contract.app_class.interfaces.signatures import find_child_classes
 from grail.contract.app_class.utxo_classes import get_own_tokens
 from grail.contract.compiled.description import SATS, Description, Method
 from grail.contract.datatypes.abi.composites import PriceType
+from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.datatypes.own_tokens.fields import make_token_names
 from grail.contract.measure import recording
 from grail.contract.pooled_app import PooledApp
 from grail.errors import GrailError, InvalidInput
 from grail.payments.checks import stored_apps
+from grail.payments.multipart.sending import can_sign_now
 from grail.payments.operation import (
     check_has_idempotency_key,
     parse_idempotency_key,
@@ -94,9 +98,7 @@ from grail.quorum.app_uploads import AppFiles
 from grail.types import Txid
 from grail.user_input.quantities import SLIPPAGE, has_amount_text
 from grail.wallet.account import WatchOnlyAccount
-
-NOWHERE = Contract(bytes(32), bytes(32))
-"""Placeholder for the contract of an app that is not deployed yet."""
+from grail.wallet.names import Pool
 
 
 class Deployer(NameGiver, Protocol):
@@ -233,24 +235,30 @@ async def deploy(
     deployment = await _read_deployment(session, app, description, values, options)
     if not is_repeat:
         _check_family_prices(session, deployment)
+    adapters, new_adapters = await _read_adapters(wallet, deployment, has_keys=ceremony is not None)
     if ceremony is not None:
-        deployment = await _attach_keys(wallet, deployment, ceremony)
+        deployment, new_adapters = await _attach_keys(wallet, deployment, new_adapters, ceremony)
     vk = deployment.description.compiled.vk
     handle = AsyncDeployedApp(session, deployment.description, Contract(bytes(32), vk))
     await _store_app(handle, deployment, is_repeat=is_repeat)
 
+    adapters += [await _plan_adapter(session, adapter) for adapter in new_adapters]
+
     minters: dict[str, NewApp] = {}
-    if deployment.minters:
+    if deployment.minters or adapters:
         if not is_repeat:
             handle.first_shares(deployment.arguments)  # if `start` refuses, nothing is paid
             check_has_idempotency_key(once)
-        minter = deployment.minters[0]
-        terms = DeployTerms(
-            vk, minter.compiled.vk, (*get_own_tokens(app),), name, once, fee_rate, fee_limit
-        )
+        minter = next(iter(deployment.minters), None)
+        minter_vk = b"" if minter is None else minter.compiled.vk
+        terms = DeployTerms(vk, minter_vk, (*get_own_tokens(app),), name, once, fee_rate, fee_limit)
+        terms = replace(terms, adapters=tuple(adapters))
+        if terms.missing_adapters and once is None and not can_sign_now(wallet):
+            raise _make_missing_key_error(f"{app.__name__} needs a new adapter")
         if ceremony is None:  # Retry could not upload the ceremony's keys
             terms = terms.with_public_arguments(deployment.description, deployment.arguments)
-        call = OwnTokenDeploy(wallet, handle, minter, deployment.arguments, terms, step_key)
+        rules = {each.description.compiled.vk: each.description for each in new_adapters}
+        call = MultipartDeploy(wallet, handle, minter, deployment.arguments, terms, step_key, rules)
         minters, receipt = await call.send()
     else:
         operation = await handle.call(
@@ -272,7 +280,48 @@ async def deploy(
     if name is not None:
         await wallet.named(receipt)
     new_apps = [(handle, receipt), *minters.values()][:2]  # minters share their files
-    await _upload_apps(wallet, new_apps, deployment.family, has_keys=ceremony is not None)
+    await upload_new_apps(wallet, new_apps, deployment.family, has_keys=ceremony is not None)
+    return handle
+
+
+@tracks_payments
+async def adapt(
+    wallet: Deployer,
+    exchange: Pool,
+    *,
+    keys: str | Path | None = None,
+    fee_rate: int | None = None,
+    fee_limit: int | None = None,
+    once: str | None = None,
+) -> AsyncDeployedApp:
+    """Return an exchange as a `grail.Exchange`. See `Wallet.adapt`."""
+    session = wallet.session
+    SendOptions.read(once, fee_rate, fee_limit)
+    await session.refresh()
+    opened = await open_exchange(session, wallet.labels.contract(exchange, "app"))
+    if not needs_adapter(opened):
+        return opened
+    contract = opened.contract
+    if keys is None and (
+        known := known_adapters.find_known_adapter(session, contract, has_ceremony=False)
+    ):
+        return await find_app(session, known)
+    adapter = await _read_adapter(wallet, opened)
+    if keys is not None:
+        adapter, _ = await _attach_keys(wallet, adapter, (), folder.read_folder_path(keys))
+    if (identity := (await _plan_adapter(session, adapter)).identity) is not None:
+        return await find_app(session, Contract(identity, adapter.description.compiled.vk))
+    parameters = {EXCHANGE_FIELD: contract.token, **_omit_none(keys=keys)}
+    handle = await deploy(
+        wallet,
+        adapter.app,
+        parameters,
+        name=None,
+        fee_limit=fee_limit,
+        once=once,
+        fee_rate=fee_rate,
+    )
+    await session.refresh()  # the next call looks for it
     return handle
 
 
@@ -307,12 +356,16 @@ def _choose_step_key(
             hint="pass a signer to net.import_wallet, or deploy from a wallet with a key",
         )
     if once is None and get_own_tokens(app):
-        raise InvalidInput(
-            f"{app.__name__} issues tokens, so its deploy takes several PSBTs and a `once` key",
-            hint="add once=KEY or --once KEY. Then repeat the call after each submit, until the "
-            "app is deployed",
-        )
+        raise _make_missing_key_error(f"{app.__name__} issues tokens")
     return None if once is None else sha256(parse_idempotency_key(once).encode()).hexdigest()
+
+
+def _make_missing_key_error(reason: str) -> InvalidInput:
+    return InvalidInput(
+        f"{reason}, so its deploy takes several PSBTs and a `once` key",
+        hint="add once=KEY or --once KEY. Then repeat the call after each submit, until the "
+        "app is deployed",
+    )
 
 
 async def register_submitted(
@@ -415,20 +468,87 @@ def _check_family_prices(session: Session, deployment: _Deployment) -> None:
     check(deployment.app, deployment.description, values)
 
 
-async def _attach_keys(wallet: Deployer, deployment: _Deployment, ceremony: Path) -> _Deployment:
-    """Give the app, its minters and its descendants the keys of a ceremony."""
+async def _read_adapters(
+    wallet: Deployer, deployment: _Deployment, *, has_keys: bool
+) -> tuple[list[AdapterTerms], list[_Deployment]]:
+    """Return the adapters of a deploy that this machine knows, and the deploys of the others.
+
+    Raises `InvalidInput` for an argument on which `tx.swap` cannot trade.
+    """
+    session = wallet.session
+    exchanges = dict[str, AsyncDeployedApp]()
+    for number, path in {n: p for p, n in iter_exchange_arguments(deployment.arguments)}.items():
+        await session.refresh()
+        with prefix_errors(DEPLOY, path):
+            if (token := session.ledger.token(number)) is None:
+                raise InvalidInput("got an app of another network, or one whose deploy was undone")
+            exchanges[path] = await open_exchange(session, token.contract)
+    known_terms = list[AdapterTerms]()
+    deployments = list[_Deployment]()
+    for path, exchange in exchanges.items():
+        if not needs_adapter(exchange):
+            continue
+        known = known_adapters.find_known_adapter(session, exchange.contract, has_ceremony=False)
+        if known is None or has_keys:
+            with prefix_errors(DEPLOY, path):
+                deployments.append(await _read_adapter(wallet, exchange))
+        else:
+            await stored_apps.ensure_apps_stored(session, [known])
+            known_terms.append(
+                AdapterTerms(str(exchange.contract.token.fe), known.vk, known.identity)
+            )
+    return known_terms, deployments
+
+
+async def _read_adapter(wallet: Deployer, exchange: AsyncDeployedApp) -> _Deployment:
+    app = await choose_adapter_class(exchange)
+    description = _compile_class(app, progress=wallet.shown)
+    values = {EXCHANGE_FIELD: exchange.contract.token}
+    return await _read_deployment(wallet.session, app, description, values, {})
+
+
+async def _plan_adapter(session: Session, adapter: _Deployment) -> AdapterTerms:
+    """Store a compiled adapter, and look for an app with exactly its rules, keys and exchange."""
+    vk = adapter.description.compiled.vk
+    handle = AsyncDeployedApp(session, adapter.description, Contract(bytes(32), vk))
+    await _store_app(handle, adapter, is_repeat=False)
+    await session.refresh()  # the ledger may only now have the rules to check such apps
+    exchange = _get_adapted_exchange(session, adapter)
+    if (existing := known_adapters.find_adapter(session, exchange, [vk])) is not None:
+        await stored_apps.ensure_apps_stored(session, [existing])
+    return AdapterTerms(str(exchange.token.fe), vk, existing and existing.identity)
+
+
+def _get_adapted_exchange(session: Session, adapter: _Deployment) -> Contract:
+    token = session.ledger.token(adapter.arguments.private[EXCHANGE_FIELD])
+    if token is None:
+        raise InvalidInput("the exchange's deploy has just been undone", hint="deploy it again")
+    return token.contract
+
+
+async def _attach_keys(
+    wallet: Deployer, deployment: _Deployment, adapters: Sequence[_Deployment], ceremony: Path
+) -> tuple[_Deployment, list[_Deployment]]:
+    """Give the app, its minters, its descendants and its adapters the keys of a ceremony."""
+    adapter_rules = {adapter.app: adapter.description for adapter in adapters}
+    apps = [deployment.description, *deployment.minters, *deployment.family]
     description, *others = await folder.attach_ceremony_keys(
-        [deployment.description, *deployment.minters, *deployment.family],
-        ceremony,
-        show_progress=wallet.shown,
+        [*apps, *adapter_rules.values()], ceremony, show_progress=wallet.shown
     )
     minters = others[: len(deployment.minters)]
-    description, *family = children.link_child_vks([description, *others[len(minters) :]])
-    return replace(deployment, description=description, minters=minters, family=family)
+    description, *family = children.link_child_vks(
+        [description, *others[len(minters) : len(apps) - 1]]
+    )
+    keyed_rules = dict(zip(adapter_rules, others[len(apps) - 1 :], strict=True))
+    return (
+        replace(deployment, description=description, minters=minters, family=family),
+        [replace(adapter, description=keyed_rules[adapter.app]) for adapter in adapters],
+    )
 
 
 async def _store_app(handle: AsyncDeployedApp, deployment: _Deployment, *, is_repeat: bool) -> None:
     """Store what this machine needs to use the app without its class."""
+    from grail.apps.exchange.adapter import is_adapter_class
     from grail.contract.pipeline.pooled_compiler import packed_description
 
     session = handle.session
@@ -447,6 +567,8 @@ async def _store_app(handle: AsyncDeployedApp, deployment: _Deployment, *, is_re
     store_record_defaults(session.store, description, handle.reader)
     children.store_family_declarations(session, app, description, deployment.family)
     local_trust.record_deploy(session, description, app)
+    if is_adapter_class(app):
+        known_adapters.record_adapter_vk(session, _get_adapted_exchange(session, deployment).vk, vk)
     store_rule_lines(session.store, description)
     numbers = deployment.arguments.flatten().values()
     store_owner_scripts(session, vk, deployment.maps, numbers)
@@ -460,24 +582,6 @@ async def _name_own_tokens(
         minter, receipt = minters[field]
         previous_holder = find_replaced_holder(wallet.session, name, "app")
         await _register_new_app(wallet, receipt, minter.contract.vk, name, previous_holder)
-
-
-async def _upload_apps(
-    wallet: Deployer, new_apps: Sequence[NewApp], family: Sequence[Description], *, has_keys: bool
-) -> None:
-    """Give the hosts the files of new apps. `family` has the descendants of the first one."""
-    session = wallet.session
-    files = (
-        session.known_apps.list_family_files(app.description.compiled.bundle, receipt.txid)
-        for app, receipt in new_apps
-    )
-    await stored_apps.upload_apps(session, [*chain(*files)], is_new=True)
-    if has_keys:
-        for app, receipt in new_apps:
-            await _upload_proving_keys(wallet, app, receipt)
-        _, receipt = new_apps[0]
-        for child in reversed(family):  # a host takes a child only after its factory
-            await _upload_proving_keys(wallet, AsyncDeployedApp(session, child, NOWHERE), receipt)
 
 
 async def _check_hosts_can_store(
@@ -507,19 +611,3 @@ async def _register_new_app(
     if holder is not None and holder[1] == previous_holder:
         release_name(wallet.labels, *holder)
     return await wallet.made(receipt, vk, name)
-
-
-async def _upload_proving_keys(wallet: Payer, app: AsyncDeployedApp, receipt: Receipt) -> None:
-    """Upload the keys to the hosts. A failure is only a warning, since the app is deployed."""
-    compiled = app.description.compiled
-    zkeys = {action: circuit.pk for action, circuit in compiled.circuits.items()}
-    upload = await sending.upload_keys(
-        wallet.session, app.name, compiled.bundle, receipt.txid, zkeys, show_progress=wallet.shown
-    )
-    if upload.faults:
-        warnings.warn(
-            f"{app.name} is deployed, but only {upload.kept} of {len(upload.hosts)} hosts have its "
-            f"proving keys, and other users need at least one: {upload.faults}. "
-            "Send them again with app.send_keys(), or `grail app keys APP --send`",
-            stacklevel=2,
-        )

@@ -25,7 +25,7 @@ from grail.client.app_coins import (
 from grail.client.app_results import Renamed
 from grail.client.apps.amount_declarations import Declarations, load_declarations, read_declarations
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments, CoinHandle
-from grail.client.chain.apps import opening, owners, related_apps
+from grail.client.chain.apps import known_adapters, opening, owners, related_apps
 from grail.client.chain.maps.index import load_trees_at
 from grail.client.chain.prices.feeds import StoredPrices
 from grail.client.chain.stolen_funds import is_destroyed
@@ -100,6 +100,7 @@ class AppReader:
             read_state=self._read_stored_state,
             get_declarations=lambda: self._amount_declarations,
             price_backend=StoredPrices(session, lambda: self.contract),
+            resolve_exchange=partial(known_adapters.resolve_exchange, session, description),
         )
         self._others: dict[Contract, AppReader] = {}
         self._opener = opening.make_opener(session, partial(AppReader, session))

@@ -29,7 +29,7 @@ _CLASSES_BY_PUBLIC_NAME = {
     "list": "Cells PlainCells PackedList",
     "tx": "Call PlainCall TracedCall CalleeRun",
     "coin": "Held PlainHeld",
-    "app": "MainUtxo PlainPool OtherApp AppId PlainAppId",
+    "app": "MainUtxo PlainPool OtherApp AppId ExchangeId PlainAppId",
 }
 _PUBLIC_NAMES = {
     internal: public

@@ -23,6 +23,7 @@ from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
+from grail.simulation.engine.adapters import resolve_exchange
 from grail.simulation.engine.prices import SimulatedPrices, StandingParts
 from grail.simulation.engine.world import (
     AppState,
@@ -108,6 +109,7 @@ class SimulatedReader(ArgumentReader):
             read_state=partial(_read_stored_state, world, app),
             get_declarations=lambda: app.amount_declarations,
             price_backend=SimulatedPrices(world, app),
+            resolve_exchange=partial(resolve_exchange, world),
         )
         self._world = world
         self._plain_app = app.plain
@@ -140,7 +142,7 @@ class SimulatedReader(ArgumentReader):
         if state is None:
             message = "got an app of another network, or one whose deployment was undone"
             raise InvalidInput(message, hint="pass an app of this simulation")
-        if not state.app.plain.layout.code.uses("call", "collect", "deploy"):
+        if not state.app.plain.layout.can_own:
             raise InvalidInput(
                 f"{self._world.app_name(state.app)} cannot be an owner: "
                 "it could never use what it owns",

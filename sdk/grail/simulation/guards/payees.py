@@ -51,7 +51,7 @@ def _iter_app_payments(plan: Plan) -> Iterator[AppPayment]:
 def _can_receive(app: Deployed) -> bool:
     layout = app.plain.layout
     calls_minter = bool(get_own_tokens(layout.app))
-    return calls_minter or layout.code.uses("call", "collect", "deploy")
+    return calls_minter or layout.can_own
 
 
 def _iter_argument_numbers(plan: Plan) -> Iterator[int]:

@@ -22,6 +22,7 @@ from grail.contract.app_class.utxo_classes import CARRIER, FIELD_CLASSES, SATS, 
 from grail.contract.datatypes.abi.defined import Compound
 from grail.contract.datatypes.abi.scalars import (
     APP,
+    EXCHANGE,
     HASH,
     ORACLE_KEY,
     OWNER,
@@ -422,7 +423,7 @@ class Replayer:
             return self._get_wallet(wallet).public_key(app) if app else number
         if type_ is ORACLE_KEY:
             return self._translate_oracle(state, number)
-        if type_ is APP:
+        if type_ in (APP, EXCHANGE):
             return self._tokens[number] if number else NOBODY
         if type_ is HASH and number in self._world.directory.preimages:
             number = self._hashed(number)

@@ -72,14 +72,15 @@ def _encode_values(tx: PlainCall, typed_values: Mapping[str, tuple[Any, Any]]) -
 
 def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: object) -> object:
     """Call an action of an app value within bounds, and return its result."""
-    call_text = pending.written
+    messages = rules.format_bound_messages(pending, pay)
+    call_text = messages.label
     signature = pending.signature
     min_amounts = dict[int | None, int]()
     bounds = rules.read_bounds(pay, get)
     keys = [None if b.token is SATS else PlainToken.assigned(b.token).number for b in bounds]
     source_bound_count = tx.inputs[0].bound_counts.get(pending.line, 0)
     if len({*keys}) < max(len(keys), source_bound_count):
-        raise Refusal(rules.DUPLICATE_BOUND.format(call_text))
+        raise Refusal(messages.duplicate)
     for key, bound in zip(keys, bounds, strict=True):
         min_amounts[key] = int(numbers.to_u64(bound.amount)) * (-1 if bound.is_maximum else 1)
     request = InterfaceRequest(signature, list(pending.given.values()), min_amounts)
@@ -92,10 +93,8 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
     for (token, limit), bound in zip(min_amounts.items(), bounds, strict=True):
         if (units := reply.gets.get(token, 0)) < limit:
             if bound.is_maximum:
-                raise Refusal(
-                    rules.TAKES_MORE.format(call_text), compared=(-units, "at most", -limit)
-                )
-            raise Refusal(rules.GIVES_LESS.format(call_text), compared=(units, "at least", limit))
+                raise Refusal(messages.takes_more, compared=(-units, "at most", -limit))
+            raise Refusal(messages.gives_less, compared=(units, "at least", limit))
     settle_nested_call(tx, reply.gets, call_text)
     pairs = zip(signature.results, reply.results, strict=True)
     return signature.result([tx.types[type_].read(number) for type_, number in pairs])

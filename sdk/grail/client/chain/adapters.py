@@ -1,0 +1,58 @@
+"""Finds out on a chain which exchanges need an adapter, and which class it has."""
+
+from __future__ import annotations
+
+from grail.apps.pool.rules import Pool
+from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.apps import related_apps
+from grail.client.chain.apps.program_classes import list_exchange_classes_named
+from grail.client.chain.exchanges.markets import build_circuit_market
+from grail.client.chain.find_app import find_app, find_app_class
+from grail.contract.app_class.swaps import TRADE_SIGNATURE
+from grail.contract.compiled.description_checks.sales import list_swap_sales
+from grail.contract.pooled_app import PooledApp
+from grail.errors import InvalidInput
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract
+
+
+async def open_exchange(session: Session, contract: Contract) -> AsyncDeployedApp:
+    """Open an app on which `tx.swap` can trade, perhaps by an adapter. Raises `InvalidInput`."""
+    await session.refresh()
+    if await related_apps.fetch_description(session, contract, with_bundle=True) is None:
+        raise InvalidInput(
+            f"got {session.labels.show(contract.token)}, expected an exchange of this network",
+            hint="pass the result of deploy() or create_pool(), or its name",
+        )
+    exchange = await find_app(session, contract)
+    exchange.now()  # raises if its deploy was undone
+    if needs_adapter(exchange):
+        list_swap_sales(exchange.description, exchange.name)
+    return exchange
+
+
+def needs_adapter(exchange: AsyncDeployedApp) -> bool:
+    """Whether an app's class does not derive from `grail.Exchange`."""
+    return TRADE_SIGNATURE not in exchange.description.offers
+
+
+async def choose_adapter_class(exchange: AsyncDeployedApp) -> type[PooledApp]:
+    """Return the class of an exchange's adapter. Raises `InvalidInput` if it can have none."""
+    from grail.apps.exchange.adapter import make_adapter_class  # these load the compiler
+    from grail.client.adapters.suitability import check_trial_trades
+    from grail.client.orders.deploying import TRIAL_SENDER
+
+    session = exchange.session
+    check_trial_trades(build_circuit_market(exchange, exchange.now(), TRIAL_SENDER))
+    if exchange.contract.vk == session.apps.pool.vk:
+        return make_adapter_class(Pool)
+    class_name = exchange.description.name
+    candidates = list_exchange_classes_named(class_name)
+    if (exchange_class := await find_app_class(session, exchange.contract, candidates)) is None:
+        raise InvalidInput(
+            f"the adapter of {exchange.name} is compiled from its class, but this program has no "
+            f"class {class_name} with the same rules",
+            hint=f"import {class_name} as it was deployed. In a shell, first run "
+            f"`grail app adapt {exchange.name} --class FILE:{class_name}`",
+        )
+    return make_adapter_class(exchange_class)

@@ -1,0 +1,55 @@
+"""Deploys the adapters of exchanges in a simulation."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from grail.apps.exchange.adapter import make_adapter_class
+from grail.calls.block_hooks import pause_hooks
+from grail.client.adapters.arguments import iter_exchange_arguments
+from grail.client.adapters.naming import EXCHANGE_FIELD
+from grail.client.adapters.suitability import check_trial_trades
+from grail.client.arguments.app_arguments import Arguments
+from grail.client.orders.deploying import TRIAL_SENDER
+from grail.contract.app_class.call import DEPLOY
+from grail.contract.datatypes.abi.types import prefix_errors
+from grail.contract.pooled_app import PooledApp
+from grail.payments.operation import require_idempotency_keys
+from grail.protocol.charms.app import script_fe
+from grail.simulation.engine import adapters
+from grail.simulation.engine.other_apps import check_app_fields
+from grail.simulation.engine.world import AppState, Deployed, World, make_random_contract
+from grail.simulation.reading.markets import build_market
+
+
+def build_adapter(world: World, exchange: AppState) -> PooledApp:
+    """Return the argument of `deploy`. Raises `InvalidInput` for an unsuitable exchange."""
+    check_trial_trades(build_market(world, exchange, script_fe(TRIAL_SENDER)))
+    adapter_class = make_adapter_class(exchange.app.plain.rules.app)
+    trial = Deployed(adapter_class, make_random_contract(), world.directory)
+    # A notebook may have edited the exchange's class since its deploy.
+    check_app_fields(world, trial, {EXCHANGE_FIELD: exchange.share_token})
+    return adapter_class(**{EXCHANGE_FIELD: world.directory.tokens[exchange.share_token]})
+
+
+class DeployAdapters:
+    """The adapters of one deploy, by their exchanges' numbers: those that exist, and `missing`."""
+
+    def __init__(self, world: World, arguments: Arguments) -> None:
+        """Raises `InvalidInput` for an argument on which `tx.swap` cannot trade."""
+        self._existing = dict[int, int]()
+        self.missing = dict[int, PooledApp]()
+        for path, number in iter_exchange_arguments(arguments):
+            with prefix_errors(DEPLOY, path):
+                exchange = adapters.get_exchange_state(world, number)
+                if (adapter := adapters.find_adapter(world, exchange)) is not None:
+                    self._existing[number] = adapter.share_token
+                elif number not in self.missing:
+                    self.missing[number] = build_adapter(world, exchange)
+
+    def deploy_missing(self, deploy: Callable[[PooledApp], Any]) -> Mapping[int, int]:
+        """Return the numbers of all adapters. An interrupted deploy's repeat finds them."""
+        with pause_hooks(), require_idempotency_keys(required=False):
+            deployed = {number: deploy(app).token.fe for number, app in self.missing.items()}
+        return self._existing | deployed

@@ -1,0 +1,50 @@
+"""Finds the adapters of a simulation's exchanges."""
+
+from __future__ import annotations
+
+from grail.apps.exchange.adapter import is_adapter_class
+from grail.client.adapters.naming import get_exchange_index, make_unadapted_error
+from grail.contract.app_class.swaps import TRADE_SIGNATURE
+from grail.contract.compiled.description_checks.sales import list_swap_sales
+from grail.errors import InvalidInput
+from grail.simulation.engine.world import AppState, World
+
+
+def get_exchange_state(world: World, number: int) -> AppState:
+    """Return an app on which `tx.swap` can trade, with or without an adapter."""
+    state = world.find_app(world.directory.tokens[number].contract)
+    if state is None:
+        raise InvalidInput(
+            f"got the token {world.shown(number)}, expected an exchange",
+            hint="pass the result of deploy() or create_pool(), or its name",
+        )
+    if needs_adapter(state):
+        list_swap_sales(state.app.outline, world.app_name(state.app))
+    return state
+
+
+def needs_adapter(exchange: AppState) -> bool:
+    """Whether an app's class does not derive from `grail.Exchange`."""
+    return all(offer.text != TRADE_SIGNATURE for offer in exchange.app.plain.layout.offers.values())
+
+
+def read_adapted_exchange(app: AppState) -> int | None:
+    """Return the number of an adapter's exchange, or None for any other app."""
+    if not is_adapter_class(app.app.plain.rules.app):
+        return None
+    return app.pool.fields[get_exchange_index(app.app.outline)]
+
+
+def find_adapter(world: World, exchange: AppState) -> AppState | None:
+    """Return the exchange itself if it needs no adapter, or else its oldest one, if any."""
+    if not needs_adapter(exchange):
+        return exchange
+    apps = world.apps.values()
+    return next((app for app in apps if read_adapted_exchange(app) == exchange.share_token), None)
+
+
+def resolve_exchange(world: World, number: int) -> int:
+    """Return what an app stores for an exchange. Raises `InvalidInput` if it has no adapter."""
+    if (adapter := find_adapter(world, get_exchange_state(world, number))) is None:
+        raise make_unadapted_error(world.shown(number))
+    return adapter.share_token
