@@ -35,6 +35,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, units
 from grail.views.views import pool_view
 from grail.wallet.coins import Coin
+from grail.web.error_texts import format_error_line
 from grail.web.site import PageRequest, PageResponse, facts, section
 from grail.web.site import whole as render_full_id
 
@@ -134,7 +135,7 @@ async def render_app_page(request: PageRequest) -> PageResponse | str:
     try:
         app = await find_app(session, contract)
     except GrailError as exc:
-        problem = section("state", tag("p", f"{exc}. {exc.hint}"))
+        problem = section("state", tag("p", format_error_line(exc, is_visitor=is_visitor(session))))
         return _render_simple_page(request, contract, [problem])
     if (exchange := await find_served_exchange(app)) is not None:
         return f"apps/{format_app_id(exchange)}"  # whose view has the desk's orders

@@ -73,8 +73,8 @@ function readRange() {
   const { priceUnit, enlarged } = liquidityTab().dataset;
   const [low, high] = priceFields();
   if (!low?.value.trim() || !high.value.trim() || !priceUnit || enlarged) return undefined;
-  const read = (field, openEnd) => (field.value.trim() === openEnd ? null : asTyped(field, { unit: priceUnit }));
-  const prices = [read(low, "0"), read(high, INFINITY)];
+  const read = (field, isOpen) => (isOpen ? null : asTyped(field, { unit: priceUnit }));
+  const prices = [read(low, /^(0+[.,]?|[.,]0)0*$/.test(low.value.trim())), read(high, high.value.trim() === INFINITY)];
   return prices.every((price) => price === null) ? "full" : prices;
 }
 

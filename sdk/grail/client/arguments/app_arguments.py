@@ -241,7 +241,10 @@ class ArgumentReader:
                 hint += _suggest_empty_maps(self._description, missing)
             if fixed := ", ".join(name for name in unknown if name in fields):
                 hint += f". To choose {fixed} at the deploy, remove its default from the class"
-            raise InvalidInput(f"{method.name}: {', '.join(problems)}", hint=hint)
+            error = InvalidInput(f"{method.name}: {', '.join(problems)}", hint=hint)
+            if len(missing) == len(problems) and not price_hint:
+                error.with_code("missing_arguments", names=" ".join(missing))
+            raise error
         if max_request := read_max_request(method, values, is_allowed=allow_max):
             values[max_request.parameter] = 0
         values = self.amounts.written_prices.convert_arguments(method, values)

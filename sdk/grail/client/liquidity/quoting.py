@@ -40,6 +40,7 @@ from grail.client.liquidity.terms import (
     Request,
     limit_payments,
 )
+from grail.client.max_amount.remainders import make_empty_error
 from grail.errors import InsufficientFunds, InvalidInput, Refused, Unsatisfied
 from grail.user_input.basis_points import PER_WHOLE, is_percentage
 from grail.user_input.quantities import SLIPPAGE
@@ -226,7 +227,13 @@ def _quote_typed_deposit(
         terms = structs.replace(terms, position=stake.id, bounds=stake.bounds)
     else:
         raise InvalidInput("got position= and prices=, expected one of them", hint="omit one")
-    quote, deposit = yield from _quote_deposit(provider, terms, caps, direction)
+    try:
+        quote, deposit = yield from _quote_deposit(provider, terms, caps, direction)
+    except Unsatisfied:
+        for side in (0, 1):
+            if caps[side] == 0 and typed[side] is None:  # the pool needs what "max" did not find
+                raise make_empty_error(provider.market.denomination(side)) from None
+        raise
     return quote, deposit, typed
 
 
