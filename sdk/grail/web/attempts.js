@@ -9,6 +9,7 @@
 // preview     the terms of the card that the user saw; a live form also has that `card`
 // wasSent     whether the server may have seen it
 // unanswered  whether it may have paid without the user's knowledge
+// state       what the server last said of an unanswered attempt; "failed" if it also knew why
 "use strict";
 
 const OUTCOME_POLL_MS = 1000;
@@ -103,8 +104,9 @@ function separateAttempt(form) {
 // Sends a call that pays. The attempt is stored first, because the view may end before the answer.
 async function sendAttempt(attempt, path, body) {
   const name = decodeURIComponent(path.split("/").at(-1));
-  attempt.label ??= `${attempt.wallet ? `${attempt.wallet}'s` : "the"} call “${name}” at ${new Date().toLocaleTimeString()}`;
-  attempt.wasSent = true;
+  const amounts = attempt.card?.summary ? ` (${attempt.card.summary})` : "";
+  attempt.label ??= `${attempt.wallet ? `${attempt.wallet}'s` : "the"} call “${name}” at ${new Date().toLocaleTimeString()}${amounts}`;
+  Object.assign(attempt, { wasSent: true, state: undefined });
   storeAttempt(attempt);
   try {
     const receipt = await call(path, body, attempt.key);
@@ -160,11 +162,12 @@ function renderSeparateButton(form) {
 
 // Stands in for a preview, which would show the effects of a second call, or lack the coins that the
 // first one has reserved. Returns null unless the attempt may have paid, or may still pay.
+// An unpaid attempt gets a new card. It keeps its key, in case its request is still on its way.
 async function offerRepeat(form, attempt) {
   if (!attempt.wasSent) return null;
   const { summary, state } = await fetchOutcome(attempt);
   // Another tab or a program may be finishing a pending call, or have finished it.
-  if (!attempt.unanswered && !["pending", "running", "paid", "partly_paid"].includes(state)) return null;
+  if (state === "unpaid" || (state === "unknown" && !attempt.unanswered)) return null;
   return [
     headline("You have already sent this form"),
     element("p", {}, `With the same input, this repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),
@@ -203,16 +206,29 @@ async function earlierCallNotices(form, attempt, cancels = []) {
   });
 }
 
-function renderOutcome({ key, summary, state, txid }) {
+function renderOutcome({ key, summary, state, txid, failure }) {
   const link = state === "paid" && element("a", { href: `transactions/${txid}`, class: "link" }, "See the transaction");
   const dismiss = element("button", { "data-dismiss": key, "aria-label": `Dismiss: ${summary}` }, "Dismiss");
   return element(
     "li",
     { id: `unanswered-${key}` },
     headline(summary),
-    element("p", {}, `Its answer was lost. It ${OUTCOME_TEXTS[state]}. `, link),
-    state !== "running" && element("p", {}, dismiss, " ", element("small", {}, "After that, an equal call is a new payment.")),
+    ...(failure ? [element("p", { class: "bad" }, failure.title), element("p", {}, failure.message), facts([["what to do", failure.hint]])] : []),
+    element("p", {}, `${failure ? "" : "Its answer was lost. "}It ${OUTCOME_TEXTS[state]}. `, link),
+    state !== "running" && element("p", {}, dismiss, " ", state !== "unpaid" && element("small", {}, "After that, an equal call is a new payment.")),
   );
+}
+
+// A form that offers to repeat a call must stop when that call has failed.
+function followOutcome({ key, state, failure }) {
+  const attempt = unansweredAttempts.get(key);
+  if (!attempt) return;
+  const oldState = attempt.state;
+  attempt.state = failure && state === "unpaid" ? "failed" : state;
+  if (attempt.state === oldState || attempt.state !== "failed") return;
+  for (const form of document.forms) {
+    if (attempts.get(form) === attempt && !form.ariaBusy) withdrawOffer(form);
+  }
 }
 
 async function showOutcomes() {
@@ -221,6 +237,7 @@ async function showOutcomes() {
   const outcomes = await Promise.all([...unansweredAttempts.values()].map(fetchOutcome));
   const section = document.getElementById("unanswered");
   if (!section || request !== outcomeList.requests) return;
+  outcomes.forEach(followOutcome);
   if (!outcomes.length && !section.hasChildNodes()) return;
   const list = element("div", { class: "card" }, element("h2", {}, "Unanswered calls"), element("ul", {}, ...outcomes.map(renderOutcome)));
   keepingFocus(() => patchChildren(section, element("div", {}, outcomes.length && list)));

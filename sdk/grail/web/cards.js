@@ -75,7 +75,8 @@ async function confirmCard(form, fields, attempt, button) {
     await showAskedCard(form, fields, attempt);
     return false;
   }
-  if (isCurrent && !state.isRepeat && !attempt.unanswered) {
+  if (isCurrent && !state.isRepeat) {
+    if (attempt.preview !== state.card.terms) attempt.label = undefined; // it has the earlier card's amounts
     attempt.preview = state.card.terms;
     if (isLive(form)) attempt.card = state.card; // an action's card may show a secret, so it is not stored
   }
@@ -159,15 +160,16 @@ function findMissingInput(form) {
 
 // The button's text, and whether it can be pressed.
 function describeLiveButton(form) {
-  const { card, error, attempt, consented } = cardStates.get(form) ?? {};
+  const { card, error, attempt, consented, isRepeat } = cardStates.get(form) ?? {};
   if (sendingForms.has(form)) return ["Sending…", false];
   if (needsConnection()) return ["Connect wallet", true];
   if (findMissingInput(form)) return [findMissingInput(form), false];
   if (!card) return [error ? "No quote" : "Getting a quote…", false];
-  if (attempt.unanswered) return ["Send again", true];
+  if (isRepeat && attempt.unanswered) return ["Send again", true];
   if (!card.terms) return [inViewTerms(card.button), false];
   if (card.has_worsened) return ["The amounts have changed. Accept the new quote", true];
   if (card.consent && consented === card.consent) return [card.consent, true];
+  if (attempt.unanswered && attempt.state !== "failed") return ["Send again", true];
   return [nameActor(card.button, attempt.wallet), true];
 }
 
@@ -180,8 +182,8 @@ function showLiveButton(form) {
 
 // Returns whether the card needs no further consent. Otherwise this press has given one.
 function consentToLiveCard(state) {
-  const { card, attempt } = state;
-  if (attempt.unanswered || state.isRepeat) return true;
+  const { card } = state;
+  if (state.isRepeat) return true;
   if (card.has_worsened) {
     card.has_worsened = false;
     state.accepted = card.terms;

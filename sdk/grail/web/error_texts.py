@@ -250,6 +250,8 @@ def _describe_shortfall(error: GrailError, reader: Reader, text: ErrorText) -> E
 
 def _describe_missed_limit(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
     details = error.details
+    if details.get("token") == "sats" and "direction" not in details:  # slippage would not help
+        text = structs.replace(text, hint="check the fee and the sats on the new card, and send it")
     if "minimum" in details:
         current, limit = reader.format_details(details, "current", "minimum")
         message = f"You would now get {current}, below your minimum of {limit}."

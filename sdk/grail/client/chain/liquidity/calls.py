@@ -21,7 +21,7 @@ from grail.client.chain.apps import related_apps
 from grail.client.chain.exchanges.known_classes import attach_known_class, record_handle_classes
 from grail.client.chain.exchanges.markets import find_exchange
 from grail.client.chain.liquidity.providers import read_provider
-from grail.client.chain.max_amount.whole_balance import WholeBalance
+from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.guards.first_quote import FirstQuoteLimit, check_action
 from grail.client.guards.trade_limits import NEXT_BLOCK_HINT, Quoted
 from grail.client.liquidity.arguments import (
@@ -133,7 +133,7 @@ async def open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
 
 async def _quote(wallet: Payer, pool: Pool, request: Request) -> LiquidityQuote:
     check_amount_types(request)
-    call = _Call(wallet, await open_pool(wallet, pool), request)
+    call = _Call(wallet, await open_pool(wallet, pool), request, QUOTE_INTENT)
     return await run_yielding(quote_request(call.read_provider(), request))
 
 

@@ -21,6 +21,9 @@ from grail.payments.send import Payer
 from grail.user_input.amount_parser import Asset
 from grail.wallet.coins import WAIT, Coin
 
+QUOTE_INTENT = b"quote"
+"""The intent of no real call. With it, a play wallet also counts the coins that it would await."""
+
 
 class WholeBalance:
     """The units of a token, or for None the plain sats, that the call with this intent can spend.
@@ -84,6 +87,9 @@ class WholeBalance:
         """Name all units that stay, with `unused` spendable ones that stay for this `reason`."""
         session = self._session
         funding = self._select_funding()
+        if not funding.coins and (awaited := self._list_awaited(funding)):  # "max" stands for these
+            others = [coin for coin in funding.waiting if coin not in awaited]
+            funding = replace(funding, coins=awaited, waiting=others)
         spendable = self._count_units(funding.coins)
         owned = [*session.held(self._script), *session.change_of_dropped(self._script)]
         reserved = self._count_units(owned) - spendable - self._count_units(funding.waiting)

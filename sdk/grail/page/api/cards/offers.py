@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, structs
 
-from grail.client.chain.max_amount.whole_balance import WholeBalance
+from grail.apps.pool.price_impact import format_loss
+from grail.client.chain.liquidity.providers import read_provider
+from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.chain.peg_outs import draft_peg_outs
 from grail.client.liquidity.prices import format_significant
 from grail.client.liquidity.results import LiquidityQuote
@@ -20,7 +22,7 @@ from grail.display.key_figures import disambiguate_figure
 from grail.draft.assembled import Assembled
 from grail.draft.fee_limit import SHARE, FeeLimit
 from grail.errors import InvalidInput
-from grail.page.api import actions, liquidity_calls, orders, pending, swaps, wallets
+from grail.page.api import actions, liquidity, liquidity_calls, orders, pending, swaps, wallets
 from grail.page.api.balance_rows import Row, make_reader
 from grail.page.api.values import (
     AmountOrMax,
@@ -44,11 +46,11 @@ HIGH_IMPACT_PERCENT = 3
 
 RATE_DIGITS = 5
 
+ACCEPT_LOSS = "Accept this loss and send"
+ACCEPT_RISK = "Accept this risk and send"
+
 _NO_INTENT = b""
 """With this intent, a `WholeBalance` counts only the coins that can be spent now."""
-
-_PLACEHOLDER_INTENT = b"card"
-"""The intent of no real call. With it, a play wallet also counts the coins that it would await."""
 
 
 @dataclass
@@ -56,6 +58,9 @@ class Offer:
     """What a route offers, before its transaction is drafted. Tokens go by their names.
 
     - `request`: the body for the route. It is None for a visitor without a wallet.
+    - `unquoted_request`: the same call without the quote, if that makes the wallet trust `request`.
+    - `consent`: the text of the second press, if the user must confirm the card's warnings.
+    - `is_trade`: whether the call is pointless if the miners' fee exceeds its amount.
     - `verb`: begins the button's text. With `names_payment`, the payment follows.
     - `gets`: the quoted amounts, for a card whose transaction cannot be drafted.
     - `limits`: the worst amounts that `request` accepts. Any other amount is fixed by the draft.
@@ -73,6 +78,9 @@ class Offer:
     request: Any
     verb: str
     names_payment: bool = False
+    unquoted_request: Any = None
+    consent: str = ""
+    is_trade: bool = False
     gets: Mapping[str, int] = field(default_factory=dict)
     limits: Mapping[str, int] = field(default_factory=dict)
     rows: Sequence[Row] = ()
@@ -84,6 +92,12 @@ class Offer:
     sat_value: tuple[str, Fraction] | None = None
     fits: Callable[[Any], bool] = lambda _: True
     details: dict[str, Any] = field(default_factory=dict)
+
+
+def _omit_limits(wish: Paying) -> dict[str, Any]:
+    """Return the fields of a call with default limits. A large slippage would accept any loss."""
+    no_limits = dict.fromkeys(("slippage", "slippage_percent", "balance_limits"))
+    return structs.asdict(wish) | no_limits
 
 
 # ---- payments and the peg
@@ -164,7 +178,7 @@ async def _measure_balance(call: ApiCall, wish: SwapWish) -> str:
         raise InvalidInput('"max" needs a wallet', hint="connect or choose one")
     await call.session.refresh()
     wallet = open_local_wallet(call.session, wish.wallet)
-    balance = WholeBalance(wallet, call.session.labels.token(wish.give), _PLACEHOLDER_INTENT)
+    balance = WholeBalance(wallet, call.session.labels.token(wish.give), QUOTE_INTENT)
     units = balance.initial_units or balance.measure()
     call.warnings.extend(filter(None, [balance.describe_remainder()]))
     return f"{units} units"
@@ -197,19 +211,33 @@ async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
     ]
     offer = Offer(request if body.wallet else None, "Swap", names_payment=True, gets=gets)
     offer.rows, offer.slippage = rows, slippage
+    offer.is_trade = True
+    offer.unquoted_request = structs.replace(request, min_out=None)
     offer.limits = {quote.get: int(quote.min_out)}
     call.warnings.extend(filter(None, [quote.warning]))
     if quote.has_high_cost:
-        offer.details["consent"] = f"Accept a loss of {quote.cost_percent} % and swap"
+        offer.consent = f"Accept a loss of {quote.cost_percent} % and swap"
     if float(quote.price_impact_percent) >= HIGH_IMPACT_PERCENT:
         offer.details["bad_rows"] = ["price impact"]
-    elif gets.get("zkBTC"):
-        # The swap's own rate values the miners' fee, so it must be near the market's.
-        [other] = gets.keys() - {"zkBTC"}
-        offer.sat_value = other, abs(Fraction(gets[other], gets["zkBTC"]))
+    else:  # the swap's own rate values the miners' fee, so it must be near the market's
+        offer.sat_value = _find_sat_value(gets)
     if quote.order_blocks is not UNSET:
         offer.details["order_blocks"] = quote.order_blocks
     return offer
+
+
+def _find_sat_value(equal_amounts: Mapping[str, int | Fraction]) -> tuple[str, Fraction] | None:
+    """Return an offer's `sat_value`, from amounts of two tokens that are worth the same."""
+    if len(equal_amounts) != 2 or "zkBTC" not in equal_amounts or not all(equal_amounts.values()):
+        return None
+    [other] = equal_amounts.keys() - {"zkBTC"}
+    return other, abs(Fraction(equal_amounts[other], equal_amounts["zkBTC"]))
+
+
+def _find_pool_sat_value(names: Iterable[str], price: float | None) -> tuple[str, Fraction] | None:
+    """`price` is in units of the pool's second token per unit of its first."""
+    first, second = names
+    return _find_sat_value({first: 1, second: Fraction(price or 0)})
 
 
 def _format_rate(gets: Mapping[str, int], reader: Reader) -> str:
@@ -251,7 +279,10 @@ async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
             ("when filled, at least", reader.format_amount(terms.least, bought.name)),
         ],
         numbers={bought.name: terms.least},
-        details={"notes": [note], "consent": "Accept this loss and send" if loss else ""},
+        consent=ACCEPT_LOSS if loss else "",
+        is_trade=True,
+        sat_value=_find_sat_value({sold.name: units, bought.name: max(amount_out, terms.least)}),
+        details={"notes": [note]},
     )
 
 
@@ -273,8 +304,13 @@ def _offer_liquidity(call: ApiCall, quote: LiquidityQuote, request: Any, slippag
         limits[shares] = math.floor(quote.size * (1 - Fraction(slippage, PER_WHOLE)))
     offer = Offer(request, "Add liquidity", gets=quote.gets, limits=limits, slippage=slippage)
     offer.rows = quote.format_card_rows(slippage)
-    if quote.loss_warning:
-        offer.details["consent"] = "Accept this loss and send"
+    offer.is_trade = is_deposit
+    if not quote.loss_warning:
+        offer.sat_value = _find_pool_sat_value(quote.gets, quote.terms.price)
+    elif quote.loss_bps is None:
+        offer.consent = ACCEPT_RISK
+    else:
+        offer.consent = f"Accept a loss of {format_loss(quote.loss_bps)} and send"
     return offer
 
 
@@ -296,6 +332,7 @@ async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWi
         in_btc=body.in_btc,
     )
     offer = _offer_liquidity(call, quote, request if body.wallet else None, slippage)
+    offer.unquoted_request = liquidity_calls.LiquidityDeposit(**_omit_limits(body))
     # A position's fees may exceed the payment, and what the wallet gets is no amount to add.
     offer.numbers = {name: 0 for name, units in quote.gets.items() if units > 0}
 
@@ -330,6 +367,7 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
         in_btc=body.in_btc,
     )
     offer = _offer_liquidity(call, quote, request, slippage)
+    offer.unquoted_request = liquidity_calls.LiquidityRemoval(**_omit_limits(body))
     part = (body.part or "").replace("%", " %")
     offer.verb = f"Remove {part}"
     offer.fits = lambda earlier: _decode_terms(earlier.terms).size == quote.size
@@ -337,10 +375,12 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
     return offer
 
 
-async def offer_fee_collection(_: ApiCall, body: liquidity_calls.FeeCollection) -> Offer:
+async def offer_fee_collection(call: ApiCall, body: liquidity_calls.FeeCollection) -> Offer:
     """The card for collecting a position's fees."""
     rows = [] if body.position is None else [("position", str(body.position))]
-    return Offer(body, "Send", rows=rows)
+    provider = read_provider(await liquidity.open_requested_pool(call))
+    sat_value = _find_pool_sat_value(provider.market.names, provider.price)
+    return Offer(body, "Send", rows=rows, sat_value=sat_value)
 
 
 # ---- other apps
@@ -354,12 +394,13 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
         "metric_rows": preview.metric_rows,
         "change_rows": preview.change_rows,
         "limit_warnings": preview.limit_warnings,
-        "consent": "Accept this loss and send" if preview.loss_warning else "",
         "max": preview.max,
     }
     return Offer(
         actions.Use(**structs.asdict(body), preview=preview.id),
         "Send",
+        unquoted_request=actions.Use(**_omit_limits(body)),
+        consent=ACCEPT_LOSS if preview.loss_warning else ACCEPT_RISK if preview.risks else "",
         gets={name: int(units) for name, units in preview.gets.items()},
         limits={name: int(units) for name, units in preview.limits.items()},
         rows=rows,
