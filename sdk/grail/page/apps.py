@@ -125,18 +125,20 @@ async def render_app_page(request: PageRequest) -> PageResponse | str:
     if kind == "zkBTC":
         return await _render_zkbtc_page(request)
     if kind == "token":
-        return _render_simple_page(request, contract, [_render_token_section(session, contract)])
+        return await _render_simple_page(
+            request, contract, [_render_token_section(session, contract)]
+        )
     if is_destroyed(session, contract):
         notice = render_destroyed_app(session, contract, ViewUnits.for_network(session.labels))
-        return _render_simple_page(request, contract, [notice])
+        return await _render_simple_page(request, contract, [notice])
     if contract.vk == session.apps.first_pool.vk:
         state = section("state", render_embedded(await pool_view(session, contract)))
-        return _render_simple_page(request, contract, [state])
+        return await _render_simple_page(request, contract, [state])
     try:
         app = await find_app(session, contract)
     except GrailError as exc:
         problem = section("state", tag("p", format_error_line(exc, is_visitor=is_visitor(session))))
-        return _render_simple_page(request, contract, [problem])
+        return await _render_simple_page(request, contract, [problem])
     if (exchange := await find_served_exchange(app)) is not None:
         return f"apps/{format_app_id(exchange)}"  # whose view has the desk's orders
     return await render_app_view(request, app)
@@ -157,7 +159,7 @@ async def _render_zkbtc_page(request: PageRequest) -> PageResponse:
     if not is_visitor(session):
         thief = str(request.asked.get("wallet", ""))
         sections.append(section("theft", render_zkbtc_theft_forms(session, thief)))
-    return _render_simple_page(request, session.zkbtc, sections, in_sats)
+    return await _render_simple_page(request, session.zkbtc, sections, in_sats)
 
 
 def _render_token_section(session: Session, contract: Contract) -> Html:
@@ -167,7 +169,7 @@ def _render_token_section(session: Session, contract: Contract) -> Html:
     return section("about", _render_supply(session, contract), intro, details)
 
 
-def _render_simple_page(
+async def _render_simple_page(
     request: PageRequest,
     contract: Contract,
     first_sections: Iterable[Html],
@@ -180,6 +182,6 @@ def _render_simple_page(
         sections.append(section("holders", holders, title="Holders"))
     txs = iter_app_transactions(session, contract)
     view_units = view_units or ViewUnits.for_network(session.labels)
-    sections.append(render_tx_list(request, txs, "history", view_units))
+    sections.append(await render_tx_list(request, txs, "history", view_units))
     title = abbreviate_id(format_app_name(session, contract))
     return PageResponse(title, sections, in_btc=view_units.in_btc)

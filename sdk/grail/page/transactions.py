@@ -28,6 +28,7 @@ from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
+from grail.page.call_names import name_transaction
 from grail.page.names import find_view_path
 from grail.page.public.session import is_visitor
 from grail.page.requests import render_signers_section
@@ -137,7 +138,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
     )
     in_btc = bool(flow and flow.denominations.decimals)
     return PageResponse(
-        describe_transaction(session, tx, flow)[0],
+        await name_transaction(session, tx) or describe_transaction(session, tx, flow)[0],
         [
             tag(
                 "div",

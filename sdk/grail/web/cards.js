@@ -124,7 +124,7 @@ async function showAskedCard(form, fields, attempt, above = []) {
   cardStates.set(form, Object.assign(state, { card }));
   followPreview(form, card);
   if (card.has_slippage) showSlippage(form);
-  const confirm = element("button", { class: "main", "data-confirm": "", form: form.getAttribute("id") }, nameActor("Send", fields.wallet));
+  const confirm = element("button", { class: "main", "data-confirm": "", form: form.getAttribute("id") }, nameActor(card.button, fields.wallet));
   if (card.consent) askTwice(confirm, card);
   const effects = renderEffects(card.rows, card, foldedFieldsOf(form));
   const last = card.terms ? confirm : element("p", { class: "bad" }, card.button);

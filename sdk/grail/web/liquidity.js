@@ -145,8 +145,8 @@ const updateLiquidityChart = coalesce(async (tab) => {
 // ---- the positions
 
 function renderCollectForm({ id, has_fees: hasFees }) {
-  const { path } = liquidityTab().dataset;
-  const wish = { position: id, ...JSON.parse(liquidityPart("liquidity-remove").elements.display.value) };
+  const { path, priceUnit } = liquidityTab().dataset;
+  const wish = { position: id, price_unit: priceUnit, ...JSON.parse(liquidityPart("liquidity-remove").elements.display.value) };
   return element(
     "form",
     { id: `collect-${id}`, "data-post": `${path}/collect`, "data-answer": "receipt", "data-card": "asked", "data-output": "position-result", "data-wallet": "chosen" },

@@ -436,7 +436,7 @@ def test_a_repeat_that_misses_its_limit_leads_to_a_new_quote(net, tab, name):
 
         pending = tab.locator("#pending")
         pending.get_by_role("button", name="Cancel").click()
-        pending.get_by_role("button", name="Send as tom").click()
+        pending.get_by_role("button", name="Cancel the call as tom").click()
         expect(pending).to_contain_text("The cancellation is sent")
         if is_asked:
             form.get_by_role("button", name="Preview").click()

@@ -147,13 +147,13 @@ def _compute_sender_flows(
     return {token: units for token, units in flows.items() if units}
 
 
-def iter_main_outpoints(app: AppReader) -> Iterator[OutPoint]:
-    """Yield the outpoint of the app's main UTXO, then each earlier one, back to the deploy."""
+def iter_main_outpoints(app: AppReader, start: OutPoint | None = None) -> Iterator[OutPoint]:
+    """Yield the main UTXO's outpoint, or `start`; then each earlier one, back to the deploy."""
     main_utxo = app.now().pool
     nft = app.contract.nft
     ledger = app.session.ledger
     assert main_utxo is not None
-    outpoint: OutPoint | None = main_utxo.outpoint
+    outpoint: OutPoint | None = start or main_utxo.outpoint
     while outpoint is not None:
         tx = ledger.ever_seen(outpoint.txid)
         if tx is None or nft not in charms_at(app.session, outpoint):

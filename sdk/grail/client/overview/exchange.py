@@ -45,7 +45,12 @@ class ExchangeSummary:
     @property
     def tickers(self) -> list[str]:
         """The names of its tokens in a heading such as BTC / USD."""
-        return ["BTC" if unit.label == "BTC" else abbreviate_id(unit.name) for unit in self.units]
+        return [*map(format_ticker, self.units)]
+
+
+def format_ticker(unit: Unit) -> str:
+    """Return a token's name as it stands in a heading such as BTC / USD."""
+    return "BTC" if unit.label == "BTC" else abbreviate_id(unit.name)
 
 
 def summarize_market(

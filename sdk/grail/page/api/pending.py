@@ -23,7 +23,7 @@ from grail.page.api.values import (
     to_api_receipt,
 )
 from grail.payments import pending_actions
-from grail.payments.balance_change import BalanceChange, Drafted
+from grail.payments.balance_change import SATS, BalanceChange, Drafted
 from grail.payments.flow import NOBODY, flow_of
 from grail.payments.hints import CANCELLATION, PEG_IN
 from grail.payments.multipart.progress import CallProgress, find_progress
@@ -190,7 +190,11 @@ def summarize_call(session: Session, job: Outgoing, reader: Reader) -> str:
     title = f"{owner}'s {name} {str(job.txid)[:8]}" if owner else f"{name} {str(job.txid)[:8]}"
     if flow is None or not owner:
         return title
-    changes = flow.gets(owner, 0 if flow.is_fee_deducted(owner) else job.fee)
+    if flow.is_fee_deducted(owner):
+        changes = flow.gets(owner, 0)
+    else:  # as on the call's card
+        change = BalanceChange.from_flows([flow], owner)
+        changes = {**dict(sorted(change.tokens.items())), SATS: change.transferred_sats}
     recipients = sorted(
         {part.whose for part in flow.made} - {part.whose for part in flow.spent} - {NOBODY, owner}
     )

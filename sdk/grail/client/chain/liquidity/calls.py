@@ -57,6 +57,7 @@ from grail.errors import (
     ChainFull,
     GrailError,
     InsufficientFunds,
+    InvalidInput,
     LimitMissed,
     Refused,
 )
@@ -134,7 +135,13 @@ async def open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
 async def _quote(wallet: Payer, pool: Pool, request: Request) -> LiquidityQuote:
     check_amount_types(request)
     call = _Call(wallet, await open_pool(wallet, pool), request, QUOTE_INTENT)
-    return await run_yielding(quote_request(call.read_provider(), request))
+    try:
+        return await run_yielding(quote_request(call.read_provider(), request))
+    except (InsufficientFunds, InvalidInput):
+        for balance in call.balances.values():
+            if not balance.initial_units and balance.describe_remainder():
+                balance.measure()  # its error says why "max" cannot spend these coins now
+        raise
 
 
 def plan_first_quote(  # noqa: PLR0917 -- all but the last two may be bound

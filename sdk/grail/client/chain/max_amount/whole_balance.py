@@ -51,6 +51,7 @@ class WholeBalance:
         self._asset = asset
         self._intent = intent
         self._policy = policy
+        self._is_dry_run = wallet.is_dry_run
         self._token = SATS_DENOMINATION
         earlier_units = None
         if asset is not None:
@@ -66,6 +67,8 @@ class WholeBalance:
         Raises `ChainFull` instead if the session's scheduler should wait for their block.
         """
         funding = self._select_funding()
+        if self._is_dry_run and not funding.coins:  # it shows what the call does after that block
+            funding = replace(funding, coins=self._list_awaited(funding))
         if not funding.coins:
             hint = ""
             if any(coin.height is None for coin in funding.waiting):

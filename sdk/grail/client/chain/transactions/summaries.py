@@ -12,8 +12,11 @@ from grail.client.deposits import Terms
 from grail.display import amount
 from grail.display.key_figures import abbreviate_id
 from grail.display.transfers import CREATED, DESTROYED
+from grail.draft import escrow
+from grail.draft.draft import CARRIER
 from grail.errors import GrailError
-from grail.payments.flow import DEPOSIT, ORDER, VAULT, Flow, Outputs, flow_of, format_senders
+from grail.payments.flow import DEPOSIT, ORDER, VAULT, Flow, Outputs, Part, flow_of, format_senders
+from grail.payments.hints import CANCELLATION
 from grail.payments.session import Session
 from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE
@@ -100,10 +103,30 @@ def describe_transaction(session: Session, tx: Tx, flow: Flow | None) -> tuple[s
         actions = ", ".join(f"{name}.{action}" for name, action in calls)
         return actions, happened or f"{format_senders(flow)} paid only the fee"
     owners = " and ".join(flow.owners) or "somebody"
+    if (sent := session.outbox.get(tx.txid)) is not None and sent.what == CANCELLATION:
+        return "Cancellation", f"{owners} cancelled a pending call, and paid only the fee"
+    if (order := _find_placed_order(tx, flow)) is not None:
+        return "Place order", f"{owners} placed an order with {_format_order(order)}"
     return _classify_payment(flow), happened or f"{owners} made a self-transfer"
 
 
+def _find_placed_order(tx: Tx, flow: Flow) -> Part | None:
+    """Return the escrow of a transaction that pays nobody else. Its terms follow its output."""
+    payments = [part for part in flow.visible_outputs if part.whose not in flow.owners]
+    if len(payments) != 1 or not payments[0].charms:
+        return None
+    notes = tx.outputs[payments[0].outpoint.vout + 1 :]
+    return payments[0] if notes and escrow.Terms.told(notes[0].script) else None
+
+
+def _format_order(order: Part) -> str:
+    tip = [amount(order.sats - CARRIER)] if order.sats > CARRIER else []
+    return " and ".join([*order.charmed, *tip])
+
+
 def _classify_payment(flow: Flow) -> str:
+    if any(part.whose == ORDER for part in flow.spent):
+        return "Take back order"
     if any(part.whose == VAULT for part in flow.spent + flow.made):
         for transfer in flow.transfers:
             if transfer.note in (CREATED, DESTROYED):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Annotated, Any
 
@@ -34,6 +34,7 @@ from grail.page.api.values import (
     open_local_wallet,
     read_slippage,
 )
+from grail.payments.pending_calls import list_pending_calls
 from grail.user_input.basis_points import PER_WHOLE
 from grail.user_input.quantities import MAX, SLIPPAGE, is_max_word
 from grail.web.api import ApiCall
@@ -152,10 +153,17 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     return offer
 
 
-async def offer_cancellation(_: ApiCall, body: pending.CancelRequest) -> Offer:
+async def offer_cancellation(call: ApiCall, body: pending.CancelRequest) -> Offer:
     """The card for cancelling a pending call."""
+    reader = make_reader(call, in_btc=body.in_btc or call.in_btc)
+    script = open_local_wallet(call.session, body.wallet).script
+    rows = [
+        ("cancels", pending.summarize_pending(call.session, each, reader))
+        for each in list_pending_calls(call.session)
+        if each.is_made_by(script) and str(each.txid) in (body.txid, *body.affects)
+    ]
     note = "This cancels the pending call, by spending one of its coins back to the wallet."
-    return Offer(body, "Send", details={"notes": [note]})
+    return Offer(body, "Cancel the call", rows=rows, details={"notes": [note]})
 
 
 # ---- swaps and orders
@@ -286,10 +294,19 @@ async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
     )
 
 
-async def offer_order_cancellation(_: ApiCall, body: orders.OfOrder) -> Offer:
+async def offer_order_cancellation(call: ApiCall, body: orders.OfOrder) -> Offer:
     """The card for cancelling an order."""
+    order = await orders.read_requested_order(call, body.order)
+    reader = make_reader(call, in_btc=body.in_btc)
+    direction = order.direction.with_btc() if body.in_btc else order.direction
+    sold = reader.format_amount(order.amount_in, direction.sold.name)
+    bought = reader.format_amount(order.least, direction.bought.name)
+    rows = [
+        ("order", f"sell {sold} for at least {bought}"),
+        ("limit price", replace(order, direction=direction).format_limit_price()),
+    ]
     note = "This cancels the order, and returns its tip and the sats of its token output."
-    return Offer(body, "Send", details={"notes": [note]})
+    return Offer(body, "Cancel the order", rows=rows, details={"notes": [note]})
 
 
 # ---- liquidity
@@ -326,6 +343,7 @@ async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWi
     slippage = _read_liquidity_slippage(body)
     request = liquidity_calls.LiquidityDeposit(
         wallet=body.wallet,
+        price_unit=body.price_unit,
         terms=quote.terms.encode(),
         slippage=slippage,
         fee_rate=body.fee_rate,
@@ -361,6 +379,7 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
     slippage = _read_liquidity_slippage(body)
     request = liquidity_calls.LiquidityRemoval(
         wallet=body.wallet,
+        price_unit=body.price_unit,
         terms=quote.terms.encode(),
         slippage=slippage,
         fee_rate=body.fee_rate,
@@ -380,7 +399,7 @@ async def offer_fee_collection(call: ApiCall, body: liquidity_calls.FeeCollectio
     rows = [] if body.position is None else [("position", str(body.position))]
     provider = read_provider(await liquidity.open_requested_pool(call))
     sat_value = _find_pool_sat_value(provider.market.names, provider.price)
-    return Offer(body, "Send", rows=rows, sat_value=sat_value)
+    return Offer(body, "Collect fees", rows=rows, sat_value=sat_value)
 
 
 # ---- other apps
