@@ -247,6 +247,14 @@ def a_peg_out_is_dust(_net, _alice, bob):
     return lambda: bob.peg_out(500), "peg-out", {"sats": "500"}
 
 
+def a_deposit_is_dust(_net, _alice, bob):
+    return lambda: bob.deposit(1_000), "deposit", {"sats": "1000"}
+
+
+def a_payee_is_unknown(_net, _alice, bob):
+    return lambda: bob.pay(5_000, "alise"), "pay", {"to": "alise", "amount": "5000"}
+
+
 def a_payment_exceeds_the_balance(_net, _alice, bob):
     return lambda: bob.pay(10**12, "alice"), "pay", {"to": "alice", "amount": str(10**12)}
 
@@ -285,6 +293,8 @@ REJECTED = [
     ("missing_unit", a_minimum_lacks_its_unit),
     ("wrong_token", an_amount_names_another_token),
     ("peg_out_too_small", a_peg_out_is_dust),
+    ("deposit_too_small", a_deposit_is_dust),
+    ("unknown_wallet", a_payee_is_unknown),
     ("insufficient_funds", a_payment_exceeds_the_balance),
     ("no_route", no_pool_has_the_token),
 ]
@@ -296,9 +306,12 @@ NOT_GUARDS_OF_FORMS = {
     "a state of the network or of the wallet, which a form's call meets as any other does": (
         "deadline_passed key_reused deposit_shrunk unfinished_peg_out no_zkbtc not_relayed "
         "too_large_for_psbt hosts_silent conflict signature_needed too_many_tokens coins_in_use "
-        "not_on_this_network quorum_not_reached superseded reorganized chain_full unavailable"
+        "not_on_this_network quorum_not_reached superseded reorganized chain_full unavailable "
+        "vault_short"
     ),
-    "no form makes this call": "call_inside_block mostly_locked ambiguous_amount ambiguous_column",
+    "no form makes this call": (
+        "call_inside_block mostly_locked ambiguous_amount ambiguous_column missing_arguments"
+    ),
 }
 
 
