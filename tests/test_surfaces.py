@@ -111,6 +111,7 @@ TABLE = [
     Row("price", "app.price_of", "pool show", Hole("GET quote has the price of a trade")),
     Row("reserves", "app.reserves", "pool show", "GET apps/{app}/state"),
     Row("snapshot of a pool", "net.pool", "pool show", "GET apps/{app}/state"),
+    Row("adapt an exchange", "wallet.adapt", "app adapt", RUNS_CODE),
     Row("create a pool", "wallet.create_pool", "pool create", SETUP),
     Row(
         "remove liquidity",

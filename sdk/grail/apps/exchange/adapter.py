@@ -12,14 +12,12 @@ from typing import TYPE_CHECKING, Any
 from grail.apps.exchange.interface import Exchange
 from grail.contract.app_class.call import Call
 from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.swaps import EXTRA_PAYMENT, OTHER_TOKENS
 from grail.contract.compiled.description_checks.sales import OWN_TOKEN, list_swap_sales
 from grail.contract.datatypes.abi.scalars import TOKEN
 from grail.contract.datatypes.values import U64, Token
 from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.pooled_app import SATS, PooledApp, action
-
-OTHER_TOKENS = "the exchange does not trade this pair of tokens"
-EXTRA_PAYMENT = "the exchange also pays sats or its shares, which tx.swap cannot pass on"
 
 
 class AdapterRules(PooledApp, Exchange, any_token=True):
@@ -52,11 +50,6 @@ class AdapterClass(type(Exchange)):  # type: ignore[misc]
     def exchange_class(cls) -> Any:
         """The class of the exchanges that these adapters serve."""
         return cls.__annotations__["exchange"]
-
-
-def is_adapter_class(app: type) -> bool:
-    """Return whether `make_adapter_class` has made a class."""
-    return isinstance(app, AdapterClass) and app.__module__ == __name__
 
 
 def make_adapter_class(exchange_class: Any) -> type[PooledApp]:
@@ -99,6 +92,7 @@ def _define_adapter_class(
         """Lets any app trade on an exchange. It has no owner, and keeps nothing."""
 
         exchange: exchange_class
+        _grail_is_adapter = True
 
         def _list_tokens(self) -> list[Token]:
             exchange = self.exchange

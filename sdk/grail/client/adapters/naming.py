@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from typing import Any, Self
 
-from grail.contract.compiled.description import Description, ExecutionPath
+from grail.client.guards.names import can_pass_names_on
 from grail.errors import InvalidInput
-from grail.protocol.charms.app import App
+from grail.protocol.charms.app import App, Contract
 from grail.runtime.web_wording import advice
 from grail.wallet.named_values import TokenName, extract_token
-
-EXCHANGE_FIELD = "exchange"
+from grail.wallet.names import NAME, Labels
 
 _SUFFIXES = {True: ", through an adapter", False: ", through an unverified adapter"}
 
@@ -35,6 +34,11 @@ class AdaptedExchange(TokenName):
         """Name an adapter. It `is_verified` if its class has compiled to its id."""
         return cls(exchange + _SUFFIXES[is_verified], exchange.token, adapter)
 
+    @property
+    def contract(self) -> Contract:
+        """The exchange's id, for `net.app` and `wallet.swap`."""
+        return self.token.contract
+
     def __reduce__(self) -> tuple[Any, ...]:
         return AdaptedExchange, (str(self), self.token, self.adapter)
 
@@ -52,25 +56,11 @@ def strip_adapter_note(text: str) -> str:
     return text.removesuffix(_SUFFIXES[True]).removesuffix(_SUFFIXES[False])
 
 
-def looks_like_adapter(app: Description) -> bool:
-    """Whether an app has an adapter's name, field and action, and pays only its sender.
-
-    Anybody can deploy such an app, so this decides only how it is shown.
-    """
-    actions = [method for method in app.methods.values() if method.is_action]
-    paths = [path for method in actions for path in method.paths if isinstance(path, ExecutionPath)]
-    return (
-        app.apps.keys() == {EXCHANGE_FIELD}
-        and app.name == f"{app.apps[EXCHANGE_FIELD]}Adapter"
-        and {method.name for method in actions} == {"deploy", "trade"}
-        and len(app.coins) == 1
-        and not any(path.payments for path in paths)
-    )
-
-
-def get_exchange_index(adapter: Description) -> int:
-    """Return the place of the exchange among an adapter's fields."""
-    return [name for name, _ in adapter.main_utxo.fields].index(EXCHANGE_FIELD)
+def choose_adapter_name(labels: Labels, exchange: App) -> str | None:
+    """Return `EXCHANGE.adapter`, unless the exchange has no name, or that cannot be given."""
+    name = f"{labels.show(exchange)}.adapter"
+    is_available = NAME.fullmatch(name) and (can_pass_names_on(labels) or not labels.taken(name))
+    return name if is_available else None
 
 
 def make_unadapted_error(name: str, *, needs_keys: bool = False) -> InvalidInput:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from grail.apps.pool.rules import Pool
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.app_reader import AppReader
 from grail.client.chain.apps import related_apps
 from grail.client.chain.apps.program_classes import list_exchange_classes_named
 from grail.client.chain.exchanges.markets import build_circuit_market
@@ -42,13 +43,9 @@ async def choose_adapter_class(exchange: AsyncDeployedApp) -> type[PooledApp]:
     from grail.client.adapters.suitability import check_trial_trades
     from grail.client.orders.deploying import TRIAL_SENDER
 
-    session = exchange.session
     check_trial_trades(build_circuit_market(exchange, exchange.now(), TRIAL_SENDER))
-    if exchange.contract.vk == session.apps.pool.vk:
-        return make_adapter_class(Pool)
     class_name = exchange.description.name
-    candidates = list_exchange_classes_named(class_name)
-    if (exchange_class := await find_app_class(session, exchange.contract, candidates)) is None:
+    if (exchange_class := await find_exchange_class(exchange)) is None:
         raise InvalidInput(
             f"the adapter of {exchange.name} is compiled from its class, but this program has no "
             f"class {class_name} with the same rules",
@@ -56,3 +53,11 @@ async def choose_adapter_class(exchange: AsyncDeployedApp) -> type[PooledApp]:
             f"`grail app adapt {exchange.name} --class FILE:{class_name}`",
         )
     return make_adapter_class(exchange_class)
+
+
+async def find_exchange_class(exchange: AppReader) -> type[PooledApp] | None:
+    """Return the class of this program, or of the gallery, that compiles to an exchange's id."""
+    if exchange.contract.vk == exchange.session.apps.pool.vk:
+        return Pool
+    candidates = list_exchange_classes_named(exchange.description.name)
+    return await find_app_class(exchange.session, exchange.contract, candidates)

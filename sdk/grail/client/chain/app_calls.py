@@ -19,7 +19,6 @@ import anyio
 
 from grail.calls.open_payments import tracks_payments
 from grail.client.adapters.arguments import iter_exchange_arguments
-from grail.client.adapters.naming import EXCHANGE_FIELD
 from grail.client.apps.amount_declarations import read_declarations
 from grail.client.apps.record_defaults import store_record_defaults
 from grail.client.arguments.app_arguments import Arguments
@@ -74,6 +73,7 @@ from grail.client.prices.interchangeable import check_prices_distinct
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces.constructors import check_no_constructor
 from grail.contract.app_class.interfaces.signatures import find_child_classes
+from grail.contract.app_class.swaps import EXCHANGE_FIELD, is_adapter_class
 from grail.contract.app_class.utxo_classes import get_own_tokens
 from grail.contract.compiled.description import SATS, Description, Method
 from grail.contract.datatypes.abi.composites import PriceType
@@ -321,6 +321,7 @@ async def adapt(
         once=once,
         fee_rate=fee_rate,
     )
+    known_adapters.give_name(session, contract, handle.contract)
     await session.refresh()  # the next call looks for it
     return handle
 
@@ -516,6 +517,7 @@ async def _plan_adapter(session: Session, adapter: _Deployment) -> AdapterTerms:
     exchange = _get_adapted_exchange(session, adapter)
     if (existing := known_adapters.find_adapter(session, exchange, [vk])) is not None:
         await stored_apps.ensure_apps_stored(session, [existing])
+        known_adapters.give_name(session, exchange, existing)
     return AdapterTerms(str(exchange.token.fe), vk, existing and existing.identity)
 
 
@@ -548,7 +550,6 @@ async def _attach_keys(
 
 async def _store_app(handle: AsyncDeployedApp, deployment: _Deployment, *, is_repeat: bool) -> None:
     """Store what this machine needs to use the app without its class."""
-    from grail.apps.exchange.adapter import is_adapter_class
     from grail.contract.pipeline.pooled_compiler import packed_description
 
     session = handle.session

@@ -15,7 +15,7 @@ from typing import Any, cast
 from grail.bitcoin.tx import Tx
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
-from grail.client.chain.apps import past_calls
+from grail.client.chain.apps import known_adapters, past_calls
 from grail.client.results.app_history import (
     AppEvent,
     AppHistory,
@@ -27,7 +27,7 @@ from grail.client.results.app_history import (
 )
 from grail.payments.block_state import charms_at
 from grail.protocol.charms import spell
-from grail.protocol.charms.app import TOKEN, App, script_fe
+from grail.protocol.charms.app import TOKEN, App, Contract, script_fe
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint, TxOut
 
@@ -93,6 +93,8 @@ def _find_sender_script(app: AsyncDeployedApp, tx: Tx, tx_spell: spell.Spell) ->
         else None
         for txin in tx.inputs
     ]
+    if trader := _find_trader_behind_adapter(app, tx, tx_spell):
+        return app.session.context().guard(trader).script_pubkey
     if signers := tx_spell.inputs(app.contract).signers:
         return scripts[signers[0]]
     if caller := past_calls.find_callers(app.session, tx, tx_spell).get(app.contract):
@@ -107,6 +109,19 @@ def _find_sender_script(app: AsyncDeployedApp, tx: Tx, tx_spell: spell.Spell) ->
         s for index, s in enumerate(scripts) if s not in guarded_scripts and index not in escrows
     }
     return user_scripts.pop() if len(user_scripts) == 1 else None
+
+
+def _find_trader_behind_adapter(
+    app: AsyncDeployedApp, tx: Tx, tx_spell: spell.Spell
+) -> Contract | None:
+    """Return the app whose `tx.swap` has reached this exchange through an adapter, if any."""
+    if app.description.trades is None or len(tx_spell.proofs) < 3:
+        return None
+    callers = past_calls.find_callers(app.session, tx, tx_spell)
+    if (caller := callers.get(app.contract)) is None or caller not in callers:
+        return None
+    is_adapter = known_adapters.find_adapted_exchange(app.session, caller) == app.contract
+    return callers[caller] if is_adapter else None
 
 
 def _compute_sender_flows(

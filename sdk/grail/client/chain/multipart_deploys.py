@@ -14,17 +14,18 @@ from types import MappingProxyType
 from grail import codec
 from grail.calls.user_warnings import warn
 from grail.client.adapters.arguments import insert_adapters
-from grail.client.adapters.naming import EXCHANGE_FIELD
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import ActionOperation, AsyncDeployedApp
-from grail.client.chain.apps import local_trust, own_tokens
+from grail.client.chain.apps import known_adapters, local_trust, own_tokens
 from grail.client.chain.apps.uploading import NewApp, upload_new_apps
 from grail.contract import shipped_cache
 from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.swaps import EXCHANGE_FIELD
 from grail.contract.circuits.keys.key_file import has_seeded_keys
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.own_tokens.fields import make_token_names
-from grail.errors import InvalidInput
+from grail.draft.assembled import Assembled
+from grail.errors import GrailError, InsufficientFunds, InvalidInput
 from grail.payments.multipart.progress import list_progress
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.multipart.sending import PartSender, open_parts
@@ -32,7 +33,7 @@ from grail.payments.operation import make_intent, require_idempotency_keys
 from grail.payments.prepared_store import NewContract
 from grail.payments.receipt import Receipt
 from grail.payments.recovery import has_paid
-from grail.payments.send import Payer, send
+from grail.payments.send import Payer, retry_while_coins_locked, send
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, identity_of, script_fe
 from grail.types import OutPoint
@@ -146,8 +147,25 @@ class MultipartDeploy:
             if has_ended:
                 return {}, await self._send_app(parts, first_draft, {})
             if parts.record is None:
+                if terms.missing_adapters:
+                    await self._check_affordable(first_draft)
                 drop_replaced_deploys(wallet, self.handle.description, terms.name, terms.once)
             return await self._begin_parts(parts).send_parts(parts, first_draft)
+
+    async def _check_affordable(self, app: ActionOperation) -> None:
+        """Raise if the wallet cannot pay what `start` takes, or if its fee is above the limit."""
+        session, script = self.wallet.session, self.wallet.account.script
+
+        async def build() -> Assembled:
+            return app.build(session.purse(script, fee_rate=self.terms.fee_rate))
+
+        try:
+            assembled = await retry_while_coins_locked(session, script, build)
+        except InsufficientFunds:
+            raise
+        except GrailError:
+            return  # this draft lacks its own tokens, and sending it may merge coins first
+        app.fee_limit.check(assembled.fee, assembled.vsize)
 
     def _begin_parts(self, parts: PartSender) -> MultipartDeploy:
         """Store the call, and return it with the parts that its record has."""
@@ -294,6 +312,8 @@ class MultipartDeploy:
         receipt = await parts.send(index, operation, send_adapter)
         tx = await session.known(receipt.txid)
         app.contract = Contract(identity_of(tx.inputs[0].outpoint), adapter.vk)
+        if (exchange := session.ledger.token(int(adapter.exchange))) is not None:
+            known_adapters.give_name(session, exchange.contract, app.contract)
         # Other deployers may use it at once, even if the rest of this call is never sent.
         has_keys = not has_seeded_keys(rules.compiled.bundle)
         await upload_new_apps(wallet, [(app, receipt)], (), has_keys=has_keys)

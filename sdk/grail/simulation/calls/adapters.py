@@ -8,11 +8,12 @@ from typing import Any
 from grail.apps.exchange.adapter import make_adapter_class
 from grail.calls.block_hooks import pause_hooks
 from grail.client.adapters.arguments import iter_exchange_arguments
-from grail.client.adapters.naming import EXCHANGE_FIELD
+from grail.client.adapters.naming import choose_adapter_name
 from grail.client.adapters.suitability import check_trial_trades
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.orders.deploying import TRIAL_SENDER
 from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.swaps import EXCHANGE_FIELD
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.pooled_app import PooledApp
 from grail.payments.operation import require_idempotency_keys
@@ -38,6 +39,7 @@ class DeployAdapters:
 
     def __init__(self, world: World, arguments: Arguments) -> None:
         """Raises `InvalidInput` for an argument on which `tx.swap` cannot trade."""
+        self._world = world
         self._existing = dict[int, int]()
         self.missing = dict[int, PooledApp]()
         for path, number in iter_exchange_arguments(arguments):
@@ -48,8 +50,12 @@ class DeployAdapters:
                 elif number not in self.missing:
                     self.missing[number] = build_adapter(world, exchange)
 
-    def deploy_missing(self, deploy: Callable[[PooledApp], Any]) -> Mapping[int, int]:
+    def deploy_missing(self, deploy: Callable[..., Any]) -> Mapping[int, int]:
         """Return the numbers of all adapters. An interrupted deploy's repeat finds them."""
+        world = self._world
+        numbers = dict(self._existing)
         with pause_hooks(), require_idempotency_keys(required=False):
-            deployed = {number: deploy(app).token.fe for number, app in self.missing.items()}
-        return self._existing | deployed
+            for exchange, adapter in self.missing.items():
+                name = choose_adapter_name(world.labels, world.directory.tokens[exchange])
+                numbers[exchange] = deploy(adapter, name=name).token.fe
+        return numbers

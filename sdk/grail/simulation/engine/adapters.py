@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
-from grail.apps.exchange.adapter import is_adapter_class
-from grail.client.adapters.naming import get_exchange_index, make_unadapted_error
-from grail.contract.app_class.swaps import TRADE_SIGNATURE
+from grail.apps.exchange import adapter as adapter_rules
+from grail.client.adapters.naming import make_unadapted_error
+from grail.contract.app_class.swaps import (
+    EXCHANGE_FIELD,
+    OTHER_TOKENS,
+    TRADE_SIGNATURE,
+    add_traded_tokens,
+    is_adapter_class,
+)
+from grail.contract.compiled.adapters import get_exchange_index
 from grail.contract.compiled.description_checks.sales import list_swap_sales
-from grail.errors import InvalidInput
+from grail.contract.execution.plain.refusal import Refusal
+from grail.errors import InvalidInput, Unsatisfied
 from grail.simulation.engine.world import AppState, World
 
 
@@ -48,3 +56,25 @@ def resolve_exchange(world: World, number: int) -> int:
     if (adapter := find_adapter(world, get_exchange_state(world, number))) is None:
         raise make_unadapted_error(world.shown(number))
     return adapter.share_token
+
+
+def make_rejection_error(world: World, rejection: Refusal) -> Unsatisfied:
+    """Return `rejection.error()`, with the line of a `tx.swap` in the place of its adapter's."""
+    if not rejection.callers:
+        return rejection.error()
+    callers = [line for line in rejection.callers if line[0] != adapter_rules.__file__]
+    if callers and rejection.place[0] == adapter_rules.__file__:
+        rejection.at(callers.pop(0))
+    rejection.callers = tuple(callers)
+    error = rejection.error()
+    if rejection.message == OTHER_TOKENS:
+        run = rejection.call
+        while run is not None and not is_adapter_class(run.inputs[0].layout.app):
+            run = run.inner[-1][1] if run.inner else None
+        if run is not None:
+            exchange = get_exchange_state(world, run.around.apps[EXCHANGE_FIELD].around.token)
+            name = world.app_name(exchange.app)
+            sales = list_swap_sales(exchange.app.outline, name)
+            tokens = [sale.token(exchange.pool.fields, exchange.share_token) for sale in sales]
+            add_traded_tokens(error, name, [*map(world.shown, tokens)])
+    return error

@@ -18,6 +18,7 @@ from grail.client.guards.moved_tokens import SENDER, Move, check_moved_tokens
 from grail.client.guards.payees import make_no_owner_error
 from grail.contract.app_class.any_token.amounts import insert_before_sats
 from grail.contract.app_class.call import DEPLOY, STATE
+from grail.contract.app_class.swaps import is_adapter_class
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.datatypes.abi.composites import Items
 from grail.contract.datatypes.abi.types import Leaf
@@ -41,6 +42,7 @@ from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput, Unsatisfied
 from grail.payments.hints import OPEN_ESCROW_HINT
 from grail.simulation.compiling import warn_of_too_many_writes
+from grail.simulation.engine.adapters import make_rejection_error
 from grail.simulation.engine.arguments import Coins, WrittenArguments, find_coin_key
 from grail.simulation.engine.changes import BalanceChange, Effect, NewBalances, compute_balances
 from grail.simulation.engine.coin_log import CoinLogEntry, record_coins
@@ -134,7 +136,7 @@ class Plan:
             )
         except Refusal as rejection:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
-            error = rejection.error()
+            error = make_rejection_error(world, rejection)
             error.call.app = world, state
             if rejection.call is not None and rejection.call.inputs[0] is app.plain:
                 app.kept_calls.add((name, error.file, error.line), rejection.call)
@@ -266,6 +268,9 @@ class Plan:
         self.called = [
             _Called(self.world, callee.callee, callee.tx) for callee in walk_nested_calls(tx)
         ]
+        adapters = {call.state.app.owner: call for call in self.called if call.is_adapter}
+        for call in self.called if adapters else ():
+            call._adapter = adapters.get(call.sender)  # noqa: SLF001 -- a subclass
         plans = self, *self.called
         extra_tokens = [
             *{token: 0 for plan in plans for token in plan.tokens if token not in self.tokens}
@@ -394,7 +399,7 @@ class Plan:
             arguments = [*map(self._encode_for_log, arguments, tx.arguments.values())]
         if has_private:
             arguments = store_private_arguments(self.world, state.app, self.name, arguments)
-        header = self.height, self.name, self.sender, journal
+        header = self.height, self.name, self.shown_sender, journal
         row = (*header, *main_utxo.fields, *main_utxo.holds, *gets, *arguments)
         return self._apply_to_state, (state.actions, row)
 
@@ -405,6 +410,19 @@ class Plan:
         for name, argument in zip(app.plain.methods[self.name].types, self.arguments, strict=True):
             if not isinstance(argument, Mapping):
                 yield from types[name].leaves(argument, name)
+
+    _adapter: Plan | None = None
+    """For an exchange's trade, the call of the adapter that has passed it on."""
+
+    @property
+    def is_adapter(self) -> bool:
+        """Whether the app only passes a trade on. Results omit such a call."""
+        return is_adapter_class(self.state.app.plain.rules.app)
+
+    @property
+    def shown_sender(self) -> int:
+        """The sender in histories: for a `tx.swap`, the app that trades, and not its adapter."""
+        return self.sender if self._adapter is None else self._adapter.sender
 
     def _hides_sender(self) -> bool:
         """Whether a chain would not show the sender."""

@@ -343,6 +343,7 @@ def build_trace(world: World, subject: Any) -> Trace:
         calls += [
             _make_tracer(callee.world, callee.state).called(record_acceptance(callee.tx), top_call)
             for callee in plan.called
+            if not callee.is_adapter
         ]
     return Trace(calls=calls)
 

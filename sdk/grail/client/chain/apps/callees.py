@@ -11,6 +11,7 @@ from grail.client.chain.app_reader import AppReader
 from grail.client.chain.apps import past_calls, related_apps
 from grail.client.guards.callee_outputs import check_output_cost
 from grail.client.results.changes import CoinChanges
+from grail.contract.compiled.adapters import looks_like_adapter
 from grail.draft.app_call import NO_COIN, Called, Planned
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import Unavailable
@@ -31,7 +32,7 @@ def describe_planned_callees(session: Session, planned: Planned) -> tuple[Called
         published = views.published(call.outcome)
         return CalledApp.of(call.app.contract, call.asked.method.name, changes, published)
 
-    return tuple(map(describe_callee, planned.called))
+    return _omit_adapters(session, map(describe_callee, planned.called))
 
 
 def describe_callees_in_tx(session: Session, caller: Contract, tx: Tx) -> tuple[CalledApp, ...]:
@@ -40,7 +41,18 @@ def describe_callees_in_tx(session: Session, caller: Contract, tx: Tx) -> tuple[
     assert tx_spell is not None  # every action has one
     nfts = past_calls.CallFootprint.from_tx(session, tx, tx_spell, caller).nfts - {caller.nft}
     contracts = (app.contract for charms in tx_spell.outs for app in charms if app in nfts)
-    return tuple(describe_call_in_tx(session, app, tx) for app in dict.fromkeys(contracts))
+    callees = (describe_call_in_tx(session, app, tx) for app in dict.fromkeys(contracts))
+    return _omit_adapters(session, callees)
+
+
+def _omit_adapters(session: Session, callees: Iterable[CalledApp]) -> tuple[CalledApp, ...]:
+    """An app that only looks like an adapter, and keeps a part of a trade, stays in the result."""
+
+    def is_adapter(callee: CalledApp) -> bool:
+        description = callee.contract and related_apps.load_description(session, callee.contract)
+        return bool(description and looks_like_adapter(description))
+
+    return tuple(each for each in callees if any(each.gains.values()) or not is_adapter(each))
 
 
 def describe_call_in_tx(session: Session, app: Contract, tx: Tx) -> CalledApp:

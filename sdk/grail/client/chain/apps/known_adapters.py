@@ -10,15 +10,11 @@ from collections.abc import Collection
 from contextlib import suppress
 from itertools import batched
 
-from grail.client.adapters.naming import (
-    AdaptedExchange,
-    get_exchange_index,
-    looks_like_adapter,
-    make_unadapted_error,
-)
+from grail.client.adapters.naming import AdaptedExchange, choose_adapter_name, make_unadapted_error
 from grail.client.chain.apps import lookalikes, related_apps
 from grail.contract.app_class.swaps import TRADE_SIGNATURE
 from grail.contract.circuits.keys.key_file import has_seeded_keys
+from grail.contract.compiled.adapters import get_exchange_index, looks_like_adapter
 from grail.contract.compiled.description import Description
 from grail.contract.compiled.description_checks.sales import list_swap_sales
 from grail.draft.app_call import AppOnChain
@@ -46,6 +42,17 @@ def list_adapter_vks(session: Session, exchange_vk: bytes) -> list[bytes]:
 
 def _make_path(exchange_vk: bytes) -> str:
     return f"{APPS}/{exchange_vk.hex()}.adapters"
+
+
+def give_name(session: Session, exchange: Contract, adapter: Contract) -> None:
+    """Call an adapter `EXCHANGE.adapter` on this machine, for the places that cannot omit it."""
+    labels = session.labels
+    name = choose_adapter_name(labels, exchange.token)
+    if name is not None and not labels.is_named_here(adapter.token):
+        with suppress(GrailError):  # the adapter works without a name
+            if labels.taken(name):
+                labels.pass_on(name)
+            labels.give(name, adapter.token)
 
 
 def resolve_exchange(session: Session, caller: Description, number: int) -> int:
@@ -112,7 +119,8 @@ def name_adapter(session: Session, number: int) -> AdaptedExchange | None:
     if token is None or (exchange := find_adapted_exchange(session, token.contract)) is None:
         return None
     name = TokenName(session.labels.show(exchange.token), exchange.token)
-    is_verified = token.contract.vk in list_adapter_vks(session, exchange.vk)
+    has_rules = token.contract.vk in list_adapter_vks(session, exchange.vk)
+    is_verified = has_rules and _is_usable_adapter(session, token.contract, exchange)
     return AdaptedExchange.from_exchange(name, token, is_verified=is_verified)
 
 

@@ -10,6 +10,7 @@ from grail.calls.tracebacks import find_rejection
 from grail.client.chain.app_reader import AppReader
 from grail.client.chain.tracing.callees import attach_callees, flatten_call_tree
 from grail.client.chain.tracing.from_chain import read_calls_in_tx
+from grail.contract.compiled.adapters import looks_like_adapter
 from grail.contract.execution.debug.recorded import Recorded
 from grail.contract.execution.debug.trace import (
     CallTrace,
@@ -75,7 +76,9 @@ def _iter_call_traces(
     root, *callees = flatten_call_tree(call)
     yield _make_tracer(session, root).build_trace(root, rejection, missing_note)
     yield from (
-        _make_tracer(session, callee).called(callee, root, missing_note) for callee in callees
+        _make_tracer(session, callee).called(callee, root, missing_note)
+        for callee in callees
+        if not (callee.description and looks_like_adapter(callee.description))
     )
 
 
