@@ -25,9 +25,10 @@ from grail.client.app_coins import (
 from grail.client.app_results import Renamed
 from grail.client.apps.amount_declarations import Declarations, load_declarations, read_declarations
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments, CoinHandle
-from grail.client.chain.apps import opening, owners, related_apps
+from grail.client.chain.apps import known_adapters, opening, owners, related_apps
 from grail.client.chain.maps.index import load_trees_at
 from grail.client.chain.prices.feeds import StoredPrices
+from grail.client.chain.stolen_funds import is_destroyed
 from grail.contract.app_class.call import STATE
 from grail.contract.compiled.description import Description, ExecutionPath, Method, Outcome
 from grail.contract.datatypes.abi.composites import ForeignCoinType
@@ -99,6 +100,7 @@ class AppReader:
             read_state=self._read_stored_state,
             get_declarations=lambda: self._amount_declarations,
             price_backend=StoredPrices(session, lambda: self.contract),
+            resolve_exchange=partial(known_adapters.resolve_exchange, session, description),
         )
         self._others: dict[Contract, AppReader] = {}
         self._opener = opening.make_opener(session, partial(AppReader, session))
@@ -195,6 +197,12 @@ class AppReader:
             scripts = self.session.ledger.record.guarded(self.contract, self.session.network)
             if hint := hints.format_missing_bundles_hint(self.session, scripts):
                 raise InvalidInput(f"this machine cannot find {self.name}'s main UTXO", hint=hint)
+            if is_destroyed(self.session, self.contract):
+                raise InvalidInput(
+                    f"a theft has destroyed {self.name}: a quorum signed a transaction that spent "
+                    "its main UTXO against its rules",
+                    hint="use another app: no action of this one can run any more",
+                )
             raise InvalidInput(
                 f"{self.name} is not on this network",
                 hint="deploy it here: it belongs to another network, or its deployment was undone",

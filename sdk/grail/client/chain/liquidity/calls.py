@@ -21,7 +21,7 @@ from grail.client.chain.apps import related_apps
 from grail.client.chain.exchanges.known_classes import attach_known_class, record_handle_classes
 from grail.client.chain.exchanges.markets import find_exchange
 from grail.client.chain.liquidity.providers import read_provider
-from grail.client.chain.max_amount.whole_balance import WholeBalance
+from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.guards.first_quote import FirstQuoteLimit, check_action
 from grail.client.guards.trade_limits import NEXT_BLOCK_HINT, Quoted
 from grail.client.liquidity.arguments import (
@@ -57,6 +57,7 @@ from grail.errors import (
     ChainFull,
     GrailError,
     InsufficientFunds,
+    InvalidInput,
     LimitMissed,
     Refused,
 )
@@ -133,8 +134,14 @@ async def open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
 
 async def _quote(wallet: Payer, pool: Pool, request: Request) -> LiquidityQuote:
     check_amount_types(request)
-    call = _Call(wallet, await open_pool(wallet, pool), request)
-    return await run_yielding(quote_request(call.read_provider(), request))
+    call = _Call(wallet, await open_pool(wallet, pool), request, QUOTE_INTENT)
+    try:
+        return await run_yielding(quote_request(call.read_provider(), request))
+    except (InsufficientFunds, InvalidInput):
+        for balance in call.balances.values():
+            if not balance.initial_units and balance.describe_remainder():
+                balance.measure()  # its error says why "max" cannot spend these coins now
+        raise
 
 
 def plan_first_quote(  # noqa: PLR0917 -- all but the last two may be bound
