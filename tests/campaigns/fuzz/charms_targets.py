@@ -105,7 +105,7 @@ def stages(raw: bytes) -> None:
 def _count_actions(raw: bytes) -> int:
     try:
         return max(1, sum(len(stage[2]) for stage in decode(raw, free_keys=True)))
-    except (DecodeError, LookupError, TypeError):
+    except (InvalidInput, LookupError, TypeError):
         return 2
 
 
@@ -114,6 +114,12 @@ def _staged() -> list[Any]:
     from generators.staged_spells import two_payments, zap
 
     return [zap(), two_payments()]
+
+
+def _stage_bodies() -> list[bytes]:
+    from generators.staged_spells import too_rich
+
+    return [each.encode() for each in (*_staged(), too_rich())]
 
 
 def charms_spell(raw: bytes) -> None:
@@ -227,7 +233,7 @@ TARGETS = (
     Target("CBOR", cbor, _cbor),
     Target("spell", spell, _payloads, refusals=_NO_SPELL),
     Target("spell's transaction", spell_transaction, _spelled, refusals=_NO_SPELL, most=8_192),
-    Target("stages", stages, lambda: [each.encode() for each in _staged()], refusals=_NO_SPELL),
+    Target("stages", stages, _stage_bodies, refusals=(SpellIncorrect,)),
     Target("spell of Charms", charms_spell, _upstream, refusals=_NO_SPELL),
     Target("CBOR of Charms", charms_cbor, _upstream),
     Target("bundle", bundle, _bundles, refusals=_NO_SPELL, most=8_192),

@@ -18,7 +18,7 @@ from grail.protocol.charms.stage_format import (
     encode_stages,
     wrap_stages,
 )
-from grail.types import TxOut
+from grail.types import MAX_MONEY, TxOut
 
 GOLD, CASH, SHARE = TOKEN.token, ZKBTC.token, POOL.token
 SWAP, ADD, PAY = 1, 2, 4
@@ -124,6 +124,12 @@ def two_payments():
         StageLayout((-1,), (0, 3), actions),
     ]
     return draft
+
+
+def too_rich():
+    """The first stage borrows twice all bitcoins, and the second gives them to the purse."""
+    port = PassedPort(MAX_MONEY, reserves(1_100, 1_820))
+    return zap().edit(0, outs=(port, port)).edit(1, ins=(-1, -2))
 
 
 def draw_random(chance: Random) -> StagedDraft:

@@ -171,7 +171,12 @@ class _StageWriter:
     def iter_stages(self) -> Iterator[TxStage]:
         """Yield each stage once."""
         for index, layout in enumerate(self._stages.layouts):
-            yield self._write_stage(index, layout)
+            try:
+                stage = self._write_stage(index, layout)
+            except InvalidInput as exc:
+                # Anybody can publish such stages, so they need a verdict, and not an error.
+                invalid(f"stage {index + 1} is no possible transaction: {exc}")
+            yield stage
 
     def _write_stage(self, index: int, layout: StageLayout) -> TxStage:
         # Input 0 binds each proof to the whole transaction and to the stage's position. D0 covers
@@ -192,11 +197,11 @@ class _StageWriter:
         prevouts = tuple(each.prevout for each in inputs)
         self._purse = _compute_next_purse(layout, prevouts, made)
         outputs = (*made, self._purse)
-        spell, spell_script = self._write_spell(layout, prevouts, outputs)
+        spell = self._write_spell(layout, prevouts, outputs)
         tx = Tx(
             2,
             tuple(replace(each.txin, sequence=self._sequence) for each in inputs),
-            (*(TxOut(coin.sats, coin.script) for coin in outputs), TxOut(0, spell_script)),
+            (*(TxOut(coin.sats, coin.script) for coin in outputs), TxOut(0, spell.op_return())),
             self._tx.locktime,
         )
         return TxStage(
@@ -227,26 +232,22 @@ class _StageWriter:
         scripts = [*self._record.guarded(out.contract, self._network)]
         if not scripts:
             invalid("stages: no address is guarded yet", got="a passed port", expected="none")
-        return Prevout(out.sats, scripts[-1], out.charms)
+        return Prevout(out.sats, scripts[0], out.charms)  # no later roster changes the first
 
     def _write_spell(
         self, layout: StageLayout, prevouts: Sequence[Prevout], outputs: Sequence[Prevout]
-    ) -> tuple[Spell, bytes]:
-        try:
-            spell = Spell.build(
-                [coin.charms for coin in outputs],
-                spent=[app for coin in prevouts for app in coin.charms],
-                x={action.contract: action.x for action in layout.actions},
-                acting=[action.contract for action in layout.actions],
-            )
-            proofs = tuple(
-                ContractProof(spell.contracts.index(each.contract), each.number, next(self._proofs))
-                for each in layout.actions
-            )
-            spell = replace(spell, proofs=proofs)
-            return spell, spell.op_return()
-        except InvalidInput as exc:
-            invalid(f"stages: {exc}")
+    ) -> Spell:
+        spell = Spell.build(
+            [coin.charms for coin in outputs],
+            spent=[app for coin in prevouts for app in coin.charms],
+            x={action.contract: action.x for action in layout.actions},
+            acting=[action.contract for action in layout.actions],
+        )
+        proofs = tuple(
+            ContractProof(spell.contracts.index(action.contract), action.number, next(self._proofs))
+            for action in layout.actions
+        )
+        return replace(spell, proofs=proofs)
 
 
 def _list_user_scripts(user_inputs: Iterable[_StageInput]) -> list[_StageInput]:

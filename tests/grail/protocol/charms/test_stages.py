@@ -18,6 +18,7 @@ from generators.staged_spells import (
     draw_random,
     reserves,
     spoil_randomly,
+    too_rich,
     two_payments,
     zap,
 )
@@ -437,6 +438,35 @@ def test_G34_rules_without_stages_find_the_charms_unknown(monkeypatch):
     monkeypatch.setattr(rules, "is_staged", lambda _: False)
     assert judge(zap()).unknown
     assert slow_rules.verdict(to_sample(zap())) == "BundleMismatch"
+
+
+def with_too_many_units():
+    draft = zap()
+    draft.inputs += [(outpoint("rich", i), coin(1_000, BOB, {GOLD: 2**64 - 1})) for i in range(2)]
+    return draft
+
+
+@pytest.mark.parametrize("forge", [too_rich, with_too_many_units])
+def test_G33_stages_that_no_transaction_could_be_get_a_verdict(forge):
+    """Anybody can publish them. Any other error would stop each wallet at their block."""
+    judged = judge(forge())
+    assert (judged.refusal.rule, judged.unknown) == ("SpellInvalid", False)
+
+
+def test_G33_extreme_numbers_anywhere_in_the_stages_get_a_verdict():
+    def iter_changes(value):
+        if isinstance(value, int):
+            yield from (0, -1, 21 * 10**14, 2**32 - 1, 2**64 - 1, 1 - 2**64, 2**64)
+        elif isinstance(value, list | dict):
+            for key in value if isinstance(value, dict) else range(len(value)):
+                for changed in iter_changes(value[key]):
+                    copy = value.copy()
+                    copy[key] = changed
+                    yield copy
+
+    for draft in zap(), too_rich():
+        for body in iter_changes(decode(draft.encode(), free_keys=True)):
+            assert not judge(replace(draft, body=encode(body))).unknown
 
 
 def test_a_missing_bundle_leaves_the_charms_unknown():
