@@ -213,8 +213,8 @@ function renderOutcome({ key, summary, state, txid, failure }) {
     "li",
     { id: `unanswered-${key}` },
     headline(summary),
-    ...(failure ? [element("p", { class: "bad" }, failure.title), element("p", {}, failure.message), facts([["what to do", failure.hint]])] : []),
-    element("p", {}, `${failure ? "" : "Its answer was lost. "}It ${OUTCOME_TEXTS[state]}. `, link),
+    element("p", {}, `${failure ? `${failure.title}.` : "Its answer was lost."} It ${OUTCOME_TEXTS[state]}. `, link),
+    ...(failure ? renderQuoteError(failure) : []),
     state !== "running" && element("p", {}, dismiss, " ", state !== "unpaid" && element("small", {}, "After that, an equal call is a new payment.")),
   );
 }
