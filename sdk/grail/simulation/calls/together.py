@@ -9,7 +9,6 @@ from typing import Any, Self
 
 from grail.calls.missing_arguments import explain_missing_arguments
 from grail.calls.open_blocks import UNWATCHED, OpenBlocks, Watch
-from grail.calls.user_warnings import PrivacyWarning
 from grail.client.arguments.call_options import check_preview_alone
 from grail.client.exchanges.swap_order import read_swap_order
 from grail.client.guards.call_risks import report_risks
@@ -65,7 +64,7 @@ from grail.simulation.engine.once import (
 from grail.simulation.engine.plans import Plan, collect_effects, make_step_row
 from grail.simulation.engine.world import AppState, Deployed, World
 from grail.simulation.guards.call_losses import measure_call_loss
-from grail.simulation.guards.call_warnings import iter_leaks
+from grail.simulation.guards.call_warnings import iter_risks
 from grail.simulation.guards.callee_outputs import check_callee_outputs
 from grail.simulation.guards.payees import check_payments_to_apps
 from grail.simulation.reading.liquidity import read_provider
@@ -579,12 +578,10 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
                 _quote_plans(steps, plans), OPERATION_NAME, previews
             )
 
-    def _iter_leaks(
-        self, steps: Sequence[_Step], plans: Sequence[Plan]
-    ) -> Iterator[PrivacyWarning]:
+    def _iter_risks(self, steps: Sequence[_Step], plans: Sequence[Plan]) -> Iterator[Warning]:
         for step, plan in zip(steps, plans, strict=True):
             other_steps = [other for other in plans if other is not plan]
-            yield from iter_leaks(plan, step.values.values(), other_steps)
+            yield from iter_risks(plan, step.values.values(), other_steps)
 
     def preview(self) -> SimulatedPlans:
         """What the steps so far would do now. `send` then requires this, within `slippage`."""
@@ -592,7 +589,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         plans = self._replan_steps(steps)
         _check_transaction(plans, OPERATION_NAME)
         self._limits.check_minimums(_list_gains(plans), self._world.labels)
-        risks = report_risks(self._iter_leaks(steps, plans), None)
+        risks = report_risks(self._iter_risks(steps, plans), None)
         previewed = replace(_quote_plans(steps, plans), risks=risks)
         self._limits = replace(self._limits, previewed=previewed)
         previews = _add_carrier_sats([*map(SimulatedPreview, plans)])
@@ -611,7 +608,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
                 unpreviewed = [plan for step, plan in pairs if step.shown is None]
                 check_callee_outputs(unpreviewed, OPERATION_NAME, limits.fee.most)
             accepted = collect_accepted_risks(limits, (step.shown for step in steps))
-            report_risks(self._iter_leaks(steps, plans), accepted)
+            report_risks(self._iter_risks(steps, plans), accepted)
             return SimulatedSum(**execute_plans(plans, OPERATION_NAME))
 
         self._check_ready_to_send()

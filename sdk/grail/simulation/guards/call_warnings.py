@@ -25,6 +25,7 @@ from grail.simulation.engine.arguments import Coins
 from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.engine.private_calls import classify_plain_call, vary_secret_arguments
 from grail.simulation.engine.world import SATS_NUMBER, AppState, Deployed, Order, World
+from grail.simulation.guards import late_payments
 from grail.simulation.guards.call_losses import measure_call_loss
 from grail.simulation.guards.used_addresses import is_address_used
 from grail.simulation.reading.views import Views
@@ -89,7 +90,7 @@ def check_order_limit(world: World, state: AppState, order: Order, written_minim
 
 
 def can_leak_secret(app: Deployed, action: str) -> bool:
-    """Whether an action takes a note, a seal or a private value, and so needs `iter_leaks`."""
+    """Whether an action takes a note, a seal or a private value, and so may leak it."""
     method = app.outline.method(action)
     return bool(method.private) or any(map(_has_secret, method.types.values()))
 
@@ -100,8 +101,16 @@ def _has_secret(type_: AbiType) -> bool:
     return any(map(_has_secret, type_.children.values()))
 
 
-def iter_leaks(
+def iter_risks(
     plan: Plan, user_values: Iterable[object] = (), other_steps: Sequence[Plan] = ()
+) -> Iterator[Warning]:
+    """Yield the risks of a call, which a preview accepts."""
+    yield from _iter_leaks(plan, user_values, other_steps)
+    yield from late_payments.iter_call_risks(plan)
+
+
+def _iter_leaks(
+    plan: Plan, user_values: Iterable[object], other_steps: Sequence[Plan]
 ) -> Iterator[PrivacyWarning]:
     """Yield how this call, given `user_values`, would reveal a secret or its caller on a chain."""
     state = plan.state

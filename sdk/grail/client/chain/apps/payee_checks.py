@@ -71,7 +71,7 @@ def _iter_app_payments(session: Session, calls: Sequence[Planned | Called]) -> I
             apps |= dict.fromkeys(ledger.record.guarded(app, ledger.network), app)
     scripts = {script_fe(script): script for script in apps}
     for call in calls:
-        for owner, token, units in _iter_payments(call):
+        for owner, token, units in iter_payments(call):
             if (script := scripts.get(owner)) is not None:
                 app = apps[script]
                 yield AppPayment(
@@ -85,7 +85,7 @@ def _iter_app_payments(session: Session, calls: Sequence[Planned | Called]) -> I
                 )
 
 
-def _iter_payments(call: Planned | Called) -> Iterator[tuple[int, App | None, int]]:
+def iter_payments(call: Planned | Called) -> Iterator[tuple[int, App | None, int]]:
     """Yield the owner, the token and the units of each payment. None stands for sats."""
     outcome = call.outcome
     main_fields = [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]

@@ -1,0 +1,182 @@
+"""Rejects the deploy of an app that would pay a user from a payment which has not arrived yet.
+
+A callee's payment `to=` its caller is an output of the transaction, and only a later call can
+collect it. An amount that is computed from that token's balance therefore misses the payment, and
+the next user gets it. `uses` finds such amounts in a class. Only a deploy knows whether the
+two apps' fields name the same token, and which app is behind an interface.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from types import FunctionType
+from typing import Any, NamedTuple
+
+from grail.contract.app_class.interfaces.signatures import get_app_value_fields
+from grail.contract.app_class.utxo_classes import (
+    actions_of,
+    collect_app_code,
+    get_app_fields,
+    get_own_tokens,
+)
+from grail.contract.compiled.description import SATS, Description, ExecutionPath
+from grail.contract.compiled.input_sources import InputSources
+from grail.contract.datatypes.own_tokens import identity
+from grail.contract.language.doubts import Flaw
+from grail.contract.late_payments.uses import FieldPath, InterfacePayment, LateUse
+from grail.contract.reflection import source
+from grail.protocol.charms.fact_list import OWN, Fact, FieldRef, Name
+
+_PAYEE_POSITIONS = {"pay_out": 2, "mint": 1, "buy_shares": 3}
+"""The methods of `tx` that can pay `to=` an owner, with the position of that parameter."""
+
+
+class DeployedCallee(NamedTuple):
+    """A deployed app: its main UTXO's fields, and its description if it may pay `to=` an owner."""
+
+    fields: Mapping[str, int]
+    describe: Callable[[], Description | None]
+
+
+CalleeLookup = Callable[[int], DeployedCallee | None]
+"""Finds an app by the number of its own token."""
+
+
+def check_late_payments(
+    app: Any,
+    fields: Mapping[str, int],
+    find_callee: CalleeLookup,
+    find_uses: Callable[[], Iterable[LateUse]],
+) -> None:
+    """Raise `InvalidInput` if a new app would pay a user an amount that misses a callee's payment.
+
+    `fields` has the first values of its fields. `find_uses` traces the class, and runs only if a
+    callee may pay `to=` an owner.
+    """
+    if not collect_app_code(app).uses("call"):
+        return
+    values = _FieldValues(fields, find_callee)
+    app_values = (find_callee(fields.get(name, 0)) for name in get_app_value_fields(app))
+    if not _has_paying_callee(app) and not any(each and each.describe() for each in app_values):
+        return
+    for use in find_uses():
+        balance_token = values.resolve(use.balance)
+        if any(_may_be_equal(balance_token, token) for token in values.iter_late_tokens(use)):
+            raise _explain(use).make_error()
+
+
+def _may_be_equal(balance_token: int | str | None, late_token: int | str | None) -> bool:
+    if late_token is None:  # the call chooses it
+        return balance_token != SATS
+    return balance_token == late_token
+
+
+def _explain(use: LateUse) -> Flaw:
+    [name] = use.balance
+    asset = {SATS: "sats", identity.TOKEN: "its own token"}.get(name, f"self.{name}")
+    return Flaw(
+        use.line,
+        f"this amount depends on the app's balance of {asset}, or on tx.collect of it. But "
+        f"{use.call} pays that `to=` this app, and only a later transaction can collect such a "
+        "payment. So this user would miss it, and a later one would get it",
+        "let the callee pay the user directly, as in receiver=tx.sender; or call an action that "
+        "pays without `to=`, whose payment arrives at once",
+    )
+
+
+class _FieldValues(NamedTuple):
+    """Reads the fields of a new app, and of the deployed apps that they lead to."""
+
+    fields: Mapping[str, int]
+    find_callee: CalleeLookup
+
+    def resolve(self, path: FieldPath) -> int | str | None:
+        """Return a field's number; a name for what has none yet; or None if it is not known."""
+        if not path:
+            return None
+        if path[-1] == SATS:
+            return SATS
+        first, *rest = path
+        if not (value := self.fields.get(first)):  # the app's own token, or an `OwnToken`
+            return None if rest else first
+        for name in rest:
+            if name != identity.TOKEN:  # an app field stores the app's own token
+                if (callee := self.find_callee(value)) is None:
+                    return None
+                value = callee.fields[name]
+        return value
+
+    def iter_late_tokens(self, use: LateUse) -> Iterator[int | str | None]:
+        """Yield the tokens that a call pays `to=` the new app. None is one that a call chooses."""
+        if not isinstance(payment := use.payment, InterfacePayment):
+            yield self.resolve(payment)
+            return
+        token = self.resolve(payment.callee)
+        callee = self.find_callee(token) if isinstance(token, int) else None
+        if callee and (description := callee.describe()):
+            for name in _iter_paid_fields(description, payment):
+                yield None if name is None else self.resolve((*payment.callee, name))
+
+
+def _iter_paid_fields(callee: Description, payment: InterfacePayment) -> Iterator[str | None]:
+    """Yield the callee's names of the tokens that its action pays `to=` the new app."""
+    if (method := callee.offers.get(payment.signature)) is None:
+        return
+    parameters = list(method.parameters)
+    payees: list[object] = [parameters[position] for position in payment.self_positions]
+    if payment.is_sender:
+        payees.append(Fact(Name.SIGNER, (0,)))
+    for path in method.paths:
+        if not isinstance(path, ExecutionPath) or not path.payments:
+            continue
+        sources = InputSources(path)
+        for output in path.payments:
+            if sources.find_input(output.to) not in payees:
+                continue
+            if not output.units:
+                yield SATS
+            for ref, _ in output.units:
+                if isinstance(ref, FieldRef) and not ref.kind:
+                    yield callee.main_utxo.fields[ref.field][0]
+                else:
+                    yield identity.TOKEN if ref == OWN else None
+
+
+def _has_paying_callee(app: Any) -> bool:
+    """Return whether an action that an app may call, at any depth, may pay `to=` an owner."""
+    code = collect_app_code(app)
+    for field, callee in get_app_fields(app).items():
+        if field in get_own_tokens(app):
+            continue
+        actions = [
+            name for name in actions_of(callee) if code.has_dynamic_lookup or code.uses(name)
+        ]
+        if may_pay_owner(callee, actions):
+            return True
+        if actions and (get_app_value_fields(callee) or _has_paying_callee(callee)):
+            return True
+    return False
+
+
+def may_pay_owner(app: Any, actions: Sequence[str]) -> bool:
+    """Return whether these actions may pay `to=` an owner. It reads only their source."""
+    functions = collect_app_code(app).find_called_functions(*actions) if actions else ()
+    return any(map(_may_name_payee, functions))
+
+
+def _may_name_payee(function: FunctionType) -> bool:
+    if (tree := source.parse_function(function)) is None:
+        return True
+    nodes = list(ast.walk(tree))
+    calls = {node.func: node for node in nodes if isinstance(node, ast.Call)}
+    for node in nodes:
+        if isinstance(node, ast.Attribute) and node.attr in _PAYEE_POSITIONS:
+            call = calls.get(node)
+            if call is None or len(call.args) > _PAYEE_POSITIONS[node.attr]:
+                return True
+            if any(isinstance(argument, ast.Starred) for argument in call.args):
+                return True
+            if any(keyword.arg in {"to", None} for keyword in call.keywords):
+                return True
+    return False

@@ -1,0 +1,288 @@
+"""Finds the amounts that an app pays its users, and that a callee's late payment would change.
+
+The class is traced once more. After each call, a new wire, the *probe*, is added to each balance:
+it stands for a payment that the author may expect to have arrived. An amount uses a token if the
+witness program computes it from that probe, from the first balance, or from `tx.collect`.
+"""
+# ruff: noqa: SLF001 -- the public names of a run belong to the app's author
+
+from __future__ import annotations
+
+import warnings
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from contextvars import Context
+from functools import partial
+from typing import Any, NamedTuple, cast
+
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.utxo_classes import SATS, TokenRef, fields_of, units_of
+from grail.contract.compiled import description
+from grail.contract.datatypes.declarations.app_values import AppId
+from grail.contract.datatypes.declarations.chosen_tokens import Chosen
+from grail.contract.datatypes.own_tokens import identity
+from grail.contract.datatypes.values import Id, Number, Owner, Token
+from grail.contract.execution.branches import Trial
+from grail.contract.execution.merging.running import TooManyPaths
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.execution.traced.interfaces import OpenApps
+from grail.contract.execution.traced.other_apps import CompiledClass
+from grail.contract.execution.tracer_checks.stand_ins import preserve_random_state
+from grail.contract.language.private import PrivacyError
+from grail.contract.pipeline.callees import CalleeSketches, Linker
+from grail.contract.pipeline.pooled_compiler import compile_dependencies, trace_trials
+from grail.errors import GrailError
+from grail.protocol.charms.fact_list import IN, OWN, Fact, FieldRef, Name
+from grail.zk.circuit import Field
+from grail.zk.data_flow import DataFlow
+from grail.zk.gadgets.integers import UInt
+from grail.zk.program import Op
+
+type Line = tuple[str, int]
+
+type FieldPath = tuple[str, ...]
+"""App fields, and then a field of the last app, `identity.TOKEN` or "sats". Empty if unknown."""
+
+
+class InterfacePayment(NamedTuple):
+    """A call through an interface, whose callee may pay `to=` the app.
+
+    The app is its sender if `is_sender`, and is among its arguments at `self_positions`.
+    """
+
+    callee: FieldPath
+    signature: str
+    self_positions: tuple[int, ...]
+    is_sender: bool
+
+
+class LateUse(NamedTuple):
+    """A payout at `line` that depends on a `balance`, on a path where a `call` makes a `payment`.
+
+    `payment` is the token that a callee pays `to=` the app, unless the callee is not known.
+    """
+
+    line: Line
+    balance: FieldPath
+    call: str
+    payment: FieldPath | InterfacePayment
+
+
+class _ProbedApps(OpenApps):
+    """Adds probes to the caller's balances after each call."""
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.probes = defaultdict[TokenRef, list[Field]](list)
+
+    def execute_action(self, action: object) -> object:
+        result = super().execute_action(action)
+        self._add_probes()
+        return result
+
+    def invoke(self, action: object, pay: object, get: object) -> object:
+        result = super().invoke(action, pay, get)
+        self._add_probes()
+        return result
+
+    def _add_probes(self) -> None:
+        units = units_of(self._call.main_utxo)
+        for ref in (*self._call._layout.refs, SATS):
+            probe = self._circuit.hint(Op.MUL, Field.constant(0), Field.constant(0))
+            self.probes[ref].append(probe)
+            balance = units[ref].uint
+            units[ref] = Number(UInt(balance.field + probe, balance.bound))
+
+
+def find_late_uses(app: Any) -> tuple[LateUse, ...]:
+    """Return a class's uses without repeats. One that does not trace has none.
+
+    A deploy's other checks report why it does not.
+    """
+    with (
+        suppress(GrailError),
+        warnings.catch_warnings(action="ignore"),
+        preserve_random_state(),
+    ):
+        try:
+            return Context().run(_trace_uses, app, CalleeSketches(app).link)
+        except (TooManyPaths, PrivacyError):  # see `CalleeSketches`
+            return Context().run(_trace_uses, app, compile_dependencies)
+    return ()
+
+
+def _trace_uses(app: Any, link: Linker) -> tuple[LateUse, ...]:
+    def link_with_probes(layout: Layout) -> Mapping[str, CompiledClass]:
+        classes = link(layout)
+        if layout.open_apps is not None:
+            layout.open_apps = partial(_ProbedApps, *cast(Any, layout.open_apps).args)
+        return classes
+
+    methods = trace_trials(app, link_with_probes).action_paths.values()
+    paths = [_PathAnalysis(*path) for paths in methods for path in paths if isinstance(path, tuple)]
+    self_fields = {name for path in paths for name in path.list_fields_holding_self()}
+    return tuple(dict.fromkeys(use for path in paths for use in path.iter_uses(self_fields)))
+
+
+def _walk_runs(run: TracedCall, route: FieldPath = ()) -> Iterator[tuple[FieldPath, TracedCall]]:
+    """Yield a run and those of its callees, each with the app fields that lead to its app."""
+    yield route, run
+    for name, app_field in cast(OpenApps, run.others)._fields.items() if run.others else ():
+        if app_field.called is not None:
+            yield from _walk_runs(app_field.called[1], (*route, name))
+
+
+def _list_interface_calls(run: TracedCall) -> Sequence[Any]:
+    return run.others.invoked if isinstance(run.others, OpenApps) else ()
+
+
+class _PathAnalysis:
+    """One execution path. Two values are known to be equal if they are in the same register."""
+
+    def __init__(self, call: TracedCall, trial: Trial) -> None:
+        self._call = call
+        self._trial = trial
+        self._register = trial.circuit.register
+        self._runs = dict(_walk_runs(call))
+
+    def _find_fact(self, run: TracedCall, name: Name, *arguments: Any) -> set[int]:
+        """Return the register of a fact, or nothing if the run has not read it."""
+        value = run._known.get(Fact(name, arguments))
+        if isinstance(value, Id):
+            value = value.field
+        return {self._register(value)} if isinstance(value, Field) else set()
+
+    def _find_field(self, run: TracedCall, name: str) -> set[int]:
+        return self._find_fact(run, Name.STATE, IN, 0, 0, run._layout.main_kind.index(name))
+
+    def _find_own_id(self, name: str) -> set[int]:
+        own = self._call._own.get(name)
+        return set() if own is None else {self._register(own.field)}
+
+    def list_fields_holding_self(self) -> list[str]:
+        """Return the main UTXO's fields in which this path leaves the app's own address."""
+        address = self._find_own_id(identity.ADDRESS)
+        return [
+            name
+            for name, value in vars(self._call.main_utxo).items()
+            if isinstance(value, Owner) and self._register(value.field) in address
+        ]
+
+    def iter_uses(self, self_fields: Collection[str]) -> Iterator[LateUse]:
+        """Yield the uses on this path. `self_fields` may hold the app's own address."""
+        selves = self._find_own_id(identity.ADDRESS)
+        for name in self_fields:
+            selves |= self._find_field(self._call, name)
+        for route, run in self._runs.items():
+            if len(route) == 1:
+                selves |= self._find_fact(run, Name.SIGNER, 0)
+        if not (payments := list(self._iter_late_payments(selves))):
+            return
+        flow = self._build_data_flow()
+        balances = self._list_balance_sources()
+        for line, amount in self._iter_user_payouts(flow, selves):
+            sources = flow.find_sources(self._register(amount))
+            for balance in (name for name in balances if balances[name] & sources):
+                yield from (LateUse(line, balance, *payment) for payment in payments)
+
+    def _iter_late_payments(
+        self, selves: Collection[int]
+    ) -> Iterator[tuple[str, FieldPath | InterfacePayment]]:
+        paths = self._map_field_paths()
+        for route, run in self._runs.items():
+            label = ".".join((*route, run.method_name))
+            for (payee, _), token in zip(run.paid, run.payment_tokens, strict=True):
+                if not route or self._register(payee.field) not in selves:
+                    continue
+                if isinstance(token, Chosen):
+                    register = self._register(Field(dict(token.wires), self._trial.circuit))
+                    yield label, paths.get(register, ())
+                else:
+                    yield label, (*route, _name_token(run, token))
+            for call in _list_interface_calls(run):
+                arguments = call.preimage[1 : 1 + len(call.data.arguments)]
+                positions = [
+                    i for i, each in enumerate(arguments) if self._register(each) in selves
+                ]
+                if callee := paths.get(self._register(call.app)):
+                    payment = InterfacePayment(
+                        callee, call.data.signature, (*positions,), not route
+                    )
+                    yield call.data.what, payment
+
+    def _map_field_paths(self) -> dict[int, FieldPath]:
+        """Return the path of each field that holds a token or an app, by its register."""
+        paths = dict.fromkeys(self._find_own_id(identity.TOKEN), cast(FieldPath, (identity.TOKEN,)))
+        for route, run in self._runs.items():
+            for name, type_ in fields_of(run._layout.app).items():
+                if issubclass(type_, Token | AppId):
+                    paths |= dict.fromkeys(self._find_field(run, name), (*route, name))
+        return paths
+
+    def _build_data_flow(self) -> DataFlow:
+        """What a callee behind an interface gives and returns depends on its arguments."""
+        dependencies: dict[int, list[int]] = {}
+        for run in self._runs.values():
+            for call in _list_interface_calls(run):
+                end = 1 + len(call.data.arguments)
+                arguments = list(map(self._register, call.preimage[1:end]))
+                outputs = [*call.preimage[end:], call.sats, *(units for _, units in call.flows)]
+                for output in outputs:
+                    if not output.is_constant:
+                        dependencies[self._register(output)] = arguments
+        return DataFlow(self._trial.circuit.operations, dependencies)
+
+    def _list_balance_sources(self) -> dict[FieldPath, set[int]]:
+        call = self._call
+        balances = {}
+        for ref, probes in cast(_ProbedApps, call.others).probes.items():
+            name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
+            registers = set(map(self._register, probes))
+            registers |= self._find_fact(call, name, IN, 0, 0, *refs)
+            registers |= self._find_fact(call, Name.RECEIVED, *refs)
+            balances[_name_token(call, ref),] = registers
+        return balances
+
+    def _iter_user_payouts(
+        self, flow: DataFlow, selves: Collection[int]
+    ) -> Iterator[tuple[Line, Field]]:
+        """Yield what the sender gets, and what any app pays to an owner whom the call names."""
+        net_amounts = defaultdict[tuple[Line, object], Field](lambda: Field.constant(0))
+        for line, account, sign, amount in self._call.sender_amounts:
+            net_amounts[line, account] += amount.element * sign  # `tx.leave` has both signs
+        payouts = {
+            (line, account) for line, account, sign, _ in self._call.sender_amounts if sign < 0
+        }
+        yield from ((key[0], amount) for key, amount in net_amounts.items() if key in payouts)
+        user_inputs = self._find_user_inputs()
+        for run in self._runs.values():
+            for (payee, units), line in zip(run.paid, run.payment_lines, strict=True):
+                register = self._register(payee.field)
+                if register not in selves and user_inputs & flow.find_sources(register):
+                    amounts = (*units.values(), *units.others.values())
+                    yield from ((line, amount.element) for amount in amounts)
+
+    def _find_user_inputs(self) -> set[int]:
+        """Return the registers of the sender, the arguments, and the fields of coin arguments."""
+        names = [name for name, _ in parameters(self._call.method, self._call._layout.app)]
+        registers = set()
+        for key, register in zip(
+            self._trial.inputs, self._trial.circuit.operations.inputs, strict=True
+        ):
+            if isinstance(key, str):
+                is_users = key.startswith(tuple(names))
+            else:
+                is_users = isinstance(key, Fact) and (
+                    key.number == Name.SIGNER or (key.number == Name.STATE and key.args[1] != 0)
+                )
+            if is_users:
+                registers.add(register)
+        return registers
+
+
+def _name_token(run: TracedCall, ref: object) -> str:
+    if isinstance(ref, FieldRef):
+        return run._layout.main_kind.fields[ref.field][0]
+    return identity.TOKEN if ref == OWN else description.SATS

@@ -1,0 +1,97 @@
+"""Gives the checks of callees' late payments their facts, at a simulated deploy and at a call."""
+
+from __future__ import annotations
+
+import warnings
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import lru_cache, partial
+from typing import Any
+
+from grail.client.guards.late_payments import iter_late_payment_risks
+from grail.client.guards.leaf_values import collect_numbers
+from grail.contract.compiled.description import Description
+from grail.contract.execution.plain.around import add_pending_payment
+from grail.display import amount
+from grail.errors import GrailError
+from grail.simulation.engine.other_apps import find_state_by_token
+from grail.simulation.engine.plans import Plan, QuotePlan
+from grail.simulation.engine.world import Deployed, World
+
+
+def check_deploy(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
+    """Run `check_late_payments` for a new app."""
+    if not app.plain.uses_others:
+        return
+    from grail.contract.late_payments.deploy_rule import DeployedCallee, check_late_payments
+
+    def find_callee(token: int) -> DeployedCallee | None:
+        if (state := find_state_by_token(world, token)) is None:
+            return None
+        values = dict(zip(state.app.plain.main_kind.names, state.pool.fields, strict=True))
+        return DeployedCallee(values, partial(_describe_if_paying, state.app))
+
+    app_class = app.plain.rules.app
+    find_uses = partial(_find_uses, app_class, app.as_deployed.summary.code)
+    check_late_payments(app_class, fields, find_callee, find_uses)
+
+
+@lru_cache(maxsize=64)
+def _find_uses(app: Any, _version: object) -> Any:
+    from grail.contract.late_payments.uses import find_late_uses
+
+    return find_late_uses(app)
+
+
+@lru_cache(maxsize=64)
+def _describe_if_paying(app: Deployed) -> Description | None:
+    from grail.contract.late_payments.deploy_rule import may_pay_owner
+    from grail.contract.pipeline.pooled_compiler import describe
+
+    if may_pay_owner(app.plain.rules.app, list(app.plain.layout.offers)):
+        with suppress(GrailError), warnings.catch_warnings(action="ignore"):
+            return describe(app.plain.rules.app)
+    return None
+
+
+def iter_call_risks(plan: Plan) -> Iterator[Warning]:
+    """Run `iter_late_payment_risks` for a call."""
+    state = plan.state
+    payments = [
+        (token, units)
+        for call in plan.called
+        for owner, token, units in call.payments()
+        if owner == state.app.owner and token in state.tokens
+    ]
+    if not payments:
+        return
+    users = set(collect_numbers(plan.iter_argument_leaves())) - {state.app.owner}
+
+    def sum_gains(call: Plan) -> Mapping[int, int]:
+        gains = Counter(dict(zip(call.tokens, call.gets, strict=True)))
+        gains[call.tokens[-1]] -= call.carrier_sats
+        for owner, amounts in call.others:
+            if owner in users:
+                gains.update(dict(zip(call.tokens, amounts, strict=True)))
+        return gains
+
+    def run_trial(token: int, units: int, is_waiting: bool) -> Mapping[int, int]:
+        if is_waiting:
+            richer = replace(state, waiting=add_pending_payment(state.waiting, token, units))
+        else:
+            holds = list(state.pool.holds)
+            holds[-1 if token == state.tokens[-1] else state.tokens.index(token)] += units
+            richer = replace(state, pool=state.pool._replace(holds=tuple(holds)))
+        arguments = list(plan.arguments)
+        return sum_gains(
+            QuotePlan(plan.world, richer, plan.name, arguments, plan.sender, show_prints=False)
+        )
+
+    def format_amount(token: int, units: int) -> str:
+        return amount(units, plan.world.denomination(token))
+
+    yield from iter_late_payment_risks(
+        plan.what(), payments, sum_gains(plan), run_trial, format_amount
+    )
