@@ -217,6 +217,10 @@ class StepGenerator:
                 deployment.step = replace(
                     deployment.step, args={"owner": getattr(chain, "owner", APP)}
                 )
+        for (field, name), own_field in chain.third_apps.items():
+            deployment = cast(OtherDeployment, arguments[field])
+            shared = {**deployment.step.args, name: arguments[own_field]}
+            deployment.step = replace(deployment.step, args=shared)
         return StepInput(OWNERS[0], DEPLOY, arguments)
 
     def _build_value(

@@ -52,14 +52,19 @@ class SymbolicInterfaceCall(Modelled):
     tokens: Sequence[object]
     reply: ReplyVariables
 
-    def __init__(self, app: SymbolicId, signature: ActionSignature) -> None:
+    def __init__(
+        self, app: SymbolicId, signature: ActionSignature, arguments: Sequence[object]
+    ) -> None:
         self.app = app
         self.signature = signature
+        self._arguments = arguments
 
     def execute(self, model: Model, name: str, bounds: Sequence[TransferBound]) -> Any:
         """Require a reply within the bounds, and return its result."""
         for impossible_callee in (0, model.chain.token):
             require_fact(t.not_(t.equal(self.app.term, t.integer(impossible_callee))))
+        # The callee is unknown, so all that matters is that the arguments fit their types.
+        stored.encode_row(self.signature.parameters.values(), self._arguments)
         self.tokens = [bound.token for bound in bounds]
         self.reply = ReplyVariables.from_signature(name, self.signature, len(bounds))
         for index, (bound, gain) in enumerate(zip(bounds, self.reply.gains, strict=True)):
@@ -108,9 +113,7 @@ def get_app_attribute(app: SymbolicId, name: str) -> SymbolicId | Builtin:
 
     def bind_call(*args: object, **kwargs: object) -> SymbolicInterfaceCall:
         arguments = bind_arguments(declared, name, args, kwargs).values()
-        # The callee is unknown, so all that matters is that the arguments fit their types.
-        stored.encode_row(signature.parameters.values(), [value for _, value in arguments])
-        return SymbolicInterfaceCall(app, signature)
+        return SymbolicInterfaceCall(app, signature, [value for _, value in arguments])
 
     return Builtin(bind_call)
 

@@ -96,3 +96,39 @@ def test_an_undecided_invariant_names_what_the_callee_gives():
     ]
     assert verdict.verdict == "not decided"
     assert "self.hook.ask(...) gives, of self.gold" in verdict.state
+
+
+FUND = """
+import grail
+from grail import U64, Token, action, invariant
+
+class Fund(grail.PooledApp):
+    usd: Token
+    tokens: list[Token] = [...] * 2
+    exchanges: list[grail.Exchange] = [...] * 2
+
+    @action
+    def buy(self, tx, each: U64, shares: U64):
+        tx.pay_in(self.usd, 2 * each)
+        for token, exchange in zip(self.tokens, self.exchanges):
+            got = tx.swap(exchange, self.usd, each, get=token, min_out=shares)
+            SURPLUS
+        tx.leave(self.usd, 0)
+        tx.mint(shares)
+
+    @invariant
+    def a_share_is_one_of_each(self, step):
+        return all(self.holds(token) == self.shares for token in self.tokens)
+"""
+
+
+def test_a_fund_that_swaps_is_proved_and_its_twin_is_broken():
+    pay_surplus = "tx.pay_out(token, got - shares, allow_zero=True)"
+    report = grail.verify(module_of(FUND.replace("SURPLUS", pay_surplus)).Fund)
+    assert report.proved, report
+    verdict = grail.verify(module_of(FUND.replace("SURPLUS", "")).Fund).invariants[
+        "a_share_is_one_of_each"
+    ]
+    assert (verdict.verdict, verdict.note) == ("broken", ""), verdict
+    state = verdict.counterexample.replay(grail.simulate()).state
+    assert max(state.holds.values()) > state.shares

@@ -35,7 +35,7 @@ from grail.client.guards.leaf_values import flatten_inputs
 from grail.client.lists.defaults import find_parameter_defaults
 from grail.client.lists.entries import ParsedEntries, read_list_argument
 from grail.client.max_amount.request import MAX, MaxAmount, MaxRequest, read_max_request
-from grail.client.prices.feed import FeedBackend, NoPrices, PriceFeed
+from grail.client.prices.feed import CalleeFeeds, FeedBackend, NoPrices, PriceFeed
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.secret import Secret
 from grail.contract.compiled.description import Description, Method
@@ -181,6 +181,7 @@ class ArgumentReader:
         read_state: Callable[[], tuple[Sequence[int], int]] = lambda: ((), 0),
         get_declarations: Callable[[], Declarations] = dict,
         price_backend: FeedBackend | None = None,
+        callee_feeds: CalleeFeeds | None = None,
         resolve_exchange: Callable[[int], int] | None = None,
     ) -> None:
         """`script_of` returns the script of a payee, or of an app's `Contract`.
@@ -193,7 +194,7 @@ class ArgumentReader:
         self._is_only_token = is_only_token
         self._resolve_exchange = resolve_exchange
         self.amounts = AmountTokens(description, labels, list_tokens, read_state, get_declarations)
-        self.prices = PriceFeed(self.amounts, price_backend or NoPrices())
+        self.prices = PriceFeed(self.amounts, price_backend or NoPrices(), callee_feeds)
         self._description = description
         self._labels = labels
         self._script_of = script_of

@@ -47,8 +47,14 @@ from grail.client.async_app import (
 )
 from grail.client.chain.adapters import choose_adapter_class, needs_adapter, open_exchange
 from grail.client.chain.app_escrows import take_back
-from grail.client.chain.apps import children, known_adapters, local_trust, own_tokens, related_apps
-from grail.client.chain.apps import late_payments
+from grail.client.chain.apps import (
+    callee_checks,
+    children,
+    known_adapters,
+    local_trust,
+    own_tokens,
+    related_apps,
+)
 from grail.client.chain.apps.outdated_handles import record_deployed_class, release_name
 from grail.client.chain.apps.uploading import NOWHERE, NewApp, upload_new_apps
 from grail.client.chain.exchanges.markets import list_markets
@@ -236,7 +242,7 @@ async def deploy(
     deployment = await _read_deployment(session, app, description, values, options)
     if not is_repeat:
         _check_family_prices(session, deployment)
-        late_payments.check_deploy(session, app, deployment.arguments.private)
+        callee_checks.check_deploy(session, app, deployment.arguments.private)
     adapters, new_adapters = await _read_adapters(wallet, deployment, has_keys=ceremony is not None)
     if ceremony is not None:
         deployment, new_adapters = await _attach_keys(wallet, deployment, new_adapters, ceremony)

@@ -29,6 +29,8 @@ from grail.client.chain.apps import known_adapters, opening, owners, related_app
 from grail.client.chain.maps.index import load_trees_at
 from grail.client.chain.prices.feeds import StoredPrices
 from grail.client.chain.stolen_funds import is_destroyed
+from grail.client.prices.feed import CalleeFeeds, PriceFeed
+from grail.client.prices.forwarding import find_forwarded_prices
 from grail.contract.app_class.call import STATE
 from grail.contract.compiled.description import Description, ExecutionPath, Method, Outcome
 from grail.contract.datatypes.abi.composites import ForeignCoinType
@@ -100,6 +102,7 @@ class AppReader:
             read_state=self._read_stored_state,
             get_declarations=lambda: self._amount_declarations,
             price_backend=StoredPrices(session, lambda: self.contract),
+            callee_feeds=CalleeFeeds(find_forwarded_prices, self._open_callee_feed),
             resolve_exchange=partial(known_adapters.resolve_exchange, session, description),
         )
         self._others: dict[Contract, AppReader] = {}
@@ -270,6 +273,10 @@ class AppReader:
             for field_index, peer in contracts.items()
             if peer in self._others
         }
+
+    def _open_callee_feed(self, field_index: int) -> PriceFeed | None:
+        peer = self._get_peer_readers(self.now().pool_fields, count()).get(field_index)
+        return None if peer is None else peer.reader.prices
 
     async def open_others(self, visits: Iterator[int] | None = None) -> None:
         """Fetch the missing descriptions of the apps that this app names, at any depth."""

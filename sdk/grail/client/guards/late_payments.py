@@ -1,6 +1,6 @@
 """Names what a user loses because a callee's payment to the called app arrives only later.
 
-A deploy rejects most such apps (`contract.late_payments`), but not those of older releases, nor
+A deploy rejects most such apps (`contract.callee_checks`), but not those of older releases, nor
 a payee that only a call or a later state reveals.
 """
 

@@ -60,6 +60,10 @@ class PriceCard:
         declarations = self.app.reader.amounts.get_declarations()
 
         def is_filled(method: Method, parameter: str) -> bool:
+            with suppress(GrailError):  # the callee's own page says why its prices are unknown
+                described = self.app.description.method(method.name)
+                if self.app.reader.prices.has_callee_price(described, parameter):
+                    return True
             price = find_declared_price(declarations, f"{method.name}.{parameter}")
             return price is not None and price.is_signed and price.pair in self.signers
 

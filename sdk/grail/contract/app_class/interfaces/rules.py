@@ -35,7 +35,7 @@ GIVES_LESS = "{} gives less than get= demands"
 DUPLICATE_BOUND = "the bounds of {} name a token twice"
 UNBOUNDED = "{} moves {}, which is in neither pay= nor get="
 NO_APP = "{} is called on nobody, or on something that is no app"
-NO_ACTION = "{} does not offer {}"
+NO_ACTION = "{} derives from no interface that declares {}"
 REENTRY = "{} would be called in the middle of its own action"
 """The messages of a call's rules."""
 

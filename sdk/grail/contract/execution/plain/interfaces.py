@@ -51,11 +51,6 @@ def bind_interface_action(app: Any, name: str) -> Callable[..., Invoking]:
     def make_pending_call(*args: object, **kwargs: object) -> Invoking:
         tx = get_plain_call()
         pending = Invoking.of(app, name, args, kwargs)
-        types = pending.signature.parameters.values()
-        pending.given = _encode_values(
-            tx,
-            dict(zip(pending.given, zip(types, pending.given.values()))),  # noqa: B905
-        )
         if not tx.is_looking:
             tx.pending = [*tx.pending, pending]
         return pending
@@ -75,6 +70,9 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
     messages = rules.format_bound_messages(pending, pay)
     call_text = messages.label
     signature = pending.signature
+    # As in a circuit, the arguments are read now, and not when the action was named.
+    typed_values = zip(signature.parameters.values(), pending.given.values(), strict=True)
+    arguments = _encode_values(tx, dict(zip(pending.given, typed_values, strict=True)))
     min_amounts = dict[int | None, int]()
     bounds = rules.read_bounds(pay, get)
     keys = [None if b.token is SATS else PlainToken.assigned(b.token).number for b in bounds]
@@ -83,7 +81,7 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
         raise Refusal(messages.duplicate)
     for key, bound in zip(keys, bounds, strict=True):
         min_amounts[key] = int(numbers.to_u64(bound.amount)) * (-1 if bound.is_maximum else 1)
-    request = InterfaceRequest(signature, list(pending.given.values()), min_amounts)
+    request = InterfaceRequest(signature, list(arguments.values()), min_amounts)
     reply = _execute_request(tx, pending, request)
     tx.interface_calls = [*tx.interface_calls, InterfaceCall(pending.app.number, request, reply)]
     for token, units in reply.gets.items():

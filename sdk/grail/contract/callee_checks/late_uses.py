@@ -8,32 +8,26 @@ witness program computes it from that probe, from the first balance, or from `tx
 
 from __future__ import annotations
 
-import warnings
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
-from contextvars import Context
 from functools import partial
 from typing import Any, NamedTuple, cast
 
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.parameters import parameters
 from grail.contract.app_class.utxo_classes import SATS, TokenRef, fields_of, units_of
+from grail.contract.callee_checks.field_values import FieldPath
 from grail.contract.compiled import description
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.declarations.chosen_tokens import Chosen
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.datatypes.values import Id, Number, Owner, Token
 from grail.contract.execution.branches import Trial
-from grail.contract.execution.merging.running import TooManyPaths
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.interfaces import OpenApps
 from grail.contract.execution.traced.other_apps import CompiledClass
-from grail.contract.execution.tracer_checks.stand_ins import preserve_random_state
-from grail.contract.language.private import PrivacyError
-from grail.contract.pipeline.callees import CalleeSketches, Linker
-from grail.contract.pipeline.pooled_compiler import compile_dependencies, trace_trials
-from grail.errors import GrailError
+from grail.contract.pipeline.callees import Linker
+from grail.contract.pipeline.traced_app import TracedApp
 from grail.protocol.charms.fact_list import IN, OWN, Fact, FieldRef, Name
 from grail.zk.circuit import Field
 from grail.zk.data_flow import DataFlow
@@ -41,9 +35,6 @@ from grail.zk.gadgets.integers import UInt
 from grail.zk.program import Op
 
 type Line = tuple[str, int]
-
-type FieldPath = tuple[str, ...]
-"""App fields, and then a field of the last app, `identity.TOKEN` or "sats". Empty if unknown."""
 
 
 class InterfacePayment(NamedTuple):
@@ -96,31 +87,21 @@ class _ProbedApps(OpenApps):
             units[ref] = Number(UInt(balance.field + probe, balance.bound))
 
 
-def find_late_uses(app: Any) -> tuple[LateUse, ...]:
-    """Return a class's uses without repeats. One that does not trace has none.
+def add_probes(link: Linker) -> Linker:
+    """Return a `Linker` whose traces have probes."""
 
-    A deploy's other checks report why it does not.
-    """
-    with (
-        suppress(GrailError),
-        warnings.catch_warnings(action="ignore"),
-        preserve_random_state(),
-    ):
-        try:
-            return Context().run(_trace_uses, app, CalleeSketches(app).link)
-        except (TooManyPaths, PrivacyError):  # see `CalleeSketches`
-            return Context().run(_trace_uses, app, compile_dependencies)
-    return ()
-
-
-def _trace_uses(app: Any, link: Linker) -> tuple[LateUse, ...]:
     def link_with_probes(layout: Layout) -> Mapping[str, CompiledClass]:
         classes = link(layout)
         if layout.open_apps is not None:
             layout.open_apps = partial(_ProbedApps, *cast(Any, layout.open_apps).args)
         return classes
 
-    methods = trace_trials(app, link_with_probes).action_paths.values()
+    return link_with_probes
+
+
+def list_late_uses(traced: TracedApp) -> tuple[LateUse, ...]:
+    """Return the uses in a trace with probes, without repeats."""
+    methods = traced.action_paths.values()
     paths = [_PathAnalysis(*path) for paths in methods for path in paths if isinstance(path, tuple)]
     self_fields = {name for path in paths for name in path.list_fields_holding_self()}
     return tuple(dict.fromkeys(use for path in paths for use in path.iter_uses(self_fields)))

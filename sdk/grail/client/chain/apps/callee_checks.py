@@ -1,4 +1,4 @@
-"""Gives the checks of callees' late payments their facts from a chain, at a deploy and a call."""
+"""Reads from a chain what the checks of an app's callees need, at a deploy and at a call."""
 
 from __future__ import annotations
 
@@ -24,9 +24,10 @@ from grail.wallet.coins import Coin
 
 
 def check_deploy(session: Session, app: Any, fields: Mapping[str, int]) -> None:
-    """Run `check_late_payments` for a new app, whose callees' descriptions have been fetched."""
-    from grail.contract.late_payments.deploy_rule import DeployedCallee, check_late_payments
-    from grail.contract.late_payments.uses import find_late_uses
+    """Run `check_callees` for a new app, whose callees' descriptions have been fetched."""
+    # These load the tracer, which most commands do not need.
+    from grail.contract.callee_checks.deploy import CallerFacts, check_callees
+    from grail.contract.callee_checks.field_values import DeployedCallee
 
     def find_callee(number: int) -> DeployedCallee | None:
         if (token := session.ledger.token(number)) is None:
@@ -40,7 +41,11 @@ def check_deploy(session: Session, app: Any, fields: Mapping[str, int]) -> None:
         describe = partial(_select_if_paying, description)
         return DeployedCallee(dict(zip(names, values, strict=True)), describe)
 
-    check_late_payments(app, fields, find_callee, partial(find_late_uses, app))
+    def name_app(number: int) -> str:
+        token = session.ledger.token(number)
+        return f"{number:064x}" if token is None else session.labels.show(token)
+
+    check_callees(CallerFacts(app), fields, find_callee, name_app)
 
 
 def _select_if_paying(description: Description) -> Description | None:

@@ -2,16 +2,16 @@
 
 A callee's payment `to=` its caller is an output of the transaction, and only a later call can
 collect it. An amount that is computed from that token's balance therefore misses the payment, and
-the next user gets it. `uses` finds such amounts in a class. Only a deploy knows whether the
+the next user gets it. `late_uses` finds such amounts in a class. Only a deploy knows whether the
 two apps' fields name the same token, and which app is behind an interface.
 """
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from types import FunctionType
-from typing import Any, NamedTuple
+from typing import Any
 
 from grail.contract.app_class.interfaces.signatures import get_app_value_fields
 from grail.contract.app_class.utxo_classes import (
@@ -20,11 +20,12 @@ from grail.contract.app_class.utxo_classes import (
     get_app_fields,
     get_own_tokens,
 )
+from grail.contract.callee_checks.field_values import FieldValues
+from grail.contract.callee_checks.late_uses import InterfacePayment, LateUse
 from grail.contract.compiled.description import SATS, Description, ExecutionPath
 from grail.contract.compiled.input_sources import InputSources
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.language.doubts import Flaw
-from grail.contract.late_payments.uses import FieldPath, InterfacePayment, LateUse
 from grail.contract.reflection import source
 from grail.protocol.charms.fact_list import OWN, Fact, FieldRef, Name
 
@@ -32,37 +33,19 @@ _PAYEE_POSITIONS = {"pay_out": 2, "mint": 1, "buy_shares": 3}
 """The methods of `tx` that can pay `to=` an owner, with the position of that parameter."""
 
 
-class DeployedCallee(NamedTuple):
-    """A deployed app: its main UTXO's fields, and its description if it may pay `to=` an owner."""
-
-    fields: Mapping[str, int]
-    describe: Callable[[], Description | None]
-
-
-CalleeLookup = Callable[[int], DeployedCallee | None]
-"""Finds an app by the number of its own token."""
-
-
-def check_late_payments(
-    app: Any,
-    fields: Mapping[str, int],
-    find_callee: CalleeLookup,
-    find_uses: Callable[[], Iterable[LateUse]],
-) -> None:
-    """Raise `InvalidInput` if a new app would pay a user an amount that misses a callee's payment.
-
-    `fields` has the first values of its fields. `find_uses` traces the class, and runs only if a
-    callee may pay `to=` an owner.
-    """
+def may_get_late_payment(app: Any, values: FieldValues) -> bool:
+    """Return whether a callee of a new app may pay `to=` an owner. This needs no trace."""
     if not collect_app_code(app).uses("call"):
-        return
-    values = _FieldValues(fields, find_callee)
-    app_values = (find_callee(fields.get(name, 0)) for name in get_app_value_fields(app))
-    if not _has_paying_callee(app) and not any(each and each.describe() for each in app_values):
-        return
-    for use in find_uses():
+        return False
+    app_values = get_app_value_fields(app)
+    return _has_paying_callee(app) or any(values.describe_if_paying((name,)) for name in app_values)
+
+
+def check_late_uses(uses: Iterable[LateUse], values: FieldValues) -> None:
+    """Raise `InvalidInput` if one of these payouts would miss a callee's payment."""
+    for use in uses:
         balance_token = values.resolve(use.balance)
-        if any(_may_be_equal(balance_token, token) for token in values.iter_late_tokens(use)):
+        if any(_may_be_equal(balance_token, token) for token in _iter_late_tokens(use, values)):
             raise _explain(use).make_error()
 
 
@@ -85,38 +68,13 @@ def _explain(use: LateUse) -> Flaw:
     )
 
 
-class _FieldValues(NamedTuple):
-    """Reads the fields of a new app, and of the deployed apps that they lead to."""
-
-    fields: Mapping[str, int]
-    find_callee: CalleeLookup
-
-    def resolve(self, path: FieldPath) -> int | str | None:
-        """Return a field's number; a name for what has none yet; or None if it is not known."""
-        if not path:
-            return None
-        if path[-1] == SATS:
-            return SATS
-        first, *rest = path
-        if not (value := self.fields.get(first)):  # the app's own token, or an `OwnToken`
-            return None if rest else first
-        for name in rest:
-            if name != identity.TOKEN:  # an app field stores the app's own token
-                if (callee := self.find_callee(value)) is None:
-                    return None
-                value = callee.fields[name]
-        return value
-
-    def iter_late_tokens(self, use: LateUse) -> Iterator[int | str | None]:
-        """Yield the tokens that a call pays `to=` the new app. None is one that a call chooses."""
-        if not isinstance(payment := use.payment, InterfacePayment):
-            yield self.resolve(payment)
-            return
-        token = self.resolve(payment.callee)
-        callee = self.find_callee(token) if isinstance(token, int) else None
-        if callee and (description := callee.describe()):
-            for name in _iter_paid_fields(description, payment):
-                yield None if name is None else self.resolve((*payment.callee, name))
+def _iter_late_tokens(use: LateUse, values: FieldValues) -> Iterator[int | str | None]:
+    """Yield the tokens that a call pays `to=` the new app. None is one that a call chooses."""
+    if not isinstance(payment := use.payment, InterfacePayment):
+        yield values.resolve(payment)
+    elif description := values.describe_if_paying(payment.callee):
+        for name in _iter_paid_fields(description, payment):
+            yield None if name is None else values.resolve((*payment.callee, name))
 
 
 def _iter_paid_fields(callee: Description, payment: InterfacePayment) -> Iterator[str | None]:

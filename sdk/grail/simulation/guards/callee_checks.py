@@ -1,6 +1,10 @@
-"""Gives the checks of callees' late payments their facts, at a simulated deploy and at a call."""
+"""Reads from a simulation what the checks of an app's callees need, at a deploy and a call."""
 
 from __future__ import annotations
+
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
 
 import warnings
 from collections import Counter
@@ -12,8 +16,12 @@ from typing import Any
 
 from grail.client.guards.late_payments import iter_late_payment_risks
 from grail.client.guards.leaf_values import collect_numbers
+from grail.contract.callee_checks.deploy import CallerFacts, check_callees
+from grail.contract.callee_checks.field_values import DeployedCallee
+from grail.contract.callee_checks.late_payments import may_pay_owner
 from grail.contract.compiled.description import Description
 from grail.contract.execution.plain.around import add_pending_payment
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.display import amount
 from grail.errors import GrailError
 from grail.simulation.engine.other_apps import find_state_by_token
@@ -22,10 +30,9 @@ from grail.simulation.engine.world import Deployed, World
 
 
 def check_deploy(world: World, app: Deployed, fields: Mapping[str, int]) -> None:
-    """Run `check_late_payments` for a new app."""
+    """Run `check_callees` for a new app."""
     if not app.plain.uses_others:
         return
-    from grail.contract.late_payments.deploy_rule import DeployedCallee, check_late_payments
 
     def find_callee(token: int) -> DeployedCallee | None:
         if (state := find_state_by_token(world, token)) is None:
@@ -33,23 +40,18 @@ def check_deploy(world: World, app: Deployed, fields: Mapping[str, int]) -> None
         values = dict(zip(state.app.plain.main_kind.names, state.pool.fields, strict=True))
         return DeployedCallee(values, partial(_describe_if_paying, state.app))
 
-    app_class = app.plain.rules.app
-    find_uses = partial(_find_uses, app_class, app.as_deployed.summary.code)
-    check_late_payments(app_class, fields, find_callee, find_uses)
+    caller = _get_caller_facts(app.plain.rules.app, app.as_deployed.summary.code)
+    check_callees(caller, fields, find_callee, world.shown)
 
 
 @lru_cache(maxsize=64)
-def _find_uses(app: Any, _version: object) -> Any:
-    from grail.contract.late_payments.uses import find_late_uses
-
-    return find_late_uses(app)
+def _get_caller_facts(app: Any, _version: object) -> CallerFacts:
+    """Keep the facts of each version of a class, so that a sweep pays for one trace."""
+    return CallerFacts(app)
 
 
 @lru_cache(maxsize=64)
 def _describe_if_paying(app: Deployed) -> Description | None:
-    from grail.contract.late_payments.deploy_rule import may_pay_owner
-    from grail.contract.pipeline.pooled_compiler import describe
-
     if may_pay_owner(app.plain.rules.app, list(app.plain.layout.offers)):
         with suppress(GrailError), warnings.catch_warnings(action="ignore"):
             return describe(app.plain.rules.app)
