@@ -100,6 +100,7 @@ def test_a_view_reads_a_third_app_in_python_and_in_circuits():
     sim.check()
 
 
+@pytest.mark.nightly
 def test_a_view_reads_a_third_app_on_a_chain():
     with grail.local(1, 1, automine=True) as net:
         check_reads(net)
