@@ -151,11 +151,11 @@ async def _render_zkbtc_page(request: PageRequest) -> PageResponse:
     reserves = await fetch_backing(session)
     coins = _list_guarded_coins(session, session.zkbtc)
     sections = [
-        # The place stays, so that an update keeps the forms below, with their results.
-        tag("div", render_vault_losses(session, reserves), id="vault-losses"),
         section("state", supply, render_embedded(reserves)),
         render_coin_table(session, coins, "Guarded coins", "None.", in_sats),
     ]
+    if losses := render_vault_losses(session, reserves):
+        sections.insert(0, losses)
     if not is_visitor(session):
         thief = str(request.asked.get("wallet", ""))
         sections.append(section("theft", render_zkbtc_theft_forms(session, thief)))

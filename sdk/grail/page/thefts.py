@@ -130,8 +130,8 @@ def render_app_losses(session: Session, contract: Contract, units: ViewUnits) ->
     return section("losses", tag("p", notice, class_="alarm"), facts(*rows)) if rows else ""
 
 
-def render_vault_losses(session: Session, reserves: Reserves) -> str:
-    """Render what thefts have taken of the vault and of deposits, or nothing."""
+def render_vault_losses(session: Session, reserves: Reserves) -> Html | None:
+    """Render what thefts have taken of the vault and of deposits, if anything."""
     notices = []
     if (shortfall := reserves.supply - reserves.vault) > 0:
         notices.append(
@@ -143,9 +143,11 @@ def render_vault_losses(session: Session, reserves: Reserves) -> str:
         for theft in find_thefts(session, session.zkbtc)
     ]
     if rows:
-        notices.append("A theft worked: the operators signed a transaction against zkBTC's rules.")
+        notices.insert(
+            0, "A theft worked: the operators signed a transaction against zkBTC's rules."
+        )
     if not notices:
-        return ""
+        return None
     return section("losses", tag("p", " ".join(notices), class_="alarm"), facts(*rows))
 
 
@@ -153,4 +155,5 @@ def _describe_vault_loss(theft: PublishedTheft) -> str:
     if not theft.deposit_sats:
         return f"the vault lost {amount(theft.lost.get(SATS, 0))}"
     share = "no" if theft.is_void else "too little"
-    return f"a deposit of {amount(theft.deposit_sats)} got {share} zkBTC"
+    deposit = f"a deposit of {amount(theft.deposit_sats)}"
+    return f"{deposit} went into the vault, but its owner got {share} zkBTC"

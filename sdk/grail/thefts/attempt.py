@@ -320,7 +320,8 @@ def _describe_effect(session: Session, thief: Account, assembled: Assembled) -> 
     own_spent = [coin for coin in spent if coin.output.script == thief.script]
     own_made = [coin for coin in made if coin.output.script == thief.script]
     gained = sum_funds(own_made, labels) - sum_funds(own_spent, labels)
-    gained[SATS] = sum(c.sats for c in own_made) - sum(c.sats for c in own_spent) + assembled.fee
+    own_fee = assembled.fee if own_spent else 0  # a deposit pays the fee of its own peg-in
+    gained[SATS] = sum(c.sats for c in own_made) - sum(c.sats for c in own_spent) + own_fee
     effect = f"{thief.name} got {format_funds(+gained, labels) or 'nothing'}."
     verdict = session.ledger.verdict(tx.txid)
     if verdict is not None and is_void(verdict) and assembled.spell and any(assembled.spell.outs):

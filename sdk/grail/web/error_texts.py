@@ -352,6 +352,10 @@ def _describe_full_chain(_error: GrailError, reader: Reader, _text: ErrorText) -
 
 
 def _describe_missing_quorum(_error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+    if reader.is_in_process and not reader.is_visitor:  # a devnet's own hint knows what is stopped
+        return structs.replace(
+            text, hint=f"if any are stopped, start them under Operators; {text.hint}"
+        )
     if not reader.is_visitor:
         return text
     return structs.replace(text, message="Too few of the network's operators can sign this now.")

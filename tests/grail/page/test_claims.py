@@ -115,7 +115,7 @@ def test_the_vaults_view_says_what_thefts_have_taken(served):
     backing = served.net.books().vault
     mallory.steal(served.net.zkbtc)
     view = read_text(served, "apps/zkBTC")
-    assert "a deposit of 70,000 sats got no zkBTC" in view
+    assert re.search("a deposit of 70,000 sats .* got no zkBTC", view)
     assert f"the vault lost {backing - served.net.books().vault:,} sats" in view
     assert "not fully backed" in view
 

@@ -234,6 +234,7 @@ def test_void_tokens_are_not_called_the_thiefs(world: World) -> None:
         effect = world.mallory.steal(world.loot["pool"]).effect
         assert "void" in effect
         assert "TOK" not in effect
+        assert "got 1,000 sats." in world.mallory.steal(world.loot["deposit"]).effect
         with pytest.raises(InvalidInput, match="theft"):
             world.net.app("POOL").state  # noqa: B018
     with world.net.undo(), world.net.without("ProofInvalid"):
@@ -256,5 +257,7 @@ def test_a_robbed_vault_says_what_is_missing(world: World) -> None:
             world.alice.peg_out(backing // 2)
         assert rejection.value.error_code == "vault_short"
         assert "block" not in rejection.value.hint
+        with world.net.undo():
+            world.alice.peg_out(int(rejection.value.details["maximum"]))
         assert world.mallory.steal(world.net.zkbtc).succeeded, "a small vault can be robbed too"
         assert world.net.books().vault == 0
