@@ -20,8 +20,8 @@ from grail.starter.fund import Fund
 
 RULES = {"": "ProofInvalid", "no proof": "ProofMissing"}
 
-IN_EACH_RUN = ("starter", "htlc", "pool_fund")
-"""Funds in the main UTXO beside positions, funds only in positions, and calls of another app."""
+IN_EACH_RUN = ("starter", "htlc")
+"""Funds in the main UTXO beside positions, and funds only in positions."""
 
 
 def tell_starter_story(net):
