@@ -36,8 +36,10 @@ class EarlierSteps:
         ]
         self._versions += made
         coins = self._coins.setdefault(app.contract, {})
-        coins |= {_read_key(app.description, app.contract, coin): None for coin in call.asked.coins}
-        coins |= {_read_key(app.description, app.contract, coin): coin for coin in made}
+        coins |= {
+            read_coin_key(app.description, app.contract, coin): None for coin in call.asked.coins
+        }
+        coins |= {read_coin_key(app.description, app.contract, coin): coin for coin in made}
         spent = {spend.coin.outpoint for spend in plan.built.spends}
         waiting = tuple(coin for coin in app.waiting if coin.outpoint not in spent)
         after = app.after(call.outcome, coins[_MAIN_UTXO])
@@ -63,7 +65,7 @@ class EarlierSteps:
             yield from coins
             return
         touched = self._coins[contract]
-        yield from (c for c in coins if _read_key(app.description, contract, c) not in touched)
+        yield from (c for c in coins if read_coin_key(app.description, contract, c) not in touched)
         yield from filter(None, touched.values())
 
     def has_made(self, coin: Coin) -> bool:
@@ -71,7 +73,8 @@ class EarlierSteps:
         return any((each.sats, each.charms) == (coin.sats, coin.charms) for each in self._versions)
 
 
-def _read_key(description: Description, contract: Contract, coin: Coin) -> _CoinKey:
+def read_coin_key(description: Description, contract: Contract, coin: Coin) -> _CoinKey:
+    """Return the kind and the serial number of an app's coin."""
     kind, *values = coin.charms[contract.nft]
     if kind == 0:
         return _MAIN_UTXO

@@ -7,7 +7,7 @@ each step finds them as all earlier steps leave them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from grail.errors import GrailError, InvalidInput
@@ -30,6 +30,12 @@ class StepReach:
     deploys: bool = False
     fills_orders: bool = False
     stage: int = 0
+
+
+def sees_earlier_steps(earlier: Sequence[StepReach], apps: Iterable[Contract]) -> bool:
+    """Whether new steps of these apps are certain to find them as the earlier steps leave them."""
+    acted = {contract for step in earlier for contract in step.acts}
+    return any(step.stage for step in earlier) or not acted.isdisjoint(apps)
 
 
 def place_step[P](

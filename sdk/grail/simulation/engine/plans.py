@@ -11,7 +11,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from operator import ne
+from itertools import groupby
+from operator import attrgetter, ne
 from typing import Any
 
 from grail.client.guards.moved_tokens import SENDER, Move, check_moved_tokens
@@ -78,11 +79,13 @@ class Plan:
     - `taken`: the keys of the guarded coins that it takes.
     - `called`: a plan for each app that it calls, at any depth.
     - `vbytes`: the size of a transaction with only this call, once a market has estimated it.
+    - `stage`: its stage in a transaction with several actions of one app; else 0.
     """
 
     carrier = 0
     carrier_sats = 0
     vbytes = 0
+    stage = 0
     others: Sequence[Payment] = ()
     orders: Mapping[OutPoint, Order] = {}
     coins: Mapping[tuple[int, int], Position] = {}
@@ -385,7 +388,8 @@ class Plan:
             )
         has_private = bool(state.app.plain.methods[self.name].private)
         is_hidden = (has_private or not self._are_numbers) and self._hides_sender()
-        if tx.maps or tx.events or tx.answer is not None or other_gets or held_shares or is_hidden:
+        has_extras = is_hidden or held_shares or self.stage
+        if tx.maps or tx.events or tx.answer is not None or other_gets or has_extras:
             answer = None if tx.answer is None else state.app.plain.encode_result(tx)
             writes = [*map(get_map_writes, tx.maps)]
             entry_count = sum(map(len, writes)) + len(tx.events)
@@ -393,8 +397,8 @@ class Plan:
             if entry_count > MAX_ENTRIES and not tx.escrows:
                 warn_of_too_many_writes(self.state.app, self.name, entry_count)
             journal = writes, tx.events, answer, other_gets
-            if is_hidden or held_shares:
-                journal = *journal, is_hidden, held_shares
+            if has_extras:
+                journal = *journal, is_hidden, held_shares, self.stage
         if not self._are_numbers:
             arguments = [*map(self._encode_for_log, arguments, tx.arguments.values())]
         if has_private:
@@ -457,6 +461,8 @@ class Plan:
 
     def _apply_to_state(self, row_index: int, row: Row) -> None:
         state = self.state
+        if (real_world := self.world.before_steps) is not None:
+            state = real_world.apps[state.app.key]
         tx = self.tx
         state.pool = tx.main_utxo_after
         for stored, entries in zip(state.maps, tx.maps):  # noqa: B905 -- faster
@@ -517,11 +523,17 @@ def compute_waiting_payments(world: World, calls: Sequence[Plan]) -> dict[bytes,
     return waiting
 
 
-def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
-    """Return a transaction's changes to its apps, and to the apps that they call or pay."""
-    world = plans[0].world
+def collect_effects(
+    plans: Sequence[Plan], waiting: Mapping[bytes, PendingPayments] | None = None
+) -> list[Effect]:
+    """Return a transaction's changes to its apps, and to the apps that they call or pay.
+
+    For a stage, `waiting` has the uncollected payments after it and all earlier stages.
+    """
+    world = plans[0].world.before_steps or plans[0].world
     calls = [call for plan in plans for call in (plan, *plan.called)]
-    waiting = compute_waiting_payments(world, calls)
+    if waiting is None:
+        waiting = compute_waiting_payments(world, calls)
     effects: list[Effect] = [
         (setattr, (world.apps[key], "waiting", payments)) for key, payments in waiting.items()
     ]
@@ -535,6 +547,12 @@ def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
 
 
 def make_step_row(plans: Sequence[Plan]) -> Row:
-    """Return a transaction's row in `World.steps`: its apps, then a tuple of those they call."""
-    callee_keys = tuple(callee.state.app.key for plan in plans for callee in plan.called)
-    return "use", *(plan.state.app.key for plan in plans), *[callee_keys] * bool(callee_keys)
+    """Return a transaction's row in `World.steps`. `rows.read_stages` reads it."""
+    row: list[object] = ["use"]
+    for _, group in groupby(plans, attrgetter("stage")):
+        stage = list(group)
+        row += (plan.state.app.key for plan in stage)
+        callee_keys = tuple(callee.state.app.key for plan in stage for callee in plan.called)
+        if callee_keys or plans[-1].stage:
+            row.append(callee_keys)
+    return tuple(row)

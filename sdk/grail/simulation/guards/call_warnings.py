@@ -157,6 +157,8 @@ def _read_private_call(plan: Plan, other_steps: Sequence[Plan]) -> privacy.Priva
 
 def _needs_coin(steps: Sequence[Plan]) -> bool:
     """Whether a step names its sender, or the steps' payouts do not cover their costs and a fee."""
+    if any(step.stage for step in steps):  # a coin of the sender signs for all stages
+        return True
     gains = Counter[int]()
     for step in steps:
         for token, units in zip(step.state.tokens, step.gets, strict=True):

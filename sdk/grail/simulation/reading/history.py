@@ -48,6 +48,7 @@ from grail.simulation.engine.rows import (
     DeployStep,
     Journal,
     read_journal,
+    read_stages,
 )
 from grail.simulation.engine.world import CHEAT, AppState, World
 from grail.simulation.reading.views import Views, Writes
@@ -139,8 +140,10 @@ def list_receipts(world: World, *, is_funded: bool) -> Receipts:
             _, events = read_next_action(key)
             label = f"{world.apps[key].app.outline.name} {DEPLOY}"
         elif kind == "use":
-            actions = [read_next_action(key) for key in parts if type(key) is bytes]
-            action_counts.update(key for part in parts if type(part) is tuple for key in part)
+            actions = list[tuple[str, tuple[Event, ...]]]()
+            for apps, callees in read_stages(step):
+                actions += map(read_next_action, apps)
+                action_counts.update(callees)
             label = parts[-1] if type(parts[-1]) is str else actions[0][0]
             events = tuple(event for _, emitted in actions for event in emitted)
         elif kind == "order":

@@ -23,6 +23,7 @@ from grail.client.chain.exchanges.markets import (
 )
 from grail.client.chain.history_reader import iter_main_outpoints
 from grail.client.chain.metrics.chain_state import count_shares, find_program
+from grail.client.chain.together.after_steps import split_earlier_steps
 from grail.client.exchanges.class_trades import can_quote_by_class
 from grail.client.liquidity.declarations import PoolRules, read_pool_rules
 from grail.client.liquidity.provider import (
@@ -33,6 +34,7 @@ from grail.client.liquidity.provider import (
     ReferencePrice,
 )
 from grail.client.liquidity.runners import ClassRunner, Flows, Runner, index_coins
+from grail.client.together.liquidity_steps import add_earlier_steps
 from grail.contract.compiled.description import Method
 from grail.contract.execution.debug.chain_context import read_main_utxo, to_plain_coin
 from grail.contract.execution.plain.coins import Coin as PlainCoin
@@ -103,11 +105,14 @@ def read_provider(
 ) -> Provider:
     """Return the owner of a script at the last refresh, or at `chain`. Raises `InvalidInput`.
 
-    Later refreshes do not change the result, so its trial runs may pause.
+    Later refreshes do not change the result, so its trial runs may pause. `app` may show the pool
+    after a block's earlier steps.
     """
     rules = _read_rules(app)
-    app = attach_known_class(app)
-    chain = chain or app.now()
+    shown_app = app
+    app_at_start, earlier_plans = split_earlier_steps(app)
+    app = attach_known_class(app_at_start)
+    chain = chain or (shown_app if earlier_plans else app).now()
     plain = app.description.python
     runner: Runner
     if plain is not None and (rules.declared.positions or can_quote_by_class(plain)):
@@ -115,7 +120,7 @@ def read_provider(
         program = find_program(app)
         assert market.source is not None
         assert program is not None
-        coins = _list_coins(app, chain, plain) if len(app.description.coins) > 1 else []
+        coins = _list_coins(shown_app, chain, plain) if len(app.description.coins) > 1 else []
         state = market.source.read_state()
         runner = ClassRunner(plain, program.view_app, state, index_coins(coins))
     else:
@@ -123,18 +128,22 @@ def read_provider(
         market = build_market_at(app, chain, script)
         runner = CircuitRunner(chain, script)
     sender = script_fe(script)
-    return Provider(
+    gained_shares = sum(plan.flows.get(app.contract.token, 0) for plan in earlier_plans)
+    provider = Provider(
         market=market,
         description=app.description,
         rules=rules,
         runner=runner,
         labels=app.labels,
         sender=sender,
-        shares=0 if rules.declared.positions else count_shares(app, sender),
+        shares=0 if rules.declared.positions else count_shares(app, sender) + gained_shares,
         count_spendable=count_spendable,
         find_deploy=lambda: None if plain is None else find_deploy(app, plain),
         find_reference_price=partial(_find_earlier_price, app, script),
     )
+    if not earlier_plans:
+        return provider
+    return add_earlier_steps(provider, partial(read_provider, app_at_start, script))
 
 
 def _find_earlier_price(app: AsyncDeployedApp, script: bytes) -> ReferencePrice | None:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import cast
 
 from grail.client.app_coins import serial_of
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
+from grail.client.chain.apps.related_apps import rewind_to_confirmed
 from grail.draft.app_call import AppOnChain, Planned
 from grail.draft.earlier_steps import EarlierSteps
 from grail.protocol.charms.app import Contract
@@ -14,27 +16,42 @@ from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin
 
 
-def show_after_steps(app: AsyncDeployedApp, plans: Sequence[Planned]) -> AsyncDeployedApp:
+def show_after_steps(
+    app: AsyncDeployedApp, plans: Sequence[Planned], *, in_block: bool = False
+) -> AsyncDeployedApp:
     """Return a handle whose state, maps and coins are those after these plans on credit.
 
-    The same holds for the apps that it calls or reads. The handle only serves for planning.
+    The same holds for the apps that it calls or reads. The handle only serves for planning. With
+    `in_block`, the plans begin at the state before other users' unconfirmed actions.
     """
-    return _AfterSteps(app, EarlierSteps(plans)) if plans else app
+    return _AfterSteps(app, plans, in_block=in_block) if plans else app
+
+
+def split_earlier_steps(app: AsyncDeployedApp) -> tuple[AsyncDeployedApp, Sequence[Planned]]:
+    """Return the arguments of the `show_after_steps` that has made a handle; else no plans."""
+    if isinstance(app, _AfterSteps):
+        return cast(AsyncDeployedApp, app._before), app._plans  # noqa: SLF001 -- a class of this module
+    return app, ()
 
 
 class _AfterSteps(AsyncDeployedApp):
     """Wraps another handle, which may itself show an earlier state of the chain."""
 
-    def __init__(self, app: AppReader, steps: EarlierSteps) -> None:
+    def __init__(self, app: AppReader, plans: Sequence[Planned], *, in_block: bool) -> None:
         vars(self).update(vars(app))
         self._before = app
-        self._steps = steps
+        self._plans = tuple(plans)
+        self._steps = EarlierSteps(plans)
+        self._in_block = in_block
 
     def _load_current_state(self, visits: Iterator[int]) -> AppOnChain:
-        return self._steps.advance_app(self._before._load_current_state(visits))  # noqa: SLF001 -- a base class
+        before = self._before._load_current_state(visits)  # noqa: SLF001 -- a base class
+        if self._in_block:
+            before = rewind_to_confirmed(self.session, before)
+        return self._steps.advance_app(before)
 
     def _get_peer(self, contract: Contract) -> AppReader:
-        return _AfterSteps(super()._get_peer(contract), self._steps)
+        return _AfterSteps(super()._get_peer(contract), self._plans, in_block=self._in_block)
 
     def _find_guarded_coins(
         self, kind: int | None = None, field_filter: tuple[int, int | bytes] | None = None

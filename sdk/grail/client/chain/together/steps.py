@@ -36,6 +36,16 @@ from grail.client.guards.trade_limits import (
 from grail.client.metrics.changes import attach_metric_changes
 from grail.client.together.checks import NO_CREDIT_HINT, OWN_OUTPUT_HINT, evaluate_links
 from grail.client.together.linked import RESULT, Formula, Source
+from grail.client.together.opened_coins import (
+    CoinId,
+    CoinLinks,
+    follow_coins,
+    hide_new_serials,
+    identify_coin_links,
+    is_coin_source,
+    link_coins,
+    read_serial,
+)
 from grail.client.together.receipts import (
     Gain,
     StepReceipt,
@@ -43,13 +53,15 @@ from grail.client.together.receipts import (
     add_carrier_sats,
     total,
 )
-from grail.client.together.stages import StepReach, place_step
+from grail.client.together.stages import StepReach, place_step, sees_earlier_steps
 from grail.contract.compiled.description import Method
+from grail.contract.datatypes.abi.composites import ForeignCoinType
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.measure import recording
 from grail.draft.app_call import AppCall, Planned, draft_app_calls
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import Purse
+from grail.draft.earlier_steps import read_coin_key
 from grail.draft.other_apps import follow_route
 from grail.draft.stages import draft_in_stages
 from grail.errors import GrailError, InsufficientFunds
@@ -58,7 +70,7 @@ from grail.payments.operation import Operation
 from grail.payments.receipt import Receipt
 from grail.payments.send import Payer, send
 from grail.payments.session import Session
-from grail.protocol.charms.app import script_fe
+from grail.protocol.charms.app import Contract, script_fe
 from grail.wallet.coins import add_shortfall_hint, plain
 from grail.wallet.named_values import Gets
 
@@ -68,8 +80,8 @@ _PREVIEW_STEPS_HINT = "accept the new value by t.preview() after the last step, 
 class StepSizer(Protocol):
     """Sizes a step for each build, and holds it to its own limits."""
 
-    def resize(self, read_output: Callable[[Source], int]) -> Arguments:
-        """Return the arguments for the app's current state. Raises `Refused`."""
+    def resize(self, app: AsyncDeployedApp, read_output: Callable[[Source], int]) -> Arguments:
+        """Return the arguments for the state that `app` shows. Raises `Refused`."""
 
     def check_plan(self, planned: Planned) -> None:
         """Raise `Refused` if a plan of those arguments is worse than they promised."""
@@ -83,6 +95,7 @@ class Step:
     - `shown`: the result that the user was shown, if the step was given as a preview.
     - `children`: the tokens of the apps that it was to deploy when it was added, as numbers.
     - `words`: what identifies the step, if its arguments do not.
+    - `coin_links`: the coins among its arguments that earlier steps open.
     """
 
     app: AsyncDeployedApp
@@ -93,15 +106,30 @@ class Step:
     children: frozenset[int] = frozenset()
     words: Sequence[str] = ()
     sizer: StepSizer | None = None
+    coin_links: CoinLinks = field(default_factory=dict)
+
+    def resolve_coins(self, read_serial: Callable[[Source], int]) -> Arguments:
+        """Return the arguments, with these serial numbers for the coins of earlier steps."""
+        arguments = self.arguments
+        if not self.coin_links:
+            return arguments
+        own_count = len(arguments.coins)
+        handles = [*arguments.coins, *(handle for _, handle in arguments.foreign.values())]
+        handles = follow_coins(handles, self.coin_links, read_serial)
+        pairs = zip(arguments.foreign.items(), handles[own_count:], strict=True)
+        foreign = {name: (field_index, handle) for (name, (field_index, _)), handle in pairs}
+        return replace(arguments, coins=tuple(handles[:own_count]), foreign=foreign)
 
     @property
     def identity(self) -> list[object]:
         """What tells this step from others. A linked amount counts by its formula."""
         if self.words:
             return [bytes(self.app.contract), *self.words]
-        private = {n: v for n, v in self.arguments.private.items() if n not in self.links}
-        fixed_arguments = codec.encode(replace(self.arguments, private=private).details())
+        arguments = self.resolve_coins(lambda _: 0)
+        private = {n: v for n, v in arguments.private.items() if n not in self.links}
+        fixed_arguments = codec.encode(replace(arguments, private=private).details())
         links = [[name, str(formula)] for name, formula in sorted(self.links.items())]
+        links += identify_coin_links(self.coin_links)
         return [bytes(self.app.contract), self.method.name, fixed_arguments, links]
 
 
@@ -139,20 +167,25 @@ def plan_steps_on_credit(
     def read_step_output(source: Source) -> int:
         app = steps[source.step].app
         planned = plans[source.step]
+        if is_coin_source(source):
+            return read_serial(source, list_opened_coins(planned))
         if source.token == RESULT:
             return source.extract_from_result(app.result_of(planned))
         return int(app.views(planned.app).gets(planned).get(source.token, 0))
 
     def plan_step(step: Step, sees_earlier: bool) -> tuple[Planned, StepReach]:
-        app = show_after_steps(step.app, [*after, *plans]) if sees_earlier else step.app
-        sizer = None if in_block else step.sizer
-        arguments = step.arguments if sizer is None else sizer.resize(read_step_output)
+        earlier_plans = [*after, *plans] if sees_earlier else []
+        app = show_after_steps(step.app, earlier_plans, in_block=in_block)
+        if step.sizer is None or in_block:
+            arguments = step.resolve_coins(read_step_output)
+        else:
+            arguments = step.sizer.resize(app, read_step_output)
         private = dict(arguments.private)
         for name, value in evaluate_links(
             step.app.name, step.method, step.links, read_step_output
         ).items():
             private[name] = value - cast(Integer, step.method.types[name]).range.start
-        main_utxo = app.pool_in_block() if in_block else None
+        main_utxo = app.pool_in_block() if in_block and not earlier_plans else None
         call = app.prepared(step.method, replace(arguments, private=private), main_utxo)
         [planned] = _draft_calls(session, [call], funding, credit=True, first_input=first_input)
         return planned, _find_reach(planned)
@@ -168,6 +201,40 @@ def plan_steps_on_credit(
         if step.sizer is not None and not in_block:
             step.sizer.check_plan(plans[-1])
     return plans
+
+
+def show_to_next_step(
+    app: AsyncDeployedApp, plans: Sequence[Planned], path: Sequence[Contract] = ()
+) -> AsyncDeployedApp:
+    """Return an app as a new step finds it. `path` has the apps of steps that are added with it."""
+    sees_earlier = sees_earlier_steps(list(map(_find_reach, plans)), [app.contract, *path])
+    return show_after_steps(app, plans) if sees_earlier else app
+
+
+def list_opened_coins(planned: Planned) -> list[CoinId]:
+    """Return the guarded coins that a call and its callees open."""
+    opened = []
+    for call in planned.list_calls():
+        read_key = partial(read_coin_key, call.app.description, call.app.contract)
+        taken = set(map(read_key, call.asked.coins))
+        for kind, serial in map(read_key, planned.list_made_coins(call.app.contract)):
+            if kind and (kind, serial) not in taken:
+                opened.append(CoinId(call.app.contract, kind, serial))
+    return opened
+
+
+def link_step_coins(step: Step, plans: Sequence[Planned]) -> Step:
+    """Return a new step whose coins follow the earlier steps that open them."""
+    arguments = step.arguments
+    if not plans or not (arguments.coins or arguments.foreign):
+        return step
+    coins = [CoinId(step.app.contract, handle.kind, handle.serial) for handle in arguments.coins]
+    for name, (field_index, handle) in arguments.foreign.items():
+        peer = follow_route(step.app.now(), (field_index,))
+        class_names = [coin_class.name for coin_class in peer.description.coins]
+        kind = class_names.index(cast(ForeignCoinType, step.method.types[name]).coin)
+        coins.append(CoinId(peer.contract, kind, handle.serial))
+    return replace(step, coin_links=link_coins(coins, list(map(list_opened_coins, plans))))
 
 
 def _find_reach(planned: Planned) -> StepReach:
@@ -214,10 +281,14 @@ def _draft_funded(
     session: Session, steps: Sequence[Step], plans: Sequence[Planned], funding: Purse
 ) -> list[Planned]:
     """Draft one transaction of steps whose plans on credit are these."""
+
+    def read_new_serial(source: Source) -> int:
+        return read_serial(source, list_opened_coins(plans[source.step]))
+
     stages: list[list[AppCall]] = [[] for _ in range(plans[-1].stage + 1)]
     for index, (step, plan) in enumerate(zip(steps, plans, strict=True)):
         app = show_after_steps(step.app, plans[:index]) if plan.stage else step.app
-        call = app.prepared(step.method, step.arguments)
+        call = app.prepared(step.method, step.resolve_coins(read_new_serial))
         stages[plan.stage].append(replace(call, asked=plan.asked))
     if len(stages) == 1:
         return _draft_calls(session, stages[0], funding, credit=False)
@@ -264,8 +335,13 @@ def check_step_risks(
 def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quoted:
     """The combined result of all planned steps, except those with a `sizer`. See `sum_quotes`."""
     quotes = []
+    new_coins = list[CoinId]()
     for step, plan in zip(steps, plans, strict=True):
         quote = Quoted.of(plan, step.app.views(plan.app))
+        if plan.stage:
+            quote = hide_new_serials(quote, new_coins, plan.app.contract, plan.app.description)
+        if plans[-1].stage:
+            new_coins += list_opened_coins(plan)
         quotes.append((step.app.name, quote if step.sizer is None else omit_results(quote)))
     quote = sum_quotes(quotes)
     main_outpoints = {  # only an app's first step spends a main UTXO that is on the chain
