@@ -8,11 +8,16 @@ from contextlib import suppress
 from grail.bitcoin.tx import Tx
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.apps.callees import read_coin_changes
+from grail.client.chain.apps.main_versions import (
+    MainVersion,
+    find_main_version,
+    iter_earlier_versions,
+)
 from grail.client.chain.exchanges.markets import build_current_market
 from grail.client.chain.find_app import find_app
-from grail.client.chain.history_reader import iter_actions_at, iter_main_outpoints
+from grail.client.chain.history_reader import iter_actions_at
 from grail.client.chain.liquidity.providers import find_liquidity_actions
-from grail.client.chain.tracing.from_chain import list_actions_in_tx
+from grail.client.chain.tracing.from_chain import list_actions_in_stage
 from grail.client.chain.transactions.summaries import list_sender_calls
 from grail.client.overview.exchange import format_ticker
 from grail.client.overview.units import ViewUnits
@@ -22,10 +27,8 @@ from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.language.liquidity_actions import LiquidityActions
 from grail.errors import GrailError
-from grail.payments.block_state import charms_at
 from grail.payments.session import Session
-from grail.protocol.charms.state import kind_of
-from grail.types import OutPoint
+from grail.wallet.tx_stages import list_stages
 
 BUY = "Buy"
 SELL = "Sell"
@@ -38,7 +41,7 @@ _Sizes = tuple[int | None, int | None]
 
 
 def name_exchange_call(
-    app: AsyncDeployedApp, tx: Tx, event: AppEvent, tickers: Mapping[str, str]
+    app: AsyncDeployedApp, version: MainVersion, event: AppEvent, tickers: Mapping[str, str]
 ) -> str:
     """Return a name such as `Sell BTC`, or "" for a call that is no trade and moves no liquidity.
 
@@ -46,7 +49,7 @@ def name_exchange_call(
     """
     declared = find_liquidity_actions(app)
     if declared is not None and event.action in declared.actions:
-        return _name_liquidity_call(app, declared, tx, event)
+        return _name_liquidity_call(app, declared, version, event)
     changes = {ticker: event.gets[name] for name, ticker in tickers.items() if event.gets.get(name)}
     trades = app.description.trades
     is_declared = trades is not None and event.action in trades.actions
@@ -61,36 +64,32 @@ def name_exchange_call(
 async def name_transaction(session: Session, tx: Tx) -> str:
     """Return a name such as `POOL: Sell BTC`, or "" unless one call of an exchange has a name."""
     calls = list_sender_calls(session, tx)
-    actions = list_actions_in_tx(session, tx)
     if len(calls) != 1 or calls[0][1] == DEPLOY:
         return ""
     [(app_name, action)] = calls
+    stages = list_stages(session.ledger, tx)
+    if len(stages) != 1:
+        return ""
+    actions = list_actions_in_stage(session, stages[0])
     contracts = [contract for contract, name in actions if name == action]
     if len(contracts) != 1:
         return ""
     with suppress(GrailError):  # the transaction then keeps the name of its action
         app = await find_app(session, contracts[0])
-        if app.description.trades is None or (outpoint := _find_main_output(app, tx)) is None:
+        version = find_main_version(stages[0], app.contract)
+        if app.description.trades is None or version is None:
             return ""
         names = [*build_current_market(app).tokens.values()]
         units = ViewUnits(session.labels, names)
         tickers = {name: format_ticker(units.of(name)) for name in names}
-        for event in iter_actions_at(app, [outpoint]):
-            if name := name_exchange_call(app, tx, event, tickers):
+        for event in iter_actions_at(app, [version]):
+            if name := name_exchange_call(app, version, event, tickers):
                 return f"{app_name}: {name}"
     return ""
 
 
-def _find_main_output(app: AsyncDeployedApp, tx: Tx) -> OutPoint | None:
-    for outpoint in map(tx.outpoint, range(len(tx.outputs))):
-        state = charms_at(app.session, outpoint).get(app.contract.nft)
-        if state and kind_of(state) == 0:
-            return outpoint
-    return None
-
-
 def _name_liquidity_call(
-    app: AsyncDeployedApp, declared: LiquidityActions, tx: Tx, event: AppEvent
+    app: AsyncDeployedApp, declared: LiquidityActions, version: MainVersion, event: AppEvent
 ) -> str:
     if event.action in (declared.add, declared.increase):
         return ADD
@@ -99,9 +98,9 @@ def _name_liquidity_call(
     # One action does both, and the chain does not have its arguments.
     shape = next((each for each in app.description.maps if each.name == declared.positions), None)
     if shape is None:
-        old_size, new_size = _read_coin_sizes(app, declared, tx)
+        old_size, new_size = _read_coin_sizes(app, declared, version)
     else:
-        old_size, new_size = _read_entry_sizes(app, shape, declared.fields[-1], tx)
+        old_size, new_size = _read_entry_sizes(app, shape, declared.fields[-1], version)
     if new_size == 0:
         return REMOVE
     if old_size is None:
@@ -109,8 +108,10 @@ def _name_liquidity_call(
     return COLLECT if new_size == old_size else REMOVE
 
 
-def _read_coin_sizes(app: AsyncDeployedApp, declared: LiquidityActions, tx: Tx) -> _Sizes:
-    changes = read_coin_changes(app.session, app.views(app.now()), app.contract, tx)
+def _read_coin_sizes(
+    app: AsyncDeployedApp, declared: LiquidityActions, version: MainVersion
+) -> _Sizes:
+    changes = read_coin_changes(app.views(app.now()), app.contract, version.stage)
     before, after = (
         [coin.fields[declared.fields[-1]] for coin in coins if coin.what == declared.positions]
         for coins in (changes.before, changes.after)
@@ -118,7 +119,9 @@ def _read_coin_sizes(app: AsyncDeployedApp, declared: LiquidityActions, tx: Tx) 
     return (sum(before), sum(after)) if before else (None, None)
 
 
-def _read_entry_sizes(app: AsyncDeployedApp, shape: MapShape, size_field: str, tx: Tx) -> _Sizes:
+def _read_entry_sizes(
+    app: AsyncDeployedApp, shape: MapShape, size_field: str, version: MainVersion
+) -> _Sizes:
     """Search back to the entry's previous write. It reads stored numbers, since that may be far."""
     journal = app.description.journal
     assert journal is not None  # the app has a map
@@ -127,8 +130,8 @@ def _read_entry_sizes(app: AsyncDeployedApp, shape: MapShape, size_field: str, t
     offset = size_type.range.start if isinstance(size_type, Integer) else 0
     key_count = len(shape.keys)
 
-    def read_sizes(outpoint: OutPoint) -> dict[tuple[int, ...], int]:
-        entries = journal.read(charms_at(app.session, outpoint)[app.contract.nft])
+    def read_sizes(written_by: MainVersion) -> dict[tuple[int, ...], int]:
+        entries = journal.read(written_by.coin.charms[app.contract.nft])
         rows = (row for written, row in entries if written.name == shape.name)
         # The write that removes an entry has only its key.
         return {
@@ -136,11 +139,10 @@ def _read_entry_sizes(app: AsyncDeployedApp, shape: MapShape, size_field: str, t
             for row in rows
         }
 
-    start = _find_main_output(app, tx)
-    if start is None or not (new_sizes := read_sizes(start)):
+    if not (new_sizes := read_sizes(version)):
         return None, None
     key, new_size = next(iter(new_sizes.items()))
     if new_size == 0:
         return None, 0
-    earlier = (outpoint for outpoint in iter_main_outpoints(app, start) if outpoint != start)
+    earlier = iter_earlier_versions(app.session.ledger, version)
     return next((sizes[key] for sizes in map(read_sizes, earlier) if key in sizes), None), new_size

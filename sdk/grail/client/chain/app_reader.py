@@ -53,7 +53,6 @@ from grail.errors import (
     Unsatisfied,
 )
 from grail.payments import hints
-from grail.payments.block_state import charms_at
 from grail.payments.hints import OPEN_ESCROW_HINT, WAIT_FOR_BLOCK_HINT
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
@@ -66,6 +65,7 @@ from grail.wallet.coins import Coin
 from grail.wallet.ledger import Tokens
 from grail.wallet.named_values import Gets
 from grail.wallet.payee import Payee
+from grail.wallet.tx_stages import list_made_coins, list_spent_coins, list_stages
 
 MAX_VISITS = 2 * MAX_CONTRACTS
 """Maximum number of times that one look at an app follows the fields of an app, at all depths.
@@ -406,17 +406,23 @@ class AppReader:
         nft = self.contract.nft
         views = self.views(self.now())
         serial = serial_of(views.of(coin))
-        version = [coin]
-        while version:
-            yield version[0]
-            tx = ledger.ever_seen(version[0].outpoint.txid)
-            spent = [
-                Coin(outpoint, parent.outputs[outpoint.vout], charms)
-                for outpoint in (txin.outpoint for txin in (tx.inputs if tx else ()))
-                if nft in (charms := charms_at(self.session, outpoint))
-                and (parent := ledger.ever_seen(outpoint.txid)) is not None
-            ]
-            version = [candidate for candidate in spent if serial_of(views.of(candidate)) == serial]
+
+        def find_coin(coins: Iterable[Coin]) -> Coin | None:
+            app_coins = (each for each in coins if nft in each.charms)
+            return next((each for each in app_coins if serial_of(views.of(each)) == serial), None)
+
+        version = coin
+        yield version
+        while tx := ledger.ever_seen(version.outpoint.txid):
+            stages = reversed(list_stages(ledger, tx))
+            changes = [stage for stage in stages if find_coin(list_made_coins(stage))]
+            for stage in changes:
+                if (spent := find_coin(list_spent_coins(stage))) is None:  # it opens the coin
+                    return
+                version = spent
+                yield version
+            if not changes:
+                return
 
     def escrows(self, among: Iterable[OutPoint] | None = None) -> dict[OutPoint, OpenEscrow]:
         """The open escrows for this app by outpoint, the oldest first, as of the last refresh."""

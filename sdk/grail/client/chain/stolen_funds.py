@@ -10,16 +10,15 @@ from grail.bitcoin.tx import Tx
 from grail.client.app_results import find_spent_coins
 from grail.display import amount
 from grail.draft.draft import CARRIER
-from grail.errors import SpellIncorrect
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session
-from grail.protocol.charms import spell as spells
 from grail.protocol.charms.app import TOKEN, Contract
 from grail.protocol.charms.guarded_coins import quorum_scripts
 from grail.protocol.charms.history import Validated
 from grail.types import Txid
 from grail.wallet.coins import Coin
 from grail.wallet.names import Labels
+from grail.wallet.tx_stages import list_stages
 
 
 @dataclass(frozen=True)
@@ -80,10 +79,13 @@ def _lacks_real_proof(verdict: Validated, contract: Contract) -> bool:
     checked = verdict.checked
     if checked is None or all(entry.contract != contract for entry in checked.quorum_inputs):
         return False
-    contracts = checked.spell.contracts
-    return not any(
-        contracts[entry.contract] == contract and any(entry.proof) for entry in checked.spell.proofs
-    )
+    proofs = [
+        entry.proof
+        for stage in checked.stages
+        for entry in stage.spell.proofs
+        if stage.spell.contracts[entry.contract] == contract
+    ]
+    return not proofs or not all(map(any, proofs))
 
 
 def _measure_theft(
@@ -109,12 +111,10 @@ def _measure_theft(
 
 def _sum_spent_deposits(session: Session, tx: Tx, spent: Mapping[int, Coin]) -> int:
     """Count only what the quorum has signed: anybody can publish a spell with a made-up row."""
-    try:
-        spell = spells.parse(tx)
-    except SpellIncorrect:
+    stages = list_stages(session.ledger, tx)
+    if len(stages) != 1:  # no stage of several can spend a deposit
         return 0
-    if spell is None:
-        return 0
+    spell = stages[0].spell
     scripts = quorum_scripts(spell, session.ledger.record, session.network)
     indexes = (row.input for row in spell.inputs(session.zkbtc).rows if row.input in spent)
     return sum(

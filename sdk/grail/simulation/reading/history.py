@@ -69,6 +69,7 @@ class LoggedCall(NamedTuple):
     arguments: Sequence[Any]
     tokens: Sequence[int]
     is_sender_hidden: bool = False
+    stage: int = 0
 
 
 def read_logged_call(state: AppState, index: int) -> LoggedCall:
@@ -100,6 +101,7 @@ def read_logged_call(state: AppState, index: int) -> LoggedCall:
         arguments[:count],
         all_tokens,
         journal.is_sender_hidden,
+        journal.stage,
     )
 
 
@@ -191,6 +193,7 @@ class LoggedRows:
         return SimulatedEvent(
             height=row.height + 1,
             action=row.action,
+            stage=row.stage,
             state=views.coin(row.pool),
             sender=None if row.is_sender_hidden else views.owner(row.sender),
             gets=views.units(row.gets, row.tokens, by_name=True),
@@ -202,7 +205,7 @@ class LoggedRows:
         )
 
     def columns(self) -> Columns:
-        """The columns of a real network's history, without `txid`."""
+        """The columns of a real network's history, without `txid` and `stage`."""
         log = self._state.log
         tokens = self._views.token_names
         journals = list(map(read_journal, log.read_column(JOURNAL)))

@@ -11,9 +11,9 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from grail.apps.pool.rules import Pool
-from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
+from grail.client.chain.apps.main_versions import MainVersion, iter_main_versions, rewind_app
 from grail.client.chain.exchanges.known_classes import attach_known_class
 from grail.client.chain.exchanges.markets import (
     apply_outcome,
@@ -21,7 +21,6 @@ from grail.client.chain.exchanges.markets import (
     draft_on_credit,
     snapshot_chain,
 )
-from grail.client.chain.history_reader import iter_main_outpoints
 from grail.client.chain.metrics.chain_state import count_shares, find_program
 from grail.client.chain.together.after_steps import split_earlier_steps
 from grail.client.exchanges.class_trades import can_quote_by_class
@@ -41,10 +40,7 @@ from grail.contract.execution.plain.coins import Coin as PlainCoin
 from grail.contract.language.liquidity_actions import LiquidityActions
 from grail.draft.app_call import AppOnChain, Asked, Planned
 from grail.errors import GrailError, InvalidInput
-from grail.payments.block_state import charms_at
 from grail.protocol.charms.app import App, script_fe
-from grail.types import OutPoint
-from grail.wallet.coins import Coin
 
 if TYPE_CHECKING:
     from grail.contract.execution.plain.app import PlainApp
@@ -149,9 +145,9 @@ def read_provider(
 def _find_earlier_price(app: AsyncDeployedApp, script: bytes) -> ReferencePrice | None:
     """Return the pool's price before the first call of another wallet in `RECENT_BLOCKS`."""
     for before, after in _list_recent_moves(app):
-        if script not in _list_payers(app, after):
+        if script not in _list_payers(after):
             with suppress(GrailError):
-                chain = replace(app.now(), pool=_read_coin(app, before))
+                chain = rewind_app(app.session, app.now(), before)
                 if price := build_market_at(app, chain).price:
                     return ReferencePrice(price)
     return None
@@ -163,37 +159,28 @@ def list_recent_calls(app: AppReader, plain: PlainApp) -> list[RecentCall]:
     return [
         RecentCall(
             ledger.confirmed_at(after.txid) or ledger.height + 1,
-            {*map(script_fe, _list_payers(app, after))},
-            read_main_utxo(replace(app.now(), pool=_read_coin(app, before)), plain),
+            {*map(script_fe, _list_payers(after))},
+            read_main_utxo(rewind_app(app.session, app.now(), before), plain),
         )
         for before, after in _list_recent_moves(app)
     ]
 
 
-def _list_recent_moves(app: AppReader) -> list[tuple[OutPoint, OutPoint]]:
+def _list_recent_moves(app: AppReader) -> list[tuple[MainVersion, MainVersion]]:
     """Return the main UTXO before and after each call in `RECENT_BLOCKS`, the oldest first."""
     ledger = app.session.ledger
-    outpoints = []
-    for outpoint in iter_main_outpoints(app):
-        outpoints.append(outpoint)
-        height = ledger.confirmed_at(outpoint.txid)
+    versions = []
+    for version in iter_main_versions(app):
+        versions.append(version)
+        height = ledger.confirmed_at(version.txid)
         if height is not None and height <= ledger.height - RECENT_BLOCKS:
             break
-    return list(pairwise(reversed(outpoints)))
+    return list(pairwise(reversed(versions)))
 
 
-def _read_coin(app: AppReader, outpoint: OutPoint) -> Coin:
-    """Return a main UTXO of `iter_main_outpoints`, which has read its transaction."""
-    tx = app.session.ledger.ever_seen(outpoint.txid)
-    assert tx is not None
-    return Coin(outpoint, tx.outputs[outpoint.vout], charms_at(app.session, outpoint))
-
-
-def _list_payers(app: AppReader, outpoint: OutPoint) -> set[bytes]:
-    """Return the scripts whose coins were spent to create a main UTXO."""
-    tx = app.session.ledger.ever_seen(outpoint.txid)
-    assert tx is not None
-    return {coin.output.script for coin in find_spent_coins(app.session, tx).values()}
+def _list_payers(version: MainVersion) -> set[bytes]:
+    """Return the scripts whose coins were spent to create a main UTXO. A purse has none."""
+    return {coin.script for coin in version.stage.prevouts if coin.script}
 
 
 def _list_coins(app: AppReader, chain: AppOnChain, plain: PlainApp) -> list[PlainCoin]:
@@ -207,9 +194,9 @@ def _list_coins(app: AppReader, chain: AppOnChain, plain: PlainApp) -> list[Plai
 
 def find_deploy(app: AppReader, plain: PlainApp) -> Deploy:
     """Return the deploy of an app with the class `plain`. This walks through its whole history."""
-    [outpoint] = deque(iter_main_outpoints(app), maxlen=1)
-    main_utxo = read_main_utxo(replace(app.now(), pool=_read_coin(app, outpoint)), plain)
-    return Deploy(main_utxo, {*map(script_fe, _list_payers(app, outpoint))})
+    [version] = deque(iter_main_versions(app), maxlen=1)
+    main_utxo = read_main_utxo(rewind_app(app.session, app.now(), version), plain)
+    return Deploy(main_utxo, {*map(script_fe, _list_payers(version))})
 
 
 async def fetch_liquidity_chart(

@@ -15,6 +15,7 @@ from grail.client.app_results import Returned, compute_sender_gains
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import JUST_MOVED, AsyncDeployedApp
 from grail.client.chain.apps.callees import check_callee_output_cost
+from grail.client.chain.apps.past_calls import find_call_stages
 from grail.client.chain.metrics.chain_state import capture_changes
 from grail.client.chain.missed_limits import find_cause
 from grail.client.chain.together.after_steps import show_after_steps
@@ -71,6 +72,7 @@ from grail.payments.receipt import Receipt
 from grail.payments.send import Payer, send
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, script_fe
+from grail.protocol.charms.stages import TxStage
 from grail.wallet.coins import add_shortfall_hint, plain
 from grail.wallet.named_values import Gets
 
@@ -469,8 +471,8 @@ class StepSender:
         if unpreviewed_plans and limits.previewed is None:
             check_callee_output_cost(unpreviewed_plans, self._label, limits.fee)
         self._drafts.append((steps, plans))
-        for step, planned in zip(steps, plans, strict=True):
-            self._open_return_values(step.app).keep(planned.built.tx, step.app.result_of(planned))
+        for index, (step, planned) in enumerate(zip(steps, plans, strict=True)):
+            self._open_return_values(index).keep(planned.built.tx, step.app.result_of(planned))
         return plans[0].built
 
     def _on_draft_chosen(self, built: Assembled) -> None:
@@ -479,9 +481,12 @@ class StepSender:
         accepted = collect_accepted_risks(self.limits, (step.shown for step in steps))
         check_step_risks(steps, self._plans, accepted, self._seen_warnings)
 
-    def _open_return_values(self, app: AsyncDeployedApp) -> Returned:
+    def _open_return_values(self, step_index: int) -> Returned:
+        *earlier, contract = (app.contract for app, _ in self.actions[: step_index + 1])
         call_id = self.wallet.account.script + codec.encode(list(self.identity))
-        return Returned(self.wallet.session, app.contract.nft, call_id)
+        # An app's first step has no suffix, as in stored files of 0.15.0.
+        call_id += b"+" * earlier.count(contract)
+        return Returned(self.wallet.session, contract.nft, call_id)
 
     @property
     def _label(self) -> str:
@@ -521,22 +526,27 @@ class StepSender:
             plans = [None] * len(self.actions)
         steps = []
         script = self.wallet.account.script
+        contracts = [app.contract for app, _ in self.actions]
+        stages = find_call_stages(session, tx, contracts) if receipt.earlier else []
         self.gains = [
-            compute_sender_gains(session, app.contract, tx, script)
+            compute_sender_gains(session, app.contract, stages[index], script)
             if plan is None
             else (app.views(plan.app).gets(plan), plan.carrier)
-            for (app, _), plan in zip(self.actions, plans, strict=True)
+            for index, ((app, _), plan) in enumerate(zip(self.actions, plans, strict=True))
         ]
         parts = zip(self.actions, plans, add_carrier_sats(self.gains), strict=True)
-        for (app, action), plan, gets in parts:
+        for index, ((app, action), plan, gets) in enumerate(parts):
             details = {}
             changes = None
             try:
-                details = self._collect_step_details(app, plan, tx) | app.published(receipt, plan)
+                if plan is None:
+                    details = self._read_step_details(index, receipt, tx, stages[index])
+                else:
+                    details = app.details(plan) | app.published(receipt, plan)
                 if once is None and details["returned"] is not None:
-                    self._open_return_values(app).forget(tx)
+                    self._open_return_values(index).forget(tx)
                 if plan is not None:
-                    changes = capture_changes(app, plan, receipt.txid)
+                    changes = capture_changes(app, plan, receipt.txid, self._plans)
             except Exception as exc:  # noqa: BLE001 -- after an error, the user would pay again
                 message = f"{self._label} is sent, but its receipt is incomplete: {exc!r}"
                 warn(UserWarning(message))
@@ -546,11 +556,10 @@ class StepSender:
         gets = Gets(total(step.gets for step in steps), labels)
         return TogetherReceipt(**receipt_fields, gets=gets, steps=tuple(steps))
 
-    def _collect_step_details(
-        self, app: AsyncDeployedApp, plan: Planned | None, tx: Tx
+    def _read_step_details(
+        self, index: int, receipt: Receipt, tx: Tx, stage: TxStage
     ) -> dict[str, Any]:
-        if plan is not None:
-            return app.details(plan)
-        return app.details_in(tx, self.wallet.account.script) | {
-            "returned": self._open_return_values(app).of(tx, app.views(app.before_deploy()))
-        }
+        app, _ = self.actions[index]
+        returned = self._open_return_values(index).of(tx, app.views(app.before_deploy()))
+        details = app.details_in(stage, self.wallet.account.script)
+        return details | app.published(receipt, None, stage.index) | {"returned": returned}

@@ -7,7 +7,7 @@ from contextlib import suppress
 from grail.bitcoin.tx import Tx
 from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.apps.past_calls import find_callers
-from grail.client.chain.tracing.from_chain import list_actions_in_tx
+from grail.client.chain.tracing.from_chain import list_actions_in_stage
 from grail.client.deposits import Terms
 from grail.display import amount
 from grail.display.key_figures import abbreviate_id
@@ -18,12 +18,12 @@ from grail.errors import GrailError
 from grail.payments.flow import DEPOSIT, ORDER, VAULT, Flow, Outputs, Part, flow_of, format_senders
 from grail.payments.hints import CANCELLATION
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE
 from grail.storage.store import WALLETS
 from grail.wallet.account import Account
 from grail.wallet.names import DEPOSIT_OF
 from grail.wallet.payee import has_wallet, learn_owners
+from grail.wallet.tx_stages import list_accepted_stages
 
 
 class NamedFlows:
@@ -140,15 +140,11 @@ def _classify_payment(flow: Flow) -> str:
 
 def list_sender_calls(session: Session, tx: Tx) -> list[tuple[str, str]]:
     """Return the app and the action of the sender's own calls, but not of calls between apps."""
-    tx_spell = spell.readable(tx)
-    verdict = session.ledger.verdict(tx.txid)
-    # Anybody can publish a spell that only claims a call.
-    if tx_spell is None or verdict is None or not (verdict.checked or verdict.signed):
-        return []
-    caller_of = find_callers(session, tx, tx_spell)
     calls = []
-    for contract, action in list_actions_in_tx(session, tx):
-        if contract not in caller_of:
-            name = abbreviate_id(format_app_name(session, contract))
-            calls.append((name, action))
+    for stage in list_accepted_stages(session.ledger, tx):
+        caller_of = find_callers(session, stage)
+        for contract, action in list_actions_in_stage(session, stage):
+            if contract not in caller_of:
+                name = abbreviate_id(format_app_name(session, contract))
+                calls.append((name, action))
     return calls
