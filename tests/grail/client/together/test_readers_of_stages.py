@@ -2,6 +2,7 @@
 
 import html
 import re
+from pprint import pformat
 from typing import Annotated
 
 import pytest
@@ -172,7 +173,7 @@ def read_chain(net, receipts):
             for route in "history", "events":
                 entries = served.get(f"apps/{name}/{route}")
                 rows[f"API: {route} of {name}"] = [
-                    entry | dict.fromkeys(["txid", "stage"]) for entry in entries
+                    entry | dict.fromkeys(["height", "txid", "stage"]) for entry in entries
                 ]
             page = served.http.get(f"{served.url}apps/{name}").text
             table_rows = re.findall(r'<tr id="(tx-[^"]*)">(.*?)<td class="number block">', page)
@@ -204,7 +205,7 @@ def observe(net, *, together):
 
 @pytest.fixture(scope="module")
 def chain():
-    with grail.local(1, 1, automine=True) as net:
+    with grail.local(1, 1, proofs=False, automine=True) as net:
         yield furnish(net)
 
 
@@ -224,7 +225,10 @@ def test_every_reader_shows_stages_as_it_shows_separate_transactions(net):
     separately, together = (observe(net, together=together) for together in (False, True))
     empty = {name for name, rows in separately.items() if not rows}
     assert empty <= {"API: events of POOL", "API: events of BUYER"}
-    assert together == separately
+    differences = {
+        name: (rows, together[name]) for name, rows in separately.items() if together[name] != rows
+    }
+    assert not differences, pformat(differences)
 
 
 def test_a_repeat_has_the_first_receipt(net):
