@@ -218,7 +218,7 @@ class _ForgedDraft(Draft):
         """The claimed actions may open and close positions."""
 
     @override
-    def _spell(self) -> Spell:
+    def _write_spell(self) -> tuple[Spell, list[bytes]]:
         spell = Spell.build(
             [payment.charms for payment in self.payments],
             spent=[app for spend in self.spends for app in spend.coin.charms],
@@ -230,4 +230,5 @@ class _ForgedDraft(Draft):
             for index, contract in enumerate(spell.contracts)
             if contract in self._claims
         ]
-        return replace(spell, proofs=tuple(proofs))
+        spell = replace(spell, proofs=tuple(proofs))
+        return spell, [spell.op_return()]

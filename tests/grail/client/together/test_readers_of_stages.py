@@ -7,6 +7,7 @@ from typing import Annotated
 
 import pytest
 from scenarios.page_world import Served
+from uniswap_v3 import PoolV3, price_to_root
 
 import grail
 from grail import SATS, U64, Owner, Token, action
@@ -136,6 +137,14 @@ def strip_tags(markup):
     return " ".join(html.unescape(re.sub(r"<[^>]*>", " ", markup)).split())
 
 
+def read_activity(served, name):
+    """Return the text of each action's row, without its block and its txid."""
+    page = served.http.get(f"{served.url}apps/{name}").text
+    rows = re.findall(r'<tr id="(tx-[^"]*)">(.*?)<td class="number block">', page)
+    assert len(dict(rows)) == len(rows) > 1
+    return [strip_tags(cells) for _, cells in rows if "colspan" not in cells]
+
+
 def read_chain(net, receipts):
     session = net.session
     session.recorded.clear()  # as on another machine
@@ -175,12 +184,7 @@ def read_chain(net, receipts):
                 rows[f"API: {route} of {name}"] = [
                     entry | dict.fromkeys(["height", "txid", "stage"]) for entry in entries
                 ]
-            page = served.http.get(f"{served.url}apps/{name}").text
-            table_rows = re.findall(r'<tr id="(tx-[^"]*)">(.*?)<td class="number block">', page)
-            assert len(dict(table_rows)) == len(table_rows) > 1
-            rows[f"activity of {name}"] = [
-                strip_tags(cells) for _, cells in table_rows if "colspan" not in cells
-            ][:3]
+            rows[f"activity of {name}"] = read_activity(served, name)[:3]
         pages = (served.http.get(f"{served.url}transactions/{tx.txid}").text for tx in txs)
         sections = re.findall(r'id="effects-\d+"[^>]*>(.*?)</section>', "".join(pages), re.DOTALL)
         rows["transaction pages"] = sorted(map(strip_tags, sections))
@@ -292,3 +296,32 @@ def test_a_field_named_stage_keeps_its_column(chain):
     with chain.undo():
         [row] = chain.wallet("alice").deploy(Auction).history()
     assert (row.as_dict()["stage"], row.as_dict()["tx stage"]) == (7, 0)
+
+
+@pytest.mark.nightly
+def test_the_price_between_two_stages_uses_the_maps_of_that_moment(chain):
+    def move_range(sender):
+        sender.use(pool.decrease(position, 10**9))
+        sender.use(pool.mint(-120, 120, 10**9))
+        sender.use(pool.sell(gold, 10**6))
+        sender.use(pool.mint(-60, 60, 10**9))
+
+    def read_pool():
+        prices = [(point.action, point.price) for point in chain.prices(pool)]
+        with Served(chain) as served:
+            return prices, read_activity(served, "V3"), len(pool.state.positions)
+
+    alice = chain.wallet("alice")
+    with chain.undo():
+        gold = alice.issue(10**12, "SILVER").token
+        root = price_to_root(1, (0, 0))
+        app = PoolV3(token0=gold, token1="USD", root=root, fee=3_000, spacing=60)
+        pool = alice.deploy(app, min_liquidity=10**6, name="V3")
+        position = alice.use(pool.mint(-600, 600, 10**9)).returned
+        with chain.undo():
+            move_range(alice)
+            separately = read_pool()
+        with alice.together() as t:
+            move_range(t)
+        assert read_pool() == separately
+        assert all(price for _, price in separately[0][-3:])
