@@ -114,6 +114,7 @@ def test_max_is_true_while_a_play_wallets_coins_wait_for_a_block(served):
         wishes = {
             "swap": ({"give": "USD", "get": "zkBTC", "amount": "max"}, "USD", 2_000 * 10**6),
             "apps/POOL/liquidity/add": ({"amounts": "max"}, "zkBTC", 10**6),
+            "peg-out": ({"sats": "max"}, "zkBTC", 10**6),
             "pay": ({"to": visitor.address, "token": "USD", "amount": "max"}, "USD", 0),
         }
         for path, (wish, token, units) in wishes.items():

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
 
 from grail.calls.user_warnings import redirect_warnings
 from grail.display import amount
+from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput, LimitMissed, Refused
 from grail.page.api.cards.dry_runs import draft_request
 from grail.page.api.cards.offers import ACCEPT_RISK, Offer
@@ -18,17 +20,21 @@ from grail.web.error_texts import Reader, describe_error
 
 async def add_wallet_rejection(
     call: ApiCall, route: Endpoint, offer: Offer, reader: Reader
-) -> None:
+) -> Sequence[Assembled]:
     """State why the wallet would reject an offer's call without its quote, and ask for consent.
 
     A quote, a preview or a minimum switches the wallet's guards off. A dry run without them asks
     the wallet itself, so a card has each guard that a program has.
+
+    Returns the offer's transactions if that run has made them too, and otherwise none.
     """
     if offer.unquoted_request is None:
-        return
+        return ()
     # The offer has already reported the call's warnings, and has paid for a search of "max".
     quiet_call = replace(call, warnings=[], charge_search=lambda: None)
     try:
+        if offer.shares_draft:
+            return await draft_request(call, route, offer.unquoted_request)
         with redirect_warnings(lambda _: None):
             await draft_request(quiet_call, route, offer.unquoted_request)
     except LimitMissed as error:
@@ -39,6 +45,7 @@ async def add_wallet_rejection(
         if not offer.consent:  # otherwise, the offer's quote has stated it
             call.warnings.append(call.session.labels.named(describe_error(error, reader).message))
             offer.consent = ACCEPT_RISK
+    return ()
 
 
 def add_fee_warning(call: ApiCall, offer: Offer, change: BalanceChange) -> None:

@@ -147,13 +147,13 @@ async def _make_card(call: ApiCall, route: Endpoint, offer: Offer, body: Any) ->
         return _describe_offer(offer, payer, reader)
     if shortfall := _describe_shortfall(call, offer, payer, reader):
         return msgspec.structs.replace(_describe_offer(offer, payer, reader), button=shortfall)
-    deal = await _make_deal(call, route, offer)
+    drafts = offer.drafts or await add_wallet_rejection(call, route, offer, reader)
+    deal = _make_deal(call, offer, drafts or await draft_request(call, route, offer.request))
     has_worsened = False
     if body.accepted is not None and _may_be_worse(deal, body.accepted):
         kept_deal = await _keep_accepted(call, route, offer, deal, body.accepted)
         has_worsened = kept_deal is None
         deal = kept_deal or deal
-    await add_wallet_rejection(call, route, offer, reader)
     add_fee_warning(call, offer, deal.change)
     card = _describe_offer(offer, payer, reader)
     card.has_worsened = has_worsened
@@ -172,8 +172,7 @@ def _measure(call: ApiCall, request: Any, drafts: Sequence[Assembled]) -> Balanc
     return BalanceChange.from_drafts(drafts, script, call.session.labels)
 
 
-async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
-    drafts = offer.drafts or await draft_request(call, route, offer.request)
+def _make_deal(call: ApiCall, offer: Offer, drafts: Sequence[Assembled]) -> _Deal:
     change = _measure(call, offer.request, drafts)
     limits, _, all_sats = _compute_limits(change, offer, sum(draft.vsize for draft in drafts))
     labels = call.session.labels

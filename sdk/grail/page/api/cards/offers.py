@@ -35,6 +35,7 @@ from grail.page.api.values import (
     read_slippage,
 )
 from grail.payments.pending_calls import list_pending_calls
+from grail.protocol.charms.app import App
 from grail.user_input.basis_points import PER_WHOLE
 from grail.user_input.quantities import MAX, SLIPPAGE, is_max_word
 from grail.web.api import ApiCall
@@ -50,9 +51,6 @@ RATE_DIGITS = 5
 ACCEPT_LOSS = "Accept this loss and send"
 ACCEPT_RISK = "Accept this risk and send"
 
-_NO_INTENT = b""
-"""With this intent, a `WholeBalance` counts only the coins that can be spent now."""
-
 
 @dataclass
 class Offer:
@@ -60,6 +58,7 @@ class Offer:
 
     - `request`: the body for the route. It is None for a visitor without a wallet.
     - `unquoted_request`: the same call without the quote, if that makes the wallet trust `request`.
+    - `shares_draft`: whether both requests make the same transaction, so one dry run is enough.
     - `consent`: the text of the second press, if the user must confirm the card's warnings.
     - `is_trade`: whether the call is pointless if the miners' fee exceeds its amount.
     - `verb`: begins the button's text. With `names_payment`, the payment follows.
@@ -80,6 +79,7 @@ class Offer:
     verb: str
     names_payment: bool = False
     unquoted_request: Any = None
+    shares_draft: bool = False
     consent: str = ""
     is_trade: bool = False
     gets: Mapping[str, int] = field(default_factory=dict)
@@ -99,6 +99,17 @@ def _omit_limits(wish: Paying) -> dict[str, Any]:
     """Return the fields of a call with default limits. A large slippage would accept any loss."""
     no_limits = dict.fromkeys(("slippage", "slippage_percent", "balance_limits"))
     return structs.asdict(wish) | no_limits
+
+
+async def _measure_balance(call: ApiCall, wallet_name: str, token: App) -> int:
+    """Return what "max" stands for, and warn of what it leaves."""
+    if not wallet_name:
+        raise InvalidInput('"max" needs a wallet', hint="connect or choose one")
+    await call.session.refresh()
+    balance = WholeBalance(open_local_wallet(call.session, wallet_name), token, QUOTE_INTENT)
+    units = balance.initial_units or balance.measure()
+    call.warnings.extend(filter(None, [balance.describe_remainder()]))
+    return units
 
 
 # ---- payments and the peg
@@ -137,10 +148,9 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     payee = wallet.script if body.to is None else call.session.payee(body.to)
     units = wallets.read_peg_out_amount(wallet, body)
     fee_limit = FeeLimit(body.fee_limit)
-    burn, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate, fee_limit)
     if units == MAX:
-        balance = WholeBalance(wallet, call.session.zkbtc.token, _NO_INTENT)
-        call.warnings.extend(filter(None, [balance.describe_remainder()]))
+        units = await _measure_balance(call, body.wallet, call.session.zkbtc.token)
+    burn, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate, fee_limit)
     body = structs.replace(body, amount=str(burn), sats=UNSET)
     # The fee comes out of the payout, so only `fee_limit` binds it if another wallet is paid.
     # That limit replaces the default one, so it must not allow more.
@@ -181,20 +191,13 @@ class SwapWish(Paying, kw_only=True):
     require_units: RequireUnits = False
 
 
-async def _measure_balance(call: ApiCall, wish: SwapWish) -> str:
-    if not wish.wallet:
-        raise InvalidInput('"max" needs a wallet', hint="connect or choose one")
-    await call.session.refresh()
-    wallet = open_local_wallet(call.session, wish.wallet)
-    balance = WholeBalance(wallet, call.session.labels.token(wish.give), QUOTE_INTENT)
-    units = balance.initial_units or balance.measure()
-    call.warnings.extend(filter(None, [balance.describe_remainder()]))
-    return f"{units} units"
-
-
 async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
     """The card of a swap."""
-    size = await _measure_balance(call, body) if is_max_word(body.amount) else body.amount
+    size = body.amount
+    if is_max_word(size):
+        await call.session.refresh()  # the token may be new
+        token = call.session.labels.token(body.give)
+        size = f"{await _measure_balance(call, body.wallet, token)} units"
     slippage = read_slippage(None, body.slippage_percent)
     options: dict[str, Any] = {"require_units": body.require_units, "in_btc": body.in_btc}
     wish = swaps.Wish(body.give, body.get, size, pool=body.pool, slippage=slippage, **options)
@@ -221,6 +224,7 @@ async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
     offer.rows, offer.slippage = rows, slippage
     offer.is_trade = True
     offer.unquoted_request = structs.replace(request, min_out=None)
+    offer.shares_draft = True
     offer.limits = {quote.get: int(quote.min_out)}
     call.warnings.extend(filter(None, [quote.warning]))
     if quote.has_high_cost:
@@ -331,6 +335,11 @@ def _offer_liquidity(call: ApiCall, quote: LiquidityQuote, request: Any, slippag
     return offer
 
 
+async def _has_unconfirmed_calls(call: ApiCall) -> bool:
+    """Whether others have just used the pool. A quote has all guards but that against them."""
+    return (await liquidity.open_requested_pool(call)).pool_in_block() is not None
+
+
 def _read_liquidity_slippage(
     body: liquidity_calls.DepositWish | liquidity_calls.RemovalWish,
 ) -> int:
@@ -350,7 +359,8 @@ async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWi
         in_btc=body.in_btc,
     )
     offer = _offer_liquidity(call, quote, request if body.wallet else None, slippage)
-    offer.unquoted_request = liquidity_calls.LiquidityDeposit(**_omit_limits(body))
+    if await _has_unconfirmed_calls(call):
+        offer.unquoted_request = liquidity_calls.LiquidityDeposit(**_omit_limits(body))
     # A position's fees may exceed the payment, and what the wallet gets is no amount to add.
     offer.numbers = {name: 0 for name, units in quote.gets.items() if units > 0}
 
@@ -386,7 +396,8 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
         in_btc=body.in_btc,
     )
     offer = _offer_liquidity(call, quote, request, slippage)
-    offer.unquoted_request = liquidity_calls.LiquidityRemoval(**_omit_limits(body))
+    if await _has_unconfirmed_calls(call):
+        offer.unquoted_request = liquidity_calls.LiquidityRemoval(**_omit_limits(body))
     part = (body.part or "").replace("%", " %")
     offer.verb = f"Remove {part}"
     offer.fits = lambda earlier: _decode_terms(earlier.terms).size == quote.size
