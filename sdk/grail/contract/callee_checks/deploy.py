@@ -45,4 +45,4 @@ def check_callees(
     if not third_apps.has_all_third_apps(caller.app, values):
         third_apps.check_third_reads(caller.app, caller.third_reads, values, name_app)
     if late_payments.may_get_late_payment(caller.app, values):
-        late_payments.check_late_uses(caller.late_uses, values)
+        late_payments.check_late_uses(caller.app, caller.late_uses, values)

@@ -41,12 +41,12 @@ def may_get_late_payment(app: Any, values: FieldValues) -> bool:
     return _has_paying_callee(app) or any(values.describe_if_paying((name,)) for name in app_values)
 
 
-def check_late_uses(uses: Iterable[LateUse], values: FieldValues) -> None:
+def check_late_uses(app: Any, uses: Iterable[LateUse], values: FieldValues) -> None:
     """Raise `InvalidInput` if one of these payouts would miss a callee's payment."""
     for use in uses:
         balance_token = values.resolve(use.balance)
         if any(_may_be_equal(balance_token, token) for token in _iter_late_tokens(use, values)):
-            raise _explain(use).make_error()
+            raise _explain(app, use).make_error()
 
 
 def _may_be_equal(balance_token: int | str | None, late_token: int | str | None) -> bool:
@@ -55,9 +55,11 @@ def _may_be_equal(balance_token: int | str | None, late_token: int | str | None)
     return balance_token == late_token
 
 
-def _explain(use: LateUse) -> Flaw:
+def _explain(app: Any, use: LateUse) -> Flaw:
     [name] = use.balance
     asset = {SATS: "sats", identity.TOKEN: "its own token"}.get(name, f"self.{name}")
+    if name in get_app_fields(app).keys() - get_own_tokens(app).keys():
+        asset = f"the shares of {asset}"
     return Flaw(
         use.line,
         f"this amount depends on the app's balance of {asset}, or on tx.collect of it. But "

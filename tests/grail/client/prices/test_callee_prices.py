@@ -8,6 +8,8 @@ import pytest
 import grail
 from grail import U64, OracleKey, Price, PriceOf, Token, action
 from grail.errors import InvalidInput
+from grail.page.api.apps import to_api_app
+from grail.page.metrics.prices import PriceCard
 
 
 class Appraiser(grail.PooledApp):
@@ -75,3 +77,6 @@ def test_a_standing_price_reaches_a_callee_at_any_depth():
 def test_a_standing_price_reaches_a_callee_on_a_chain():
     with grail.local(1, 1, automine=True) as net:
         check_prices_reach_the_callee(net)
+        broker = net.app("BROKER").inner
+        [form] = PriceCard.from_app(broker).omit_price_parameters(to_api_app(broker)).actions
+        assert not form.parameters

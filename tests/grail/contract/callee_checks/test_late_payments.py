@@ -124,7 +124,18 @@ ACCEPTED = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("case", REJECTED)
+SPELLINGS = {
+    "a payout before the call",
+    "no collect",
+    "the callee pays its sender",
+    "an interface's sender",
+}
+
+
+@pytest.mark.parametrize(
+    "case",
+    [pytest.param(case, marks=[pytest.mark.nightly] * (case in SPELLINGS)) for case in REJECTED],
+)
 def test_a_payout_that_misses_a_late_payment_stops_the_deploy(case):
     with pytest.raises(InvalidInput, match=r"self\.usd.*later transaction") as caught:
         deploy(grail.simulate(), *REJECTED[case])

@@ -129,6 +129,7 @@ def test_an_app_that_reads_no_view_may_name_another_app():
     assert app.state.seen == 3 + 7
 
 
+@pytest.mark.nightly
 def test_the_audit_gives_both_apps_the_same_third_app():
     class Audited(Reader):
         @grail.invariant
