@@ -13,7 +13,7 @@ from grail.contract.app_class.call import DEPLOY, STATE
 from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.audit import invariant
 from grail.contract.audit.leaf_classes import get_leaf_classes
-from grail.contract.audit.named_values import KEYS, OWNERS
+from grail.contract.audit.named_values import FURTHER_CALLEES, KEYS, OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     AuditState,
@@ -52,9 +52,6 @@ HARD = 15
 # The most that one user may pay in a counterexample, so that a simulation's wallets can pay it.
 MAX_SATS = 10**14
 MAX_UNITS = 1 << 62
-
-_FURTHER_CALLEES = range(8_001, 8_017)
-"""The ids of callees, beside those whose tokens the audit's users hold."""
 
 
 def build_plain_step(
@@ -110,7 +107,7 @@ def _restrict_to_known_ids(chain: AuditChain, type_: Any, row: Terms) -> None:
     for leaf, term in zip(get_leaf_classes(type_).values(), row, strict=True):
         known_ids = ids.get(leaf)
         if issubclass(leaf, AppId):
-            known_ids = (*chain.plain.more_tokens, *_FURTHER_CALLEES)
+            known_ids = (*chain.plain.more_tokens, *FURTHER_CALLEES)
         if known_ids and term.op == "variable":
             require_fact(t.or_(*(t.equal(term, t.integer(known_id)) for known_id in known_ids)))
 

@@ -132,3 +132,9 @@ def test_a_fund_that_swaps_is_proved_and_its_twin_is_broken():
     assert (verdict.verdict, verdict.note) == ("broken", ""), verdict
     state = verdict.counterexample.replay(grail.simulate()).state
     assert max(state.holds.values()) > state.shares
+
+
+def test_an_app_holds_no_shares_of_nobody():
+    members = HOOK.replace("hook: Hook", "hook: Hook = NOBODY")
+    app = written("self.a = n", "self.holds(self.hook.token) == 0", members)
+    assert grail.verify(app).proved
