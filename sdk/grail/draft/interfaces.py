@@ -156,9 +156,14 @@ def _explain_adapter_rejection(error: Unsatisfied, app: Any) -> None:
     message = error.args[0].replace(f"called as {swaps.EXCHANGE_FIELD}.", f"called as {name}.")
     error.args = (message, *error.args[1:])
     if swaps.OTHER_TOKENS in message and exchange.description.trades is not None:
-        sales = list_swap_sales(exchange.description, name)
-        numbers = (sale.token(exchange.pool_fields, exchange.contract.token.fe) for sale in sales)
-        swaps.add_traded_tokens(error, name, [str(exchange.name_token(n)) for n in numbers])
+        swaps.add_traded_tokens(error, name, [*name_traded_tokens(exchange, name).values()])
+
+
+def name_traded_tokens(exchange: Any, name: str) -> dict[int, str]:
+    """Return the names of the tokens in the `Trades` of an `AppOnChain`, by their numbers."""
+    sales = list_swap_sales(exchange.description, name)
+    numbers = (sale.token(exchange.pool_fields, exchange.contract.token.fe) for sale in sales)
+    return {number: str(exchange.name_token(number) or "an unknown token") for number in numbers}
 
 
 def compute_call_hash_args(hash_prefix: Sequence[int], outcome: Outcome) -> tuple[int, ...]:

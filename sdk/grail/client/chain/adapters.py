@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 from grail.apps.pool.rules import Pool
+from grail.client.adapters.arguments import iter_exchange_arguments
+from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
 from grail.client.chain.apps import related_apps
 from grail.client.chain.apps.program_classes import list_exchange_classes_named
 from grail.client.chain.exchanges.markets import build_circuit_market
 from grail.client.chain.find_app import find_app, find_app_class
+from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.swaps import TRADE_SIGNATURE
 from grail.contract.compiled.description_checks.sales import list_swap_sales
+from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.pooled_app import PooledApp
+from grail.draft.interfaces import name_traded_tokens
 from grail.errors import InvalidInput
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
@@ -30,6 +35,31 @@ async def open_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
     if needs_adapter(exchange):
         list_swap_sales(exchange.description, exchange.name)
     return exchange
+
+
+async def open_unadapted_exchanges(
+    session: Session, app: type[PooledApp], arguments: Arguments
+) -> dict[str, AsyncDeployedApp]:
+    """Check a deploy's exchanges, and return each that needs an adapter by its first argument."""
+    from grail.client.adapters.fixed_swaps import check_exchange_tokens  # loads the compiler
+
+    exchanges = dict[str, AsyncDeployedApp]()
+    for path, number in iter_exchange_arguments(arguments):
+        await session.refresh()
+        with prefix_errors(DEPLOY, path):
+            if (token := session.ledger.token(number)) is None:
+                raise InvalidInput(
+                    "got an app of another network, or one whose deploy was undone",
+                    hint="pass an exchange of this network: net.app(name)",
+                )
+            exchange = await open_exchange(session, token.contract)
+            if not needs_adapter(exchange):
+                continue
+            tokens = name_traded_tokens(exchange.now(), exchange.name)
+            check_exchange_tokens(app, arguments.private, path, exchange.name, tokens)
+        if all(other.contract != exchange.contract for other in exchanges.values()):
+            exchanges[path] = exchange
+    return exchanges
 
 
 def needs_adapter(exchange: AsyncDeployedApp) -> bool:

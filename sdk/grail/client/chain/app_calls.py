@@ -18,7 +18,6 @@ from typing import Any, Protocol
 import anyio
 
 from grail.calls.open_payments import tracks_payments
-from grail.client.adapters.arguments import iter_exchange_arguments
 from grail.client.apps.amount_declarations import read_declarations
 from grail.client.apps.record_defaults import store_record_defaults
 from grail.client.arguments.app_arguments import Arguments
@@ -45,7 +44,12 @@ from grail.client.async_app import (
     AsyncDeployedApp,
     Preview,
 )
-from grail.client.chain.adapters import choose_adapter_class, needs_adapter, open_exchange
+from grail.client.chain.adapters import (
+    choose_adapter_class,
+    needs_adapter,
+    open_exchange,
+    open_unadapted_exchanges,
+)
 from grail.client.chain.app_escrows import take_back
 from grail.client.chain.apps import (
     callee_checks,
@@ -485,18 +489,10 @@ async def _read_adapters(
     Raises `InvalidInput` for an argument on which `tx.swap` cannot trade.
     """
     session = wallet.session
-    exchanges = dict[str, AsyncDeployedApp]()
-    for number, path in {n: p for p, n in iter_exchange_arguments(deployment.arguments)}.items():
-        await session.refresh()
-        with prefix_errors(DEPLOY, path):
-            if (token := session.ledger.token(number)) is None:
-                raise InvalidInput("got an app of another network, or one whose deploy was undone")
-            exchanges[path] = await open_exchange(session, token.contract)
+    exchanges = await open_unadapted_exchanges(session, deployment.app, deployment.arguments)
     known_terms = list[AdapterTerms]()
     deployments = list[_Deployment]()
     for path, exchange in exchanges.items():
-        if not needs_adapter(exchange):
-            continue
         known = known_adapters.find_known_adapter(session, exchange.contract, has_ceremony=False)
         if known is None or has_keys:
             with prefix_errors(DEPLOY, path):

@@ -8,6 +8,7 @@ from typing import Any
 from grail.apps.exchange.adapter import make_adapter_class
 from grail.calls.block_hooks import pause_hooks
 from grail.client.adapters.arguments import iter_exchange_arguments
+from grail.client.adapters.fixed_swaps import check_exchange_tokens
 from grail.client.adapters.naming import choose_adapter_name
 from grail.client.adapters.suitability import check_trial_trades
 from grail.client.arguments.app_arguments import Arguments
@@ -37,7 +38,7 @@ def build_adapter(world: World, exchange: AppState) -> PooledApp:
 class DeployAdapters:
     """The adapters of one deploy, by their exchanges' numbers: those that exist, and `missing`."""
 
-    def __init__(self, world: World, arguments: Arguments) -> None:
+    def __init__(self, world: World, app: Deployed, arguments: Arguments) -> None:
         """Raises `InvalidInput` for an argument on which `tx.swap` cannot trade."""
         self._world = world
         self._existing = dict[int, int]()
@@ -45,6 +46,12 @@ class DeployAdapters:
         for path, number in iter_exchange_arguments(arguments):
             with prefix_errors(DEPLOY, path):
                 exchange = adapters.get_exchange_state(world, number)
+                if adapters.needs_adapter(exchange):
+                    name = world.app_name(exchange.app)
+                    tokens = adapters.name_traded_tokens(world, exchange)
+                    check_exchange_tokens(
+                        app.plain.rules.app, arguments.private, path, name, tokens
+                    )
                 if (adapter := adapters.find_adapter(world, exchange)) is not None:
                     self._existing[number] = adapter.share_token
                 elif number not in self.missing:

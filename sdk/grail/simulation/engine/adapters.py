@@ -36,6 +36,13 @@ def needs_adapter(exchange: AppState) -> bool:
     return all(offer.text != TRADE_SIGNATURE for offer in exchange.app.plain.layout.offers.values())
 
 
+def name_traded_tokens(world: World, exchange: AppState) -> dict[int, str]:
+    """Return the names of the tokens in an app's `Trades`, by their numbers."""
+    sales = list_swap_sales(exchange.app.outline, world.app_name(exchange.app))
+    numbers = (sale.token(exchange.pool.fields, exchange.share_token) for sale in sales)
+    return {number: world.shown(number) for number in numbers}
+
+
 def read_adapted_exchange(app: AppState) -> int | None:
     """Return the number of an adapter's exchange, or None for any other app."""
     if not is_adapter_class(app.app.plain.rules.app):
@@ -73,8 +80,6 @@ def make_rejection_error(world: World, rejection: Refusal) -> Unsatisfied:
             run = run.inner[-1][1] if run.inner else None
         if run is not None:
             exchange = get_exchange_state(world, run.around.apps[EXCHANGE_FIELD].around.token)
-            name = world.app_name(exchange.app)
-            sales = list_swap_sales(exchange.app.outline, name)
-            tokens = [sale.token(exchange.pool.fields, exchange.share_token) for sale in sales]
-            add_traded_tokens(error, name, [*map(world.shown, tokens)])
+            tokens = name_traded_tokens(world, exchange).values()
+            add_traded_tokens(error, world.app_name(exchange.app), [*tokens])
     return error
