@@ -20,7 +20,7 @@ class Buyer(grail.PooledApp):
         return tx.swap(self.exchange, self.usd, amount, get=self.gold, min_out=min_out)
 
     @action
-    def switch(self, tx: Call, exchange: grail.Exchange):
+    def switch(self, _tx: Call, exchange: grail.Exchange):
         self.exchange = exchange
 
 
@@ -49,8 +49,8 @@ class Shop(grail.PooledApp):
 
     @action
     def sell(self, tx: Call, token: Token, amount: U64):
-        is_left = token == self.left
-        self._trade(tx, token, min(amount, 5_000), grail.where(is_left, self.right, self.left))
+        give, get = (self.left, self.right) if token == self.left else (self.right, self.left)
+        self._trade(tx, give, min(amount, 5_000), get)
 
     def _trade(self, tx, give, amount, get):
         tx.pay_in(give, amount)

@@ -3,11 +3,8 @@
 
 from __future__ import annotations
 
-import warnings
 from collections import defaultdict
 from collections.abc import Collection, Mapping
-from contextlib import suppress
-from contextvars import Context
 from functools import lru_cache
 from typing import Any
 
@@ -17,10 +14,8 @@ from grail.contract.datatypes.abi.scalars import EXCHANGE, TOKEN
 from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.interfaces import OpenApps
-from grail.contract.execution.tracer_checks.stand_ins import preserve_random_state
-from grail.contract.pipeline.callees import CalleeSketches
-from grail.contract.pipeline.pooled_compiler import trace_trials
-from grail.errors import GrailError, InvalidInput
+from grail.contract.pipeline.pooled_compiler import trace_quietly
+from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import IN, Fact, Name
 
 type FieldPair = tuple[str, str]
@@ -50,11 +45,10 @@ def _find_fixed_swaps(app: Any, _version: object) -> dict[str, Collection[FieldP
 
     They are not if an action assigns that field, or chooses an exchange or a token at run time.
     """
-    with suppress(GrailError), warnings.catch_warnings(action="ignore"), preserve_random_state():
-        traced = Context().run(trace_trials, app, CalleeSketches(app).link)
-        runs = [run for runs in traced.runs.values() for run in runs]
-        return _collect_pairs(app, [run for run in runs if not run._deploys])
-    return {}  # the deploy's other checks report why the class does not trace
+    if (traced := trace_quietly(app)) is None:
+        return {}  # the deploy's other checks report why
+    runs = [run for runs in traced.runs.values() for run in runs]
+    return _collect_pairs(app, [run for run in runs if not run._deploys])
 
 
 def _collect_pairs(app: Any, runs: Collection[TracedCall]) -> dict[str, Collection[FieldPair]]:

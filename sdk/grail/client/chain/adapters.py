@@ -70,9 +70,10 @@ def needs_adapter(exchange: AsyncDeployedApp) -> bool:
 async def choose_adapter_class(exchange: AsyncDeployedApp) -> type[PooledApp]:
     """Return the class of an exchange's adapter. Raises `InvalidInput` if it can have none."""
     from grail.apps.exchange.adapter import make_adapter_class  # these load the compiler
-    from grail.client.adapters.suitability import check_trial_trades
+    from grail.client.adapters.suitability import check_payees, check_trial_trades
     from grail.client.orders.deploying import TRIAL_SENDER
 
+    check_payees(exchange.description, exchange.name)
     check_trial_trades(build_circuit_market(exchange, exchange.now(), TRIAL_SENDER))
     class_name = exchange.description.name
     if (exchange_class := await find_exchange_class(exchange)) is None:

@@ -145,12 +145,12 @@ class MultipartDeploy:
             else:
                 has_ended = parts.progress.has_ended
             if has_ended:
-                return {}, await self._send_app(parts, first_draft, {})
+                return {}, await self._with_stored_parts(parts)._send_app(parts, first_draft, {})  # noqa: SLF001
             if parts.record is None:
                 if terms.missing_adapters:
                     await self._check_affordable(first_draft)
                 drop_replaced_deploys(wallet, self.handle.description, terms.name, terms.once)
-            return await self._begin_parts(parts).send_parts(parts, first_draft)
+            return await self._begin_parts(parts)._send_parts(parts, first_draft)  # noqa: SLF001
 
     async def _check_affordable(self, app: ActionOperation) -> None:
         """Raise if the wallet cannot pay what `start` takes, or if its fee is above the limit."""
@@ -167,25 +167,28 @@ class MultipartDeploy:
             return  # this draft lacks its own tokens, and sending it may merge coins first
         app.fee_limit.check(assembled.fee, assembled.vsize)
 
+    def _with_stored_parts(self, parts: PartSender) -> MultipartDeploy:
+        """A repeat finds the adapters that are paid, but they remain parts of the call."""
+        if parts.record is None:
+            return self
+        adapters = DeployTerms.from_record(parts.record).adapters
+        return replace(self, terms=replace(self.terms, adapters=adapters))
+
     def _begin_parts(self, parts: PartSender) -> MultipartDeploy:
         """Store the call, and return it with the parts that its record has."""
-        call = self
         if parts.record is not None and self.terms.token_fields and self._is_origin_lost(parts):
             parts.discard()
+        call = self._with_stored_parts(parts)
         if parts.record is not None:
-            # A repeat finds the adapters that are paid, but they remain parts of the call.
-            adapters = DeployTerms.from_record(parts.record).adapters
-            call = replace(self, terms=replace(self.terms, adapters=adapters))
             parts.update(arguments=codec.encode(call.terms.fields()))
         elif self._last_index:
             what = _format_call_name(self.handle.description)
             parts.begin(KIND, what, codec.encode(self.terms.fields()), self._last_index + 1)
         return call
 
-    async def send_parts(
+    async def _send_parts(
         self, parts: PartSender, first_draft: ActionOperation
     ) -> tuple[dict[str, NewApp], Receipt]:
-        """Send the parts of a call that has begun."""
         terms = self.terms
         origin = None
         minters = dict[str, NewApp]()

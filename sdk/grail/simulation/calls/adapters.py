@@ -10,12 +10,15 @@ from grail.calls.block_hooks import pause_hooks
 from grail.client.adapters.arguments import iter_exchange_arguments
 from grail.client.adapters.fixed_swaps import check_exchange_tokens
 from grail.client.adapters.naming import choose_adapter_name
-from grail.client.adapters.suitability import check_trial_trades
+from grail.client.adapters.suitability import check_payees, check_trial_trades
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.orders.deploying import TRIAL_SENDER
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.swaps import EXCHANGE_FIELD
+from grail.contract.callee_checks.late_payments import may_pay_owner
+from grail.contract.compiled.description_checks.sales import list_swap_sales
 from grail.contract.datatypes.abi.types import prefix_errors
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.contract.pooled_app import PooledApp
 from grail.payments.operation import require_idempotency_keys
 from grail.protocol.charms.app import script_fe
@@ -28,7 +31,12 @@ from grail.simulation.reading.markets import build_market
 def build_adapter(world: World, exchange: AppState) -> PooledApp:
     """Return the argument of `deploy`. Raises `InvalidInput` for an unsuitable exchange."""
     check_trial_trades(build_market(world, exchange, script_fe(TRIAL_SENDER)))
-    adapter_class = make_adapter_class(exchange.app.plain.rules.app)
+    exchange_class = exchange.app.plain.rules.app
+    name = world.app_name(exchange.app)
+    actions = [sale.method.name for sale in list_swap_sales(exchange.app.outline, name)]
+    if may_pay_owner(exchange_class, actions):  # only then is it worth a compilation
+        check_payees(describe(exchange_class, warns=False), name)
+    adapter_class = make_adapter_class(exchange_class)
     trial = Deployed(adapter_class, make_random_contract(), world.directory)
     # A notebook may have edited the exchange's class since its deploy.
     check_app_fields(world, trial, {EXCHANGE_FIELD: exchange.share_token})

@@ -38,7 +38,7 @@ def open_shops(net):
 
 
 def count_adapters(net):
-    return sum(app.actions == ["trade"] or app.actions == ("trade",) for app in net.apps())
+    return sum(list(app.actions) == ["trade"] for app in net.apps())
 
 
 def forget_adapters(net):
@@ -127,7 +127,7 @@ def test_an_exchange_is_the_key_of_a_map(sim):
         weights: Map[grail.Exchange, U64] = Map(capacity=3)
 
         @action
-        def weigh(self, tx: Call, exchange: grail.Exchange, weight: U64):
+        def weigh(self, _tx: Call, exchange: grail.Exchange, weight: U64):
             self.weights[exchange] = weight
 
     alice = open_shops(sim)
@@ -208,8 +208,7 @@ def test_an_interrupted_deploy_pays_for_each_adapter_once(net, app, finish, part
     if finish == "retry":
         alice.retry()
     else:
-        with pytest.warns(UserWarning):  # noqa: PT030 -- any notice that the call was resumed
-            alice.deploy(basket, name="BASKET")
+        alice.deploy(basket, name="BASKET")
     assert (net.height - height, count_adapters(net)) == (parts, 2)
     assert not alice.retry()
     alice.use(net.app("BASKET").buy(100))

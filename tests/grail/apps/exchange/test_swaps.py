@@ -4,7 +4,7 @@ import inspect
 import pickle
 
 import pytest
-from sample_apps.swap_apps import DEPTH, Basket, Buyer, Native, RareRebate, Shop, open_shop
+from sample_apps.swap_apps import DEPTH, Buyer, Native, RareRebate, Shop, open_shop
 
 import grail
 from grail import U64, Call, Token, action
@@ -98,12 +98,18 @@ class ManyTokens(grail.PooledApp):
         tx.pay_out(bought, units)
 
 
+class TwiceBuyer(Buyer):
+    @action
+    def buy_twice(self, tx: Call):
+        self.buy(tx, 100)
+        self.buy(tx, 200)
+
+
 def test_one_exchange_twice_is_named(either):
     alice = either.wallet("alice")
-    many = alice.deploy(ManyTokens(tokens=["USD", "GOLD", "OIL"]), name="MANY")
-    basket = alice.deploy(Basket(usd="USD", tokens=["GOLD", "OIL"], exchanges=[many, many]))
-    with pytest.raises(InvalidInput, match=r"^MANY would"):
-        alice.use(basket.buy(100))
+    buyer = alice.deploy(TwiceBuyer(usd="USD", gold="GOLD", exchange=open_shop(alice)))
+    with pytest.raises(InvalidInput, match=r"^SHOP would"):
+        alice.use(buyer.buy_twice())
 
 
 class TwoActions(grail.PooledApp):
@@ -204,10 +210,10 @@ def test_a_swap_takes_only_a_grail_exchange(sim):
         alice.use(alice.deploy(Fixed(usd="USD", gold="GOLD", shop=open_shop(alice))).buy())
 
 
-def test_the_batch_exchange_is_not_taken_for_the_interface_of_its_name(sim):
+def test_the_batch_exchange_is_not_taken_for_the_interface_of_its_name():
     class Confused(Buyer):
         @action
-        def take(self, tx: Call, batch: BatchExchange):
+        def take(self, _tx: Call, batch: BatchExchange):
             self.exchange = batch
 
     with pytest.raises(InvalidInput, match="expected one of Exchange"):
@@ -225,7 +231,7 @@ def test_the_name_swap_changes_no_class_without_an_exchange():
             self.swap(tx)
 
     layout = Layout(Older)
-    assert not (layout.has_swaps or layout.any_token or layout.can_own)
+    assert (layout.has_swaps, layout.any_token, layout.can_own) == (False, False, False)
     assert Layout(Router).any_token
 
 
@@ -240,7 +246,7 @@ def test_a_market_counts_a_funds_trade_once(sim):
     alice = sim.wallet("alice")
     pool = alice.deploy(grail.Pool(asset_a="GOLD", asset_b="USD", fee=30), a=DEPTH, b=DEPTH)
     buyer = deploy_buyer(alice, pool, name="BUYER")
-    market = grail.Market({"pool": pool}, [1.0, 1.0], orders=None, fee_rate=0)
+    market = grail.Market({"pool": pool}, [1.0, 1.0], traders=None, fee_rate=0)
     market.on_step(lambda step: step.number == 1 and alice.use(buyer.buy(1_000)))
     result = market.run()
     assert [(trade.wallet, trade.exchange) for trade in result.trades] == [("BUYER", "pool")]
