@@ -1,4 +1,4 @@
-"""Finds out on a chain which exchanges need an adapter, and which class it has."""
+"""Finds out on a chain which exchanges need an adapter, and which adapters must be deployed."""
 
 from __future__ import annotations
 
@@ -7,17 +7,27 @@ from grail.client.adapters.arguments import iter_exchange_arguments
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
-from grail.client.chain.apps import related_apps
+from grail.client.chain.apps import known_adapters, related_apps
 from grail.client.chain.apps.program_classes import list_exchange_classes_named
+from grail.client.chain.deployments import (
+    Deployment,
+    compile_class,
+    get_adapted_exchange,
+    read_deployment,
+    store_app,
+)
 from grail.client.chain.exchanges.markets import build_circuit_market
 from grail.client.chain.find_app import find_app, find_app_class
+from grail.client.chain.multipart_deploys import AdapterTerms
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.app_class.swaps import TRADE_SIGNATURE
+from grail.contract.app_class.swaps import EXCHANGE_FIELD, TRADE_SIGNATURE
 from grail.contract.compiled.description_checks.sales import list_swap_sales
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.pooled_app import PooledApp
 from grail.draft.interfaces import name_traded_tokens
 from grail.errors import InvalidInput
+from grail.payments.checks import stored_apps
+from grail.payments.send import Payer
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 
@@ -92,3 +102,48 @@ async def find_exchange_class(exchange: AppReader) -> type[PooledApp] | None:
         return Pool
     candidates = list_exchange_classes_named(exchange.description.name)
     return await find_app_class(exchange.session, exchange.contract, candidates)
+
+
+async def read_adapters(
+    wallet: Payer, deployment: Deployment, *, has_keys: bool
+) -> tuple[list[AdapterTerms], list[Deployment]]:
+    """Return the adapters of a deploy that this machine knows, and the deploys of the others.
+
+    Raises `InvalidInput` for an argument on which `tx.swap` cannot trade.
+    """
+    session = wallet.session
+    exchanges = await open_unadapted_exchanges(session, deployment.app, deployment.arguments)
+    known_terms = list[AdapterTerms]()
+    deployments = list[Deployment]()
+    for path, exchange in exchanges.items():
+        known = known_adapters.find_known_adapter(session, exchange.contract, has_ceremony=False)
+        if known is None or has_keys:
+            with prefix_errors(DEPLOY, path):
+                deployments.append(await read_adapter(wallet, exchange))
+        else:
+            await stored_apps.ensure_apps_stored(session, [known])
+            known_terms.append(
+                AdapterTerms(str(exchange.contract.token.fe), known.vk, known.identity)
+            )
+    return known_terms, deployments
+
+
+async def read_adapter(wallet: Payer, exchange: AsyncDeployedApp) -> Deployment:
+    """Compile and check the deploy of an exchange's adapter."""
+    app = await choose_adapter_class(exchange)
+    description = compile_class(app, progress=wallet.shown)
+    values = {EXCHANGE_FIELD: exchange.contract.token}
+    return await read_deployment(wallet.session, app, description, values, {})
+
+
+async def plan_adapter(session: Session, adapter: Deployment) -> AdapterTerms:
+    """Store a compiled adapter, and look for an app with exactly its rules, keys and exchange."""
+    vk = adapter.description.compiled.vk
+    handle = AsyncDeployedApp(session, adapter.description, Contract(bytes(32), vk))
+    await store_app(handle, adapter, is_repeat=False)
+    await session.refresh()  # the ledger may only now have the rules to check such apps
+    exchange = get_adapted_exchange(session, adapter)
+    if (existing := known_adapters.find_adapter(session, exchange, [vk])) is not None:
+        await stored_apps.ensure_apps_stored(session, [existing])
+        known_adapters.give_name(session, exchange, existing)
+    return AdapterTerms(str(exchange.token.fe), vk, existing and existing.identity)

@@ -235,11 +235,19 @@ def test_the_name_swap_changes_no_class_without_an_exchange():
     assert Layout(Router).any_token
 
 
-def test_the_adapters_keep_their_rules():
+@pytest.mark.parametrize(
+    ("exchange", "vk"),
+    [
+        (Shop, "9278d2a7e6d70735"),
+        pytest.param(grail.Pool, "b4bc8329f42edd53", marks=pytest.mark.nightly),
+        pytest.param(TwoActions, "2663bcd6db408026", marks=pytest.mark.nightly),
+        pytest.param(ManyTokens, "c17086eb698cc6d1", marks=pytest.mark.nightly),
+        pytest.param(Curve, "ff10346f512ca222", marks=pytest.mark.nightly),
+    ],
+)
+def test_an_adapter_keeps_its_id(exchange, vk):
     """Wallets find an adapter by its id. Each form of `Trades` has other code."""
-    exchanges = Shop, grail.Pool, TwoActions, ManyTokens, Curve
-    bundles = (describe(make_adapter_class(each)).compiled.bundle for each in exchanges)
-    assert [bundle.vk.hex()[:16] for bundle in bundles] == []
+    assert describe(make_adapter_class(exchange)).compiled.vk.hex()[:16] == vk
 
 
 def test_a_market_counts_a_funds_trade_once(sim):

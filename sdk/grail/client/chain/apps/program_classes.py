@@ -16,7 +16,6 @@ _SHIPPED_MODULES = {
 """The SDK's classes, which a user need not import."""
 
 GALLERY_EXCHANGES = {
-    "GovernedPair": "council",
     "HookedPool": "hooked_pool",
     "Pair": "uniswap_v2",
     "PoolV3": "uniswap_v3",
