@@ -24,10 +24,10 @@ from grail.thefts.attempt import HALF, NO_PROOF
 from grail.web.site import facts, section
 
 
-def render_theft_form(app_id: str) -> Html:
-    """Render a folded form that tries to take what an app holds."""
+def render_theft_form(app_id: str, thief: str) -> Html:
+    """Render a folded form in which a wallet tries to take what an app holds."""
     variants = ("", "an invalid proof"), (NO_PROOF, "no proof")
-    form = _render_form("steal", app_id, [render_select("how", "With", variants)])
+    form = _render_form("steal", app_id, thief, [render_select("how", "With", variants)])
     return _render_fold("Simulate a theft", "the app's funds", form)
 
 
@@ -41,12 +41,12 @@ def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
             render_select("deposit", "Deposit", deposits),
             render_select("how", "Take", (("", "all of it"), (HALF, "half of it"))),
         )
-        deposit_form = _render_form("steal-deposit", app_id, fields, output="stolen")
+        deposit_form = _render_form("steal-deposit", app_id, thief, fields, output="stolen")
     vault_form = tag(
         "p", "The vault is empty. Make a deposit in a wallet's Peg tab, and peg it in."
     )
     if session.vault():
-        vault_form = _render_form("steal", app_id, (), output="drained")
+        vault_form = _render_form("steal", app_id, thief, (), output="drained")
     vault_part = _add_lasting_output(vault_form, "drained")
     deposit_part = _add_lasting_output(deposit_form, "stolen")
     return tag(
@@ -60,10 +60,14 @@ def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
 def _list_stealable_deposits(session: Session, thief: str) -> tuple[list[tuple[str, str]], str]:
     """Return the choices of the deposit's form, and what to do if there are none."""
     choices = []
-    advice = "No other wallet has a waiting deposit. Make one in another wallet's Peg tab."
+    advice = (
+        "No deposit is waiting. Make one in a wallet's Peg tab, and then act as another wallet."
+    )
     required_depth = session.network.k
-    for owner, pending in list_local_deposits(session):
+    # The advice about another wallet's deposit is the more useful one, so it comes last.
+    for owner, pending in sorted(list_local_deposits(session), key=lambda item: item[0] != thief):
         if owner == thief:
+            advice = f"The waiting deposit is {thief}'s own. Choose another wallet under Acting as."
             continue
         if (blocks := required_depth - pending.confirmations) > 0:
             advice = (
@@ -82,17 +86,21 @@ def _add_lasting_output(form: Html, output: str) -> Html:
     return tag("div", tag("div", form), render_form_output(id=output), class_="padded")
 
 
-def _render_form(name: str, app_id: str, fields: Sequence[Html], output: str = "") -> Html:
+def _render_form(
+    name: str, app_id: str, thief: str, fields: Sequence[Html], output: str = ""
+) -> Html:
     path = f"apps/{quote(app_id, safe=':')}/steal"
+    button = f"Try to steal as {thief}" if thief else "Try to steal"
     return render_form(
-        name, path, "Try to steal", *fields, answer="theft", sends_wallet=True, output=output
+        name, path, button, *fields, answer="theft", sends_wallet=True, output=output
     )
 
 
 def _render_fold(title: str, loot: str, form: Html) -> Html:
     about = (
         f"Ask the operators to sign a transaction that steals {loot}, and see which of their "
-        "checks rejects it."
+        "checks rejects it. To let a theft succeed, corrupt operators or switch rules off in "
+        "Python, as lessons 6 and 8 of the course do: this page cannot."
     )
     return tag(
         "details", tag("summary", title), tag("p", about, class_="soft"), form, class_="method"

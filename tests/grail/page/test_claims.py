@@ -103,6 +103,8 @@ def test_only_a_final_deposit_of_another_wallet_is_offered_for_a_theft(served):
     option = f'<option value="{outpoint}"'
     assert option in read_html(served, "apps/zkBTC?wallet=mallory")
     assert option not in read_html(served, "apps/zkBTC?wallet=alice")
+    assert "alice's own" in read_text(served, "apps/zkBTC?wallet=alice")
+    assert "Try to steal as mallory" in read_text(served, "apps/JAR?wallet=mallory")
 
 
 def test_the_vaults_view_says_what_thefts_have_taken(served):
