@@ -11,6 +11,7 @@ from grail.client.overview.units import ViewUnits
 from grail.client.results.reserves import Reserves
 from grail.display import Html, amount, tag
 from grail.errors import InvalidInput
+from grail.markup import join
 from grail.page.amounts import render_holdings
 from grail.page.api.thefts import list_local_deposits
 from grail.page.api.values import format_app_id
@@ -34,11 +35,16 @@ def render_theft_form(app_id: str, thief: str) -> Html:
 def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
     """Render folded forms in which a wallet tries to take the vault's bitcoin, and a deposit."""
     app_id = format_app_id(session.zkbtc)
-    deposits, advice = _list_stealable_deposits(session, thief)
-    deposit_form = tag("p", advice)
+    deposits, notes = _list_stealable_deposits(session, thief)
+    if not (deposits or notes):
+        notes = [
+            "No deposit is waiting. Make one in a wallet's Peg tab, and act as another wallet."
+        ]
+    deposit_form = Html("")
     if deposits:
         fields = (
-            render_select("deposit", "Deposit", deposits),
+            # Without a deposit, the route would rob the vault.
+            render_select("deposit", "Deposit", deposits, required=""),
             render_select("how", "Take", (("", "all of it"), (HALF, "half of it"))),
         )
         deposit_form = _render_form("steal-deposit", app_id, thief, fields, output="stolen")
@@ -48,7 +54,8 @@ def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
     if session.vault():
         vault_form = _render_form("steal", app_id, thief, (), output="drained")
     vault_part = _add_lasting_output(vault_form, "drained")
-    deposit_part = _add_lasting_output(deposit_form, "stolen")
+    notices = (tag("p", note, class_="soft") for note in notes)
+    deposit_part = _add_lasting_output(join(deposit_form, *notices), "stolen")
     return tag(
         "div",
         _render_fold("Simulate a theft", "the vault's bitcoin", vault_part),
@@ -57,28 +64,27 @@ def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
     )
 
 
-def _list_stealable_deposits(session: Session, thief: str) -> tuple[list[tuple[str, str]], str]:
-    """Return the choices of the deposit's form, and what to do if there are none."""
+def _list_stealable_deposits(
+    session: Session, thief: str
+) -> tuple[list[tuple[str, str]], list[str]]:
+    """Return the choices of the deposit's form, and why other deposits are not among them."""
     choices = []
-    advice = (
-        "No deposit is waiting. Make one in a wallet's Peg tab, and then act as another wallet."
-    )
-    required_depth = session.network.k
-    # The advice about another wallet's deposit is the more useful one, so it comes last.
-    for owner, pending in sorted(list_local_deposits(session), key=lambda item: item[0] != thief):
+    notes = []
+    for owner, pending in list_local_deposits(session):
+        deposit = f"{amount(pending.sats)} of {owner}"
         if owner == thief:
-            advice = f"The waiting deposit is {thief}'s own. Choose another wallet under Acting as."
-            continue
-        if (blocks := required_depth - pending.confirmations) > 0:
-            advice = (
-                f"The deposit of {owner} is not final yet. Mine {blocks} more "
-                f"block{'s' * (blocks != 1)} first."
+            notes.append(
+                f"{deposit}: this is {thief}'s own. Choose another wallet under Acting as."
             )
-            continue
-        with suppress(InvalidInput):
-            pending.check_served(session.ledger.height + 1)
-            choices.append((str(pending.coin.outpoint), f"{amount(pending.sats)} of {owner}"))
-    return choices, advice
+        elif (blocks := session.network.k - pending.confirmations) > 0:
+            notes.append(
+                f"{deposit}: not final yet. Mine {blocks} more block{'s' * (blocks != 1)} first."
+            )
+        else:
+            with suppress(InvalidInput):
+                pending.check_served(session.ledger.height + 1)
+                choices.append((str(pending.coin.outpoint), deposit))
+    return choices, notes
 
 
 def _add_lasting_output(form: Html, output: str) -> Html:

@@ -48,6 +48,9 @@ _PREVIEW_AGAIN = "check the new preview, and send it if you accept it"
 _SOURCE_LOCATION = re.compile(r"(?:[\w.-]+\.py:|Cell In\[\d+\], line )\d+: ")
 """Finds a result of `grail.zk.location.place` before a rule's message."""
 
+_ZERO_RESULT = ": got 0, expected other than 0"
+"""The end of a quote's rejection if an amount has been rounded down to nothing."""
+
 _HINTS: Final = {
     "limit_missed": "check the new result, or allow more slippage",
     "conflict": "send the form again",
@@ -157,6 +160,9 @@ def _select_text(error: GrailError, reader: Reader) -> ErrorText:
     rejection = error if isinstance(error, Unsatisfied) else error.__cause__  # a quote wraps it
     if isinstance(rejection, Unsatisfied):
         text = _describe_rejection(error, rejection, reader, text)
+        if error is not rejection and str(rejection).endswith(_ZERO_RESULT):
+            message = text.message.removesuffix(_ZERO_RESULT)
+            text = structs.replace(text, message=message, hint="try a larger amount")
     elif describe := _DESCRIBERS.get(error.error_code):
         text = describe(error, reader, text)
     return text
