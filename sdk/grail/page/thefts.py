@@ -11,6 +11,7 @@ from grail.client.overview.units import ViewUnits
 from grail.client.results.reserves import Reserves
 from grail.display import Html, amount, tag
 from grail.errors import InvalidInput
+from grail.markup import join
 from grail.page.amounts import render_holdings
 from grail.page.api.thefts import list_local_deposits
 from grail.page.api.values import format_app_id
@@ -24,31 +25,37 @@ from grail.thefts.attempt import HALF, NO_PROOF
 from grail.web.site import facts, section
 
 
-def render_theft_form(app_id: str) -> Html:
-    """Render a folded form that tries to take what an app holds."""
+def render_theft_form(app_id: str, thief: str) -> Html:
+    """Render a folded form in which a wallet tries to take what an app holds."""
     variants = ("", "an invalid proof"), (NO_PROOF, "no proof")
-    form = _render_form("steal", app_id, [render_select("how", "With", variants)])
+    form = _render_form("steal", app_id, thief, [render_select("how", "With", variants)])
     return _render_fold("Simulate a theft", "the app's funds", form)
 
 
 def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
     """Render folded forms in which a wallet tries to take the vault's bitcoin, and a deposit."""
     app_id = format_app_id(session.zkbtc)
-    deposits, advice = _list_stealable_deposits(session, thief)
-    deposit_form = tag("p", advice)
+    deposits, notes = _list_stealable_deposits(session, thief)
+    if not (deposits or notes):
+        notes = [
+            "No deposit is waiting. Make one in a wallet's Peg tab, and act as another wallet."
+        ]
+    deposit_form = Html("")
     if deposits:
         fields = (
-            render_select("deposit", "Deposit", deposits),
+            # Without a deposit, the route would rob the vault.
+            render_select("deposit", "Deposit", deposits, required=""),
             render_select("how", "Take", (("", "all of it"), (HALF, "half of it"))),
         )
-        deposit_form = _render_form("steal-deposit", app_id, fields, output="stolen")
+        deposit_form = _render_form("steal-deposit", app_id, thief, fields, output="stolen")
     vault_form = tag(
         "p", "The vault is empty. Make a deposit in a wallet's Peg tab, and peg it in."
     )
     if session.vault():
-        vault_form = _render_form("steal", app_id, (), output="drained")
+        vault_form = _render_form("steal", app_id, thief, (), output="drained")
     vault_part = _add_lasting_output(vault_form, "drained")
-    deposit_part = _add_lasting_output(deposit_form, "stolen")
+    notices = (tag("p", note, class_="soft") for note in notes)
+    deposit_part = _add_lasting_output(join(deposit_form, *notices), "stolen")
     return tag(
         "div",
         _render_fold("Simulate a theft", "the vault's bitcoin", vault_part),
@@ -57,24 +64,27 @@ def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
     )
 
 
-def _list_stealable_deposits(session: Session, thief: str) -> tuple[list[tuple[str, str]], str]:
-    """Return the choices of the deposit's form, and what to do if there are none."""
+def _list_stealable_deposits(
+    session: Session, thief: str
+) -> tuple[list[tuple[str, str]], list[str]]:
+    """Return the choices of the deposit's form, and why other deposits are not among them."""
     choices = []
-    advice = "No other wallet has a waiting deposit. Make one in another wallet's Peg tab."
-    required_depth = session.network.k
+    notes = []
     for owner, pending in list_local_deposits(session):
+        deposit = f"{amount(pending.sats)} of {owner}"
         if owner == thief:
-            continue
-        if (blocks := required_depth - pending.confirmations) > 0:
-            advice = (
-                f"The deposit of {owner} is not final yet. Mine {blocks} more "
-                f"block{'s' * (blocks != 1)} first."
+            notes.append(
+                f"{deposit}: this is {thief}'s own. Choose another wallet under Acting as."
             )
-            continue
-        with suppress(InvalidInput):
-            pending.check_served(session.ledger.height + 1)
-            choices.append((str(pending.coin.outpoint), f"{amount(pending.sats)} of {owner}"))
-    return choices, advice
+        elif (blocks := session.network.k - pending.confirmations) > 0:
+            notes.append(
+                f"{deposit}: not final yet. Mine {blocks} more block{'s' * (blocks != 1)} first."
+            )
+        else:
+            with suppress(InvalidInput):
+                pending.check_served(session.ledger.height + 1)
+                choices.append((str(pending.coin.outpoint), deposit))
+    return choices, notes
 
 
 def _add_lasting_output(form: Html, output: str) -> Html:
@@ -82,17 +92,21 @@ def _add_lasting_output(form: Html, output: str) -> Html:
     return tag("div", tag("div", form), render_form_output(id=output), class_="padded")
 
 
-def _render_form(name: str, app_id: str, fields: Sequence[Html], output: str = "") -> Html:
+def _render_form(
+    name: str, app_id: str, thief: str, fields: Sequence[Html], output: str = ""
+) -> Html:
     path = f"apps/{quote(app_id, safe=':')}/steal"
+    button = f"Try to steal as {thief}" if thief else "Try to steal"
     return render_form(
-        name, path, "Try to steal", *fields, answer="theft", sends_wallet=True, output=output
+        name, path, button, *fields, answer="theft", sends_wallet=True, output=output
     )
 
 
 def _render_fold(title: str, loot: str, form: Html) -> Html:
     about = (
         f"Ask the operators to sign a transaction that steals {loot}, and see which of their "
-        "checks rejects it."
+        "checks rejects it. To let a theft succeed, corrupt operators or switch rules off in "
+        "Python, as lessons 6 and 8 of the course do: this page cannot."
     )
     return tag(
         "details", tag("summary", title), tag("p", about, class_="soft"), form, class_="method"

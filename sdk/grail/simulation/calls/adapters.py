@@ -8,13 +8,17 @@ from typing import Any
 from grail.apps.exchange.adapter import make_adapter_class
 from grail.calls.block_hooks import pause_hooks
 from grail.client.adapters.arguments import iter_exchange_arguments
+from grail.client.adapters.fixed_swaps import check_exchange_tokens
 from grail.client.adapters.naming import choose_adapter_name
-from grail.client.adapters.suitability import check_trial_trades
+from grail.client.adapters.suitability import check_payees, check_trial_trades
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.orders.deploying import TRIAL_SENDER
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.swaps import EXCHANGE_FIELD
+from grail.contract.callee_checks.late_payments import may_pay_owner
+from grail.contract.compiled.description_checks.sales import list_swap_sales
 from grail.contract.datatypes.abi.types import prefix_errors
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.contract.pooled_app import PooledApp
 from grail.payments.operation import require_idempotency_keys
 from grail.protocol.charms.app import script_fe
@@ -27,7 +31,12 @@ from grail.simulation.reading.markets import build_market
 def build_adapter(world: World, exchange: AppState) -> PooledApp:
     """Return the argument of `deploy`. Raises `InvalidInput` for an unsuitable exchange."""
     check_trial_trades(build_market(world, exchange, script_fe(TRIAL_SENDER)))
-    adapter_class = make_adapter_class(exchange.app.plain.rules.app)
+    exchange_class = exchange.app.plain.rules.app
+    name = world.app_name(exchange.app)
+    actions = [sale.method.name for sale in list_swap_sales(exchange.app.outline, name)]
+    if may_pay_owner(exchange_class, actions):  # only then is it worth a compilation
+        check_payees(describe(exchange_class, warns=False), name)
+    adapter_class = make_adapter_class(exchange_class)
     trial = Deployed(adapter_class, make_random_contract(), world.directory)
     # A notebook may have edited the exchange's class since its deploy.
     check_app_fields(world, trial, {EXCHANGE_FIELD: exchange.share_token})
@@ -37,7 +46,7 @@ def build_adapter(world: World, exchange: AppState) -> PooledApp:
 class DeployAdapters:
     """The adapters of one deploy, by their exchanges' numbers: those that exist, and `missing`."""
 
-    def __init__(self, world: World, arguments: Arguments) -> None:
+    def __init__(self, world: World, app: Deployed, arguments: Arguments) -> None:
         """Raises `InvalidInput` for an argument on which `tx.swap` cannot trade."""
         self._world = world
         self._existing = dict[int, int]()
@@ -45,6 +54,12 @@ class DeployAdapters:
         for path, number in iter_exchange_arguments(arguments):
             with prefix_errors(DEPLOY, path):
                 exchange = adapters.get_exchange_state(world, number)
+                if adapters.needs_adapter(exchange):
+                    name = world.app_name(exchange.app)
+                    tokens = adapters.name_traded_tokens(world, exchange)
+                    check_exchange_tokens(
+                        app.plain.rules.app, arguments.private, path, name, tokens
+                    )
                 if (adapter := adapters.find_adapter(world, exchange)) is not None:
                     self._existing[number] = adapter.share_token
                 elif number not in self.missing:
