@@ -138,7 +138,7 @@ TABLE = [
         "several apps at once",
         "wallet.together",
         "app together",
-        Hole("POST swap takes a path; other steps depend on results in Python"),
+        "POST together",
     ),
     Row("place an escrow", "wallet.place", "app place", "POST apps/{app}/place"),
     Row("take it back", "wallet.take_back", "app take-back", "POST apps/{app}/take-back"),

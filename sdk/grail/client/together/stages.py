@@ -77,6 +77,13 @@ def place_step[P](
     return plan, reach
 
 
+def list_newly_staged(stages: Sequence[int]) -> range:
+    """Return the indexes of the steps that the last one has brought into a staged transaction."""
+    if not stages[-1]:
+        return range(0)
+    return range(len(stages) - 1 if any(stages[:-1]) else 0, len(stages))
+
+
 def _check_steps_fit_stages(steps: Sequence[StepReach]) -> None:
     first_later_step = next(step for step in steps if step.stage)
     cause = f"with {first_later_step.label}, an app has a second action in this transaction"

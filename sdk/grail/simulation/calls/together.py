@@ -12,6 +12,7 @@ from grail.calls.open_blocks import UNWATCHED, OpenBlocks, Watch
 from grail.client.arguments.call_options import check_preview_alone
 from grail.client.exchanges.swap_order import read_swap_order
 from grail.client.guards.call_risks import report_risks
+from grail.client.guards.privacy import check_step_is_not_private
 from grail.client.guards.repeats import check_repeat
 from grail.client.guards.total_limits import (
     TotalLimits,
@@ -56,7 +57,12 @@ from grail.client.together.receipts import (
     total,
 )
 from grail.client.together.routes import HasRoute, Route
-from grail.client.together.stages import StepReach, place_step, sees_earlier_steps
+from grail.client.together.stages import (
+    StepReach,
+    list_newly_staged,
+    place_step,
+    sees_earlier_steps,
+)
 from grail.client.together.swap_steps import SwapPreview, SwapSteps, reject_swap_options
 from grail.contract.execution.plain.interfaces import check_unique_children
 from grail.contract.execution.plain.other_apps import check_call_order
@@ -89,7 +95,7 @@ from grail.simulation.engine.stages import (
 )
 from grail.simulation.engine.world import Deployed, World
 from grail.simulation.guards.call_losses import measure_call_loss
-from grail.simulation.guards.call_warnings import iter_risks
+from grail.simulation.guards.call_warnings import iter_risks, read_private_call
 from grail.simulation.guards.callee_outputs import check_callee_outputs
 from grail.simulation.guards.payees import check_payments_to_apps
 from grail.simulation.reading.liquidity import read_provider
@@ -642,8 +648,13 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         return self._find_repeated_step(app, identities, plan_step) or plan_step(self._plans)
 
     def _check_step_compatible(self, step: _Step | _RepeatedStep) -> None:
-        if isinstance(step, _Step):
-            _check_steps_compatible([*self._plans, step.plan])
+        if not isinstance(step, _Step):
+            return
+        plans = [*self._plans, step.plan]
+        _check_steps_compatible(plans)
+        for index in list_newly_staged([plan.stage for plan in plans]):
+            plan = plans[index]
+            check_step_is_not_private(plan.what(), read_private_call(plan, any_note=True))
 
     def _append_step(self, step: _Step | _RepeatedStep) -> SimulatedPreview:
         world = self._world

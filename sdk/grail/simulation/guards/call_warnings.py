@@ -121,7 +121,7 @@ def _iter_leaks(
     secrets = privacy.SecretArguments(state.app.contract, plan.iter_argument_leaves(), note_apps)
     stores_seal = partial(_stores_seal, state)
     yield from privacy.iter_secret_leaks(label, state.app.outline, secrets, stores_seal)
-    if call := _read_private_call(plan, other_steps):
+    if call := read_private_call(plan, other_steps):
         yield from privacy.iter_caller_leaks(label, call)
 
 
@@ -135,10 +135,15 @@ def _stores_seal(state: AppState, kind: int, seal: int) -> bool:
     )
 
 
-def _read_private_call(plan: Plan, other_steps: Sequence[Plan]) -> privacy.PrivateCall | None:
-    """Return what a chain's transaction would show of a private call; None for any other call."""
+def read_private_call(
+    plan: Plan, other_steps: Sequence[Plan] = (), *, any_note: bool = False
+) -> privacy.PrivateCall | None:
+    """Return what a chain's transaction would show of a private call; None for any other call.
+
+    With `any_note`, each call counts that takes a note and ignores its sender.
+    """
     caller = classify_plain_call(plan.state.app, plan.name, plan.tx)
-    if not caller.is_private:
+    if not (caller.is_private or (any_note and caller.has_note)):
         return None
     *token_gains, sats_gain = plan.gets
     has_coins = any(plan.world.balances.get(plan.sender, {}).values())
@@ -157,8 +162,6 @@ def _read_private_call(plan: Plan, other_steps: Sequence[Plan]) -> privacy.Priva
 
 def _needs_coin(steps: Sequence[Plan]) -> bool:
     """Whether a step names its sender, or the steps' payouts do not cover their costs and a fee."""
-    if any(step.stage for step in steps):  # a coin of the sender signs for all stages
-        return True
     gains = Counter[int]()
     for step in steps:
         for token, units in zip(step.state.tokens, step.gets, strict=True):

@@ -16,11 +16,13 @@ from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import JUST_MOVED, AsyncDeployedApp
 from grail.client.chain.apps.callees import check_callee_output_cost
 from grail.client.chain.apps.past_calls import find_call_stages
+from grail.client.chain.maps.caller_leaks import read_private_call
 from grail.client.chain.metrics.chain_state import capture_changes
 from grail.client.chain.missed_limits import find_cause
 from grail.client.chain.together.after_steps import show_after_steps
 from grail.client.guards.call_risks import AcceptedRisks
 from grail.client.guards.first_quote import FirstQuoteLimit
+from grail.client.guards.privacy import check_step_is_not_private
 from grail.client.guards.rising_numbers import check_rises
 from grail.client.guards.total_limits import (
     TotalLimits,
@@ -54,7 +56,12 @@ from grail.client.together.receipts import (
     add_carrier_sats,
     total,
 )
-from grail.client.together.stages import StepReach, place_step, sees_earlier_steps
+from grail.client.together.stages import (
+    StepReach,
+    list_newly_staged,
+    place_step,
+    sees_earlier_steps,
+)
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.composites import ForeignCoinType
 from grail.contract.datatypes.abi.scalars import Integer
@@ -332,6 +339,15 @@ def check_step_risks(
     for step, planned in zip(steps, plans, strict=True):
         risks += step.app.check_risks(step.arguments, planned, accepted, seen_warnings)
     return tuple(risks)
+
+
+def check_no_private_step(steps: Sequence[Step], plans: Sequence[Planned]) -> None:
+    """Raise `InvalidInput` if the last step would put a private call into a staged transaction."""
+    for index in list_newly_staged([plan.stage for plan in plans]):
+        app = steps[index].app
+        label = f"{app.name} {steps[index].method.name}"
+        call = read_private_call(app.session, plans[index], label, any_note=True)
+        check_step_is_not_private(label, call)
 
 
 def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quoted:

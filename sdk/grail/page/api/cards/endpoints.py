@@ -46,6 +46,7 @@ OFFERS: Mapping[str, Callable[[ApiCall, Any], Awaitable[Offer]]] = {
     "peg-out": offers.offer_peg_out,
     "cancel": offers.offer_cancellation,
     "swap": offers.offer_swap,
+    "together": offers.offer_steps,
     "apps/{app}/use/{action}": offers.offer_action,
     "apps/{app}/place": offers.offer_escrow,
     "apps/{app}/take-back": offers.offer_escrow_return,
@@ -74,11 +75,12 @@ Terms = dict[str, Any]
 class Card(Struct, kw_only=True):
     """What a paying route would do now, as texts, and the `terms` that hold it to them.
 
-    POST `terms` to the route, with an action's `arguments` added. They are null if the call cannot
-    be sent, and `button` then says why. `balance_changes` is what the wallet expects by token, with
-    its spendable `sats`. `rows` ends with the miners' fee, and `sats_rows` follow it. `numbers` has
-    the amounts without their units, for fields. If there is a `consent`, ask the user with it
-    first. `has_worsened` says that the `accepted` terms can no longer be met.
+    POST `terms` to the route, with an action's `arguments` or the `steps` added. They are null if
+    the call cannot be sent, and `button` then says why. `balance_changes` is what the wallet
+    expects by token, with its spendable `sats`. `rows` ends with the miners' fee, and `sats_rows`
+    follow it. `numbers` has the amounts without their units, for fields. If there is a `consent`,
+    ask the user with it first. `has_worsened` says that the `accepted` terms can no longer be
+    met.
     """
 
     terms: Terms | None = None
@@ -208,6 +210,7 @@ def _to_terms(request: Any) -> Terms:
     """Return a request as JSON. Browsers store terms, and an action's arguments may be secret."""
     values = msgspec.structs.asdict(request)
     values.pop("arguments", None)
+    values.pop("steps", None)
     return {name: value for name, value in values.items() if value not in (None, UNSET)}
 
 

@@ -22,7 +22,16 @@ from grail.display.key_figures import disambiguate_figure
 from grail.draft.assembled import Assembled
 from grail.draft.fee_limit import SHARE, FeeLimit
 from grail.errors import InvalidInput
-from grail.page.api import actions, liquidity, liquidity_calls, orders, pending, swaps, wallets
+from grail.page.api import (
+    actions,
+    liquidity,
+    liquidity_calls,
+    orders,
+    pending,
+    swaps,
+    together,
+    wallets,
+)
 from grail.page.api.balance_rows import Row, make_reader
 from grail.page.api.values import (
     AmountOrMax,
@@ -436,6 +445,21 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
         rows=rows,
         slippage=read_slippage(body.slippage, body.slippage_percent) if preview.limits else None,
         details=details,
+    )
+
+
+async def offer_steps(call: ApiCall, body: together.StepsWish) -> Offer:
+    """The card of several steps in one transaction."""
+    preview, rows = await together.preview_with_step_rows(call, body)
+    return Offer(
+        together.StepsRequest(**structs.asdict(body), preview=preview.id),
+        "Send",
+        unquoted_request=together.StepsRequest(**_omit_limits(body) | {"at_least": {}}),
+        consent=ACCEPT_RISK if preview.risks else "",
+        gets={name: int(units) for name, units in preview.gets.items()},
+        limits={name: int(units) for name, units in preview.limits.items() if name in preview.gets},
+        rows=rows,
+        slippage=read_slippage(body.slippage, body.slippage_percent),
     )
 
 
