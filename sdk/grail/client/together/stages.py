@@ -44,17 +44,19 @@ def place_step[P](
     plan_step: Callable[[bool], tuple[P, StepReach]],
     *,
     calls_apps: bool,
+    takes_new_coin: bool = False,
 ) -> tuple[P, StepReach]:
     """Plan a step after the `earlier` ones. Returns its plan, and its reach with its stage.
 
     `plan_step(True)` plans it on the apps as all earlier steps leave them, and `plan_step(False)`
     on the apps as the transaction finds them. `calls_apps` says that the step's method may call
-    other apps: only a run shows which. Raises the errors of `plan_step`, and `InvalidInput` if the
-    block needs stages and cannot have them.
+    other apps: only a run shows which. `takes_new_coin` says that an earlier step opens one of its
+    coins. Raises the errors of `plan_step`, and `InvalidInput` if the block needs stages and cannot
+    have them.
     """
     stage = earlier[-1].stage if earlier else 0
     acted = {contract for step in earlier if step.stage == stage for contract in step.acts}
-    if stage == 0 and app not in acted:
+    if stage == 0 and app not in acted and not takes_new_coin:
         try:
             plan, reach = plan_step(False)
         except GrailError:
@@ -71,7 +73,7 @@ def place_step[P](
         stage = 1
     else:
         plan, reach = plan_step(True)
-        stage += not acted.isdisjoint(reach.acts | reach.reads)
+        stage += stage == 0 or not acted.isdisjoint(reach.acts | reach.reads)
     reach = replace(reach, stage=stage)
     _check_steps_fit_stages([*earlier, reach])
     return plan, reach

@@ -270,7 +270,12 @@ def _check_steps_compatible(plans: Sequence[Plan]) -> None:
 
 
 def _place_step(
-    world: World, app: Deployed, earlier: Sequence[Plan], plan_in: Callable[[World], Plan]
+    world: World,
+    app: Deployed,
+    earlier: Sequence[Plan],
+    plan_in: Callable[[World], Plan],
+    *,
+    takes_new_coin: bool = False,
 ) -> Plan:
     """Plan a step after the `earlier` ones, in the world that it sees, and give it its stage."""
 
@@ -279,7 +284,13 @@ def _place_step(
         return plan, find_reach(plan)
 
     reaches = list(map(find_reach, earlier))
-    plan, reach = place_step(reaches, app.contract, plan_step, calls_apps=app.plain.uses_others)
+    plan, reach = place_step(
+        reaches,
+        app.contract,
+        plan_step,
+        calls_apps=app.plain.uses_others,
+        takes_new_coin=takes_new_coin,
+    )
     for call in plan, *plan.called:
         call.stage = reach.stage
     return plan
@@ -639,7 +650,9 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
             if len(plans) > max((source.step for source in coin_links.values()), default=-1):
                 current = resolve_linked_coins(arguments, coin_links, partial(_read_output, plans))
             plan_in = partial(_plan_call, app, target.name, current, self._wallet.number)
-            plan = _place_step(self._world, app, plans, plan_in)
+            plan = _place_step(
+                self._world, app, plans, plan_in, takes_new_coin=bool(plans and coin_links)
+            )
             return _Step(
                 plan, identity, target, values, links, arguments=arguments, coin_links=coin_links
             )
@@ -687,8 +700,10 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         if has_same_prices and is_current and all(isinstance(step, _Step) for step in self._steps):
             return [step.plan for step in steps]
         for step in steps:
+            plan_in = partial(self._replan_step, step, plans)
+            takes_new_coin = bool(step.coin_links)
             plans.append(
-                _place_step(world, step.app, plans, partial(self._replan_step, step, plans))
+                _place_step(world, step.app, plans, plan_in, takes_new_coin=takes_new_coin)
             )
         return plans
 

@@ -89,7 +89,7 @@ def _compute_state_after(call: Plan) -> AppState:
     if call.taken or call.coins:
         coins = dict(coins)
         for key in call.taken:
-            del coins[key]
+            coins.pop(key, None)  # another wallet may have closed it since the step was added
         coins.update(call.coins)
     return replace(
         state,

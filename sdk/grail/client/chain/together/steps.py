@@ -162,7 +162,7 @@ def plan_steps_on_credit(
     """Plan each step by itself, as if the wallet could pay for it, and give it its stage.
 
     With `in_block`, the apps are as the newest block left them. `after` has the plans of the
-    block's earlier steps, to which no link may refer. Raises as `wallet.use` does.
+    block's earlier steps, to which only coins may refer. Raises as `wallet.use` does.
     """
     session = wallet.session
     plans = list[Planned]()
@@ -174,10 +174,10 @@ def plan_steps_on_credit(
         first_input = next(iter(exclude_at_risk(session, coins) or coins), None)
 
     def read_step_output(source: Source) -> int:
+        if is_coin_source(source):
+            return read_serial(source, list_opened_coins([*after, *plans][source.step]))
         app = steps[source.step].app
         planned = plans[source.step]
-        if is_coin_source(source):
-            return read_serial(source, list_opened_coins(planned))
         if source.token == RESULT:
             return source.extract_from_result(app.result_of(planned))
         return int(app.views(planned.app).gets(planned).get(source.token, 0))
@@ -203,7 +203,11 @@ def plan_steps_on_credit(
     for step in steps:
         calls_apps = step.method.has_requests or bool(step.method.routes)
         planned, reach = place_step(
-            reaches, step.app.contract, partial(plan_step, step), calls_apps=calls_apps
+            reaches,
+            step.app.contract,
+            partial(plan_step, step),
+            calls_apps=calls_apps,
+            takes_new_coin=bool(step.coin_links),
         )
         plans.append(replace(planned, stage=reach.stage))
         reaches.append(reach)
