@@ -298,6 +298,19 @@ def test_an_app_swaps_at_the_price_that_an_earlier_step_leaves(net):
     assert [step.returned for step in t.receipt.steps[1:]] == expected
 
 
+def test_a_simulations_stages_replay_on_a_chain():
+    sim = grail.simulate()
+    alice = sim.wallet("alice")
+    alice.issue(10**6, "USD")
+    alice.deploy(Boxes(usd="USD"), name="BOXES")
+    for _ in range(2):
+        with alice.together() as t:
+            add_box(t, sim)
+    with grail.local(1, 1, proofs=False) as net:
+        sim.replay(net)
+        assert list_boxes(net) == [("alice", 700)] * 2
+
+
 # ---- only in a simulation
 
 
@@ -410,8 +423,8 @@ def test_the_api_sends_what_its_preview_shows_and_only_once(api):
     assert [step["action"] for step in preview["steps"]] == ["swap", "add", "make", "fill"]
     request = {"wallet": "bob", "steps": ZAP, "preview": preview["id"], **limits}
     api.post("together", 400, **request | {"steps": ZAP[:1]})
-    receipts = [api.post("together", key="zap", **request) for _ in range(1)]
-    assert [receipt["earlier"] for receipt in receipts] == [False]
+    receipts = [api.post("together", key="zap", **request) for _ in range(2)]
+    assert [receipt["earlier"] for receipt in receipts] == [False, True]
     assert receipts[0]["gets"] == preview["gets"]
     assert receipts[0]["steps"][2]["opened"][0]["kind"] == "Box"
     assert list_boxes(api.net) == [("bob", 700)]
