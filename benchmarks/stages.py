@@ -55,7 +55,7 @@ class Recipes:
     def deposit_one_token(self, sender: Any) -> None:
         """Buy gold in the v2 pair, and deposit it there with dollars."""
         bought = sender.swap(self.v2, self.usd, 10**6)
-        sender.add_liquidity(self.v2, bought.amount_out)
+        sender.add_liquidity(self.v2, bought.amount_out, 10**6)
 
     def move_range(self, sender: Any) -> None:
         """Move the only position of the v3 pool to a narrower range."""
