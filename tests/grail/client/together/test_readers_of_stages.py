@@ -140,7 +140,7 @@ def strip_tags(markup):
 def read_activity(served, name):
     """Return the text of each action's row, without its block and its txid."""
     page = served.http.get(f"{served.url}apps/{name}").text
-    rows = re.findall(r'<tr id="(tx-[^"]*)">(.*?)<td class="number block">', page)
+    rows = re.findall(r'<tr id="(tx-[^"]*)">(.*?)<td class="number block">', page, re.DOTALL)
     assert len(dict(rows)) == len(rows) > 1
     return [strip_tags(cells) for _, cells in rows if "colspan" not in cells]
 
@@ -184,7 +184,7 @@ def read_chain(net, receipts):
                 rows[f"API: {route} of {name}"] = [
                     entry | dict.fromkeys(["height", "txid", "stage"]) for entry in entries
                 ]
-            rows[f"activity of {name}"] = read_activity(served, name)[:3]
+            rows[f"activity of {name}"] = read_activity(served, name)[:3]  # a page has 6
         pages = (served.http.get(f"{served.url}transactions/{tx.txid}").text for tx in txs)
         sections = re.findall(r'id="effects-\d+"[^>]*>(.*?)</section>', "".join(pages), re.DOTALL)
         rows["transaction pages"] = sorted(map(strip_tags, sections))
@@ -240,6 +240,12 @@ def test_a_repeat_has_the_first_receipt(net):
     assert repeat.earlier
     assert repeat.gets == first.gets
     assert describe_steps(repeat.steps) == describe_steps(first.steps)
+
+
+@pytest.mark.parametrize("net", ["simulation"], indirect=True)
+def test_a_trace_numbers_the_steps(net):
+    numbers = re.findall(r"^step (\w+): ", str(net.trace(send_together(net))), re.MULTILINE)
+    assert numbers == list("1234567")
 
 
 def test_rows_have_their_stages_and_a_history_goes_on_after_all_of_them(net):
@@ -309,7 +315,7 @@ def test_the_price_between_two_stages_uses_the_maps_of_that_moment(chain):
     def read_pool():
         prices = [(point.action, point.price) for point in chain.prices(pool)]
         with Served(chain) as served:
-            return prices, read_activity(served, "V3"), len(pool.state.positions)
+            return prices, read_activity(served, "V3"), len(pool.state.deposits)
 
     alice = chain.wallet("alice")
     with chain.undo():

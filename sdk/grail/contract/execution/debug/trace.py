@@ -235,7 +235,7 @@ class Trace(Renderable):
 
     def _label_calls(self) -> list[str]:
         """Number the user's own calls, if there are several. Apps make the others."""
-        steps = list(accumulate(not call.is_called for call in self.calls))
+        steps = list(accumulate(int(not call.is_called) for call in self.calls))
         labels = []
         for step, call in zip(steps, self.calls, strict=True):
             if call.is_called:
