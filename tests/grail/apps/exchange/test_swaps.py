@@ -80,7 +80,7 @@ def test_errors_name_the_exchange_and_its_tokens(either):
     with pytest.raises(Unsatisfied, match="SHOP trades USD and OIL") as error:
         alice.use(buyer.buy(100))
     assert "swap_apps.py" in str(error.value)
-    assert "adapter.py" not in str(error.value)
+    assert "adapter.py" not in f"{error.value} {either.trace(error.value)}"
 
 
 class ManyTokens(grail.PooledApp):
@@ -155,6 +155,19 @@ class Router(grail.PooledApp):
     def route(self, tx: Call, exchange: grail.Exchange, give: Token, amount: U64, get: Token):
         tx.pay_in(give, amount)
         tx.pay_out(get, tx.swap(exchange, give, amount, get=get, min_out=1))
+
+
+def test_an_event_and_a_result_name_the_exchange(either):
+    class Announcer(Buyer):
+        @action
+        def announce(self, tx: Call) -> grail.Exchange:
+            tx.emit("Uses", exchange=self.exchange)
+            return self.exchange
+
+    alice = either.wallet("alice")
+    shop = open_shop(alice)
+    receipt = alice.use(alice.deploy(Announcer(usd="USD", gold="GOLD", exchange=shop)).announce())
+    assert receipt.returned == receipt.events[0].exchange == shop
 
 
 def test_each_form_of_trades_gives_its_quote_in_both_directions(sim):

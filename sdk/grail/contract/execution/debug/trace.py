@@ -9,6 +9,7 @@ from itertools import accumulate, groupby
 from typing import Any, NamedTuple
 
 from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.swaps import ADAPTER_MODULE
 from grail.contract.compiled.description import CoinClass, Description
 from grail.contract.datatypes.abi.composites import (
     ForeignCoinType,
@@ -316,7 +317,11 @@ class CallTraceBuilder:
         """Return a call's trace. `rejection` is the error's message, if the app rejected it."""
         effects = call.effects
         run = call.replay.run if call.replay else None
-        lines = [_build_trace_line(statement) for statement in run.statements] if run else []
+        lines = [
+            _build_trace_line(statement)
+            for statement in (run.statements if run else ())
+            if statement.frame.f_globals.get("__name__") != ADAPTER_MODULE
+        ]
         if call.private and call.arguments:
             lines = []
             no_lines_reason = "no lines: which of them ran may show a private argument"
