@@ -98,7 +98,7 @@ function paymentBody(form, fields, attempt) {
 function askTwice(confirm, card) {
   confirm.type = "button";
   confirm.addEventListener("click", () => {
-    const accept = element("button", { class: "main", "data-confirm": "", form: confirm.getAttribute("form") }, card.consent);
+    const accept = element("button", { class: "main consent", "data-confirm": "", form: confirm.getAttribute("form") }, card.consent);
     confirm.replaceWith(element("p", { class: "bad", role: "alert" }, `Nothing is sent yet. ${card.warnings.join(" ")}`), accept);
     accept.focus();
   });
@@ -176,6 +176,7 @@ function describeLiveButton(form) {
 function showLiveButton(form) {
   const [text, isEnabled] = describeLiveButton(form);
   const button = form.querySelector(":scope > .main");
+  button.classList.toggle("consent", text === cardStates.get(form)?.card?.consent);
   // With `disabled`, the button would lose the keyboard's focus.
   Object.assign(button, { textContent: text, ariaDisabled: String(!isEnabled), formNoValidate: needsConnection() });
 }
